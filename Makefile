@@ -8,11 +8,12 @@ PARAMS ?= params/lab.yaml
 BIN := .venv/bin
 # Everything by its hash, nothing resolved, and nothing built: what a mirror or an index sends is what was locked, or is refused.
 PIP := -m pip install -q --disable-pip-version-check --no-deps
-LOCKED := $(PIP) --require-hashes --only-binary :all:
+LOCKED := $(PIP) --require-hashes --only-binary :all: --no-compile
 # The book itself has no hash; its build backend is among the locked.
 SELF := $(PIP) --no-build-isolation --no-index -e .
-# As pip does with what it installs: where Python is to write no bytecode, each command would compile the library again.
-COMPILED := -m compileall -q swarmbook
+# Where Python is to write no bytecode, each command would compile all that it imports again. pip would use one core, and compile the
+# packages' own tests, too. As pip does, this passes over files that are for another Python.
+COMPILED = -m compileall -qq -j 0 -x /tests/ swarmbook $(@D)/lib || true
 READY := .venv/.ready
 DEV := .venv/.ready-dev
 # JupyterLab has an environment of its own: beside it, every kernel of a run would start more slowly.
@@ -197,6 +198,7 @@ $(BOOK): pyproject.toml requirements/book.txt
 $(CRATE): tests/unit/ro-crate/requirements.txt
 	@$(PYTHON) -m venv .venv-crate
 	@.venv-crate/bin/python $(LOCKED) -r tests/unit/ro-crate/requirements.txt
+	@.venv-crate/bin/python $(COMPILED)
 	@touch $@
 
 $(SITE): $(READY) requirements/docs.txt
@@ -204,8 +206,10 @@ $(SITE): $(READY) requirements/docs.txt
 	@$(BIN)/python -m venv .venv-docs
 	@.venv-docs/bin/python -c 'import sysconfig as s, pathlib; pathlib.Path(s.get_path("purelib"), "below.pth").write_text("import site; site.addsitedir(%r)\n" % s.get_path("purelib").replace(".venv-docs", ".venv"))'
 	@.venv-docs/bin/python $(LOCKED) -r requirements/docs.txt
+	@.venv-docs/bin/python $(COMPILED)
 	@touch $@
 
 $(DEV): $(READY) requirements/dev.txt
 	@$(BIN)/python $(LOCKED) -r requirements/dev.txt
+	@$(BIN)/python $(COMPILED)
 	@touch $@

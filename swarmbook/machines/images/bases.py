@@ -22,6 +22,14 @@ __all__ = ["Base", "find_base", "suite_of"]
 _NAME = f"{PREFIX}base"
 #: Debian's releases that can be bootstrapped, and the one that stands for every other image.
 _SUITES, _SUITE = ("trixie", "bookworm"), "trixie"
+#: As in Debian's own slim images: no manuals, no translations, and dpkg does not wait for the disk after each file. A hook leaves the
+#: files out, since with --dpkgopt=path-exclude mmdebstrap starts a Python for each package, which takes a third of its time.
+_SLIM = (
+    '--aptopt=Acquire::Languages "none"',
+    "--dpkgopt=force-unsafe-io",
+    '--extract-hook=cd "$1" && for name in doc man locale info; do rm -rf usr/share/$name/*; '
+    'echo "path-exclude=/usr/share/$name/*"; done > etc/dpkg/dpkg.cfg.d/slim',
+)
 _guard = threading.Lock()
 
 
@@ -85,12 +93,11 @@ def _bootstrap(engine: Engine, suite: str, tag: str) -> None:
                 next=f"pull debian:{suite}-slim by hand, or apt-get install mmdebstrap",
             )
         install_packages(["mmdebstrap"])
-    left_out = [f"--dpkgopt=path-exclude=/usr/share/{name}/*" for name in ("doc", "man", "locale", "info")]
     with tempfile.TemporaryDirectory() as folder:
         tar = Path(folder) / "base.tar"
         with doing("here", f"mmdebstrap --variant=minbase {suite}   # the base image"):
             done = subprocess.run(
-                ["mmdebstrap", "--variant=minbase", *left_out, suite, str(tar)],
+                ["mmdebstrap", "--variant=minbase", *_SLIM, suite, str(tar)],
                 capture_output=True,
                 text=True,
                 check=False,
