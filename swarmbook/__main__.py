@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import atexit
+import gc
 import os
 import sys
 
@@ -16,6 +18,9 @@ def main() -> None:
         sys.modules.setdefault(needless, None)  # type: ignore[arg-type]
     # Or it looks for some in everything that is installed, here and in each kernel.
     os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "1")
+    # What imports create stays, yet Python looks through it for garbage again and again, and once more at the end: a fifth of a start.
+    gc.set_threshold(50_000)
+    atexit.register(gc.freeze)
     try:
         from swarmbook.cli import main as command
     except Exception as error:

@@ -30,6 +30,7 @@ _SOON_S = 0.01
 
 def serve() -> None:
     """Fork for each order. In a kernel this returns when the kernel has ended, and nowhere else."""
+    gc.disable()  # what imports create stays; a kernel collects its own garbage again
     with contextlib.suppress(Exception):  # the notebook's own import says what is wrong
         importlib.import_module("swarmbook.notebook")
     # No one steps through a notebook that runs by itself, and importing the debugger takes a tenth of a second.
@@ -40,6 +41,8 @@ def serve() -> None:
             importlib.import_module("ipykernel.debugger")
 
     order = _next_kernel()
+    gc.freeze()  # pages that no collection touches stay shared
+    gc.enable()
     sys.argv = ["ipykernel", *order["argv"]]
     launch_new_instance()
 
@@ -48,8 +51,6 @@ def _warm() -> None:
     """Import what the notebooks after the first one need. That one is under way by now, and imports its own phase alone."""
     with contextlib.suppress(Exception):  # the notebook's own import says what is wrong
         importlib.import_module("swarmbook.notebook").warm()
-    gc.collect()
-    gc.freeze()  # pages that no collection touches stay shared
 
 
 def _say(**what: int) -> None:
