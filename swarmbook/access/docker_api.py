@@ -22,6 +22,7 @@ from swarmbook.access.pki import Leaf
 from swarmbook.access.probe import number, understood
 from swarmbook.access.tls import NamedAdapter, NamedContext
 from swarmbook.base.border import foreign, words
+from swarmbook.base.calls import Kind, note
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
 from swarmbook.base.known import recognise
@@ -284,6 +285,7 @@ def connect(name: str, end: Endpoint, authority: Path, operator: Leaf) -> Engine
         client.api.mount("https://", NamedAdapter(context))
         client.api.trust_env = False  # REQUESTS_CA_BUNDLE in the environment would replace our CA
         bound(client.api)
+        _note_calls(client, name)
         _ping(client)
     except docker.errors.InvalidConfigFile as error:
         raise settings_wrong(f"the engine's API on {name}", error) from None
@@ -309,6 +311,7 @@ def local_engine() -> Engine | None:
 
     try:
         client = docker.from_env(timeout=_LOCAL_TIMEOUT_S, environment=own_environment())
+        _note_calls(client, _HERE)
         _ping(client)
     except docker.errors.InvalidConfigFile as error:
         raise settings_wrong(f"the engine of {_HERE}", error) from None
@@ -318,6 +321,10 @@ def local_engine() -> Engine | None:
         return None
     without_missing_helpers(client)
     return Engine(client, _HERE)
+
+
+def _note_calls(client: Any, name: str) -> None:
+    client.api.hooks["response"].append(lambda answer, **_: note(Kind.DOCKER, name, answer.elapsed.total_seconds()))
 
 
 def _ping(client: Any) -> None:

@@ -36,6 +36,7 @@ from swarmbook.access.turned_away import (
 )
 from swarmbook.base.activity import doing
 from swarmbook.base.border import border, words
+from swarmbook.base.calls import Kind, calling
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostKeyMismatch, HostUnreachable, SwarmbookError
 from swarmbook.base.secrets import mask
@@ -101,7 +102,8 @@ class Host:
 
     def _open(self) -> Any:
         tries = Tries(self.node.user, self._identities, self._cluster.key_file)
-        connection = self._by_way_of(self.node.jump, self.name, self.node.ssh, tries)
+        with calling(Kind.LOGIN, self.name):
+            connection = self._by_way_of(self.node.jump, self.name, self.node.ssh, tries)
         self.identity = tries.accepted or self.identity
         return connection
 
@@ -258,7 +260,7 @@ class Host:
         stage = Stage.ROOT
         shown = contextlib.nullcontext() if quiet else doing(self.name, command)
         try:
-            with shown:
+            with shown, calling(Kind.SSH, self.name):
                 channel = self.connection().transport.open_session(timeout=_CONNECT_S)
                 line = marked.command(self.node.user, *bounded)
                 output = execute(channel, line, timeout_s + GRACE_S, most, marked.sent(command, flow.sent), strained)

@@ -17,6 +17,7 @@ from swarmbook.access.hosts import Host
 from swarmbook.access.marked import Marked
 from swarmbook.access.probe import line
 from swarmbook.base.border import words
+from swarmbook.base.calls import Kind, calling
 from swarmbook.base.errors import HostUnreachable
 
 __all__ = ["SILENCE_S", "Lease"]
@@ -62,7 +63,8 @@ class Lease:
             self._channel.settimeout(_ANSWER_S)
             self._channel.exec_command(command)
             self._channel.sendall(b"".join(marked.sent(sh("exec bash -c @{script}", script=script), ())))
-            answer = _first_line(self._channel, marked.begins)
+            with calling(Kind.SSH, host.name):
+                answer = _first_line(self._channel, marked.begins)
         except Exception as error:  # paramiko raises what it likes, where sshd allows no further session, say
             raise HostUnreachable(
                 f"{host.name} did not say whether another run works on it",

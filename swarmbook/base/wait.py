@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from swarmbook.base.activity import doing
+from swarmbook.base.calls import Kind, note
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout
 
@@ -14,8 +15,8 @@ __all__ = ["wait_for"]
 
 #: Longest rest, in seconds, after a probe that took long.
 _REST_S = 3.0
-#: What is waited for is noticed so many seconds late at most, or by so much of the time that it took.
-_SHORT_S, _LATE = 0.25, 0.1
+#: Longest pause, in seconds, while a wait is young, and how long it is: after that, pauses grow with the time waited.
+_SHORT_S, _YOUNG_S = 0.2, 20.0
 
 T = TypeVar("T")
 
@@ -47,7 +48,7 @@ def wait_for(
         where: Host or object.
         next: The command to type when it does not come.
         code: What its not coming is; by default just that.
-        first_s: First pause, seconds; each pause is half as long again as the one before, up to a tenth of the time waited.
+        first_s: First pause, seconds; each pause is half as long again as the one before, up to 0.2 s in the first 20 s.
         slowest_s: Longest pause, seconds; after a probe that took longer than that, as long as the probe, up to 3 s.
 
     Returns:
@@ -57,12 +58,14 @@ def wait_for(
         WaitTimeout: It did not come in time; carries the last thing seen.
     """
     started = clock()
-    pause = first_s
+    pause, rested = first_s, 0.0
     with doing("", f"waits: {what}") as say:
         while True:
             asked = clock()
             done, seen = probe()
             if done:
+                if rested:
+                    note(Kind.LAST_PAUSE, "", rested)
                 return seen
             now = clock()
             left = timeout_s - (now - started)
@@ -73,5 +76,6 @@ def wait_for(
             if isinstance(seen, str) and seen:
                 say(f"waits: {what} (now {seen})")
             # Who is slow to answer is busy: asking takes half of the time at most, so that it is not we who keep it busy.
-            sleep(min(max(pause, min(now - asked, _REST_S)), left))
-            pause = min(pause * 1.5, max(first_s, _SHORT_S, (now - started) * _LATE), slowest_s)
+            rested = min(max(pause, min(now - asked, _REST_S)), left)
+            sleep(rested)
+            pause = min(pause * 1.5, max(first_s, _SHORT_S) * max((now - started) / _YOUNG_S, 1), slowest_s)

@@ -253,5 +253,5 @@ def _wait(book: Book, services: Mapping[str, Sequence[str]], timeout_s: float) -
         timeout_s=timeout_s,
         where=", ".join(services),
         next=f"swarmbook ssh {next(iter(services))} docker ps -a",
-        first_s=0.3,
+        first_s=0.2,
     )

@@ -34,17 +34,17 @@ def test_at_once() -> None:
 
 def test_pauses_grow_to_their_limit() -> None:
     clock = Clock()
-    wait_for("x", after(clock, 20), timeout_s=60, clock=lambda: clock.now, sleep=clock.sleep)
+    wait_for("x", after(clock, 200), timeout_s=600, clock=lambda: clock.now, sleep=clock.sleep)
     assert clock.pauses[:3] == pytest.approx([0.05, 0.075, 0.1125])
     assert max(clock.pauses) == 1.0
     assert clock.pauses == sorted(clock.pauses)
 
 
-@given(st.floats(0, 10))
+@given(st.floats(0, 50))
 def test_what_comes_is_noticed_soon(comes: float) -> None:
     clock = Clock()
     wait_for("x", after(clock, comes), timeout_s=60, clock=lambda: clock.now, sleep=clock.sleep)
-    assert clock.now - comes <= max(0.25, 0.1 * clock.now) + 1e-9
+    assert clock.now - comes <= max(0.2, 0.01 * clock.now) + 1e-9
 
 
 def test_who_is_slow_to_answer_is_asked_for_half_of_the_time_at_most() -> None:

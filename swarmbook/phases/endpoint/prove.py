@@ -175,7 +175,7 @@ def _through(book: Book) -> Mapping[str, tuple[_Answer, _Answer, bool]]:
         timeout_s=book.params.wait_timeout,
         where=endpoint_name(book.params, "writer"),
         next="swarmbook status PARAMS; swarmbook logs PARAMS",
-        first_s=0.5,
+        first_s=0.2,
     )
     assert not isinstance(found, str)
     return found

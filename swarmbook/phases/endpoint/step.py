@@ -230,7 +230,7 @@ class Deploy(Step[Endpoint, Wanted]):
             timeout_s=wanted.params.wait_timeout,
             where="cluster",
             next=f"swarmbook ssh {wanted.params.nodes[0]} docker service ps --no-trunc {endpoint_service(wanted.params, 'writer')}",
-            first_s=0.3,
+            first_s=0.2,
         )
 
     def verify(self, wanted: Wanted, seen: Endpoint) -> list[Check]:

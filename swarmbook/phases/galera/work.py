@@ -249,7 +249,7 @@ class Work:
             where=", ".join(others),
             next="swarmbook status PARAMS",
             code=Code.GATE_CLOSED,
-            first_s=0.3,
+            first_s=0.2,
         )
 
     def wait(self, names: list[str], *, founder: str = "", updating: bool = False) -> None:
@@ -287,7 +287,7 @@ class Work:
 
         try:
             timeout_s = min(within_s, REUNION_S, self._params.wait_timeout)
-            wait_for("a member serves again", serving, timeout_s=timeout_s, first_s=0.3)
+            wait_for("a member serves again", serving, timeout_s=timeout_s, first_s=0.2)
         except WaitTimeout:
             raise nobody_serves(members) from None
 

@@ -13,8 +13,6 @@ __all__ = ["FITS", "Carried", "Pair", "pings", "read_pings"]
 _HEADERS = 28
 #: Bytes that every network carries.
 _SMALL = 64
-#: Seconds in which a packet that does not fit would have come back, if it did.
-_REFUSED_S = 0.3
 
 
 @dataclass(frozen=True)
@@ -38,10 +36,10 @@ FITS = Carried(small=True, full=True)
 #: Source, target.
 Pair = tuple[str, str]
 
-# All at once. The kernel refuses what does not fit at once, but ping waits for an answer all the same: so it waits for that one less long.
-_PING = (
-    """({ ping -q -c 1 -W @{wait} -M do -s @{size} @{address} >/dev/null 2>&1 && echo @{name} @{what}; } || true) &"""
-)
+# All at once.
+_PING = """({ ping -q -c 1 @{wait} -M do -s @{size} @{address} >/dev/null 2>&1 && echo @{name} @{what}; } || true) &"""
+#: The kernel refuses what does not fit at once. With -W, ping waits for an answer all the same; with -w it ends after one interval.
+_FOR_AN_ANSWER, _FOR_A_REFUSAL = ("-W", "1"), ("-w", "1", "-i", "0.02")
 
 
 def pings(addresses: Mapping[str, str], mtu: int | None) -> Script:
@@ -55,7 +53,14 @@ def pings(addresses: Mapping[str, str], mtu: int | None) -> Script:
     if mtu is not None:
         sizes |= {"full": mtu - _HEADERS, "more": mtu - _HEADERS + 1}
     every = [
-        sh(_PING, wait=_REFUSED_S if what == "more" else 1, size=size, address=address, name=name, what=what)
+        sh(
+            _PING,
+            wait=_FOR_A_REFUSAL if what == "more" else _FOR_AN_ANSWER,
+            size=size,
+            address=address,
+            name=name,
+            what=what,
+        )
         for name, address in addresses.items()
         for what, size in sizes.items()
     ]

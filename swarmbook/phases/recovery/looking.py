@@ -77,5 +77,5 @@ def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S) -> dict[s
         return given or not 0 < alone <= holding, "all of the last view are there, and find each other"
 
     with contextlib.suppress(WaitTimeout):  # what is not known by then is a reason to refuse, and says so
-        wait_for("where the members stand", ask, timeout_s=params.wait_timeout, first_s=0.3)
+        wait_for("where the members stand", ask, timeout_s=params.wait_timeout, first_s=0.2)
     return {name: seen[name] for name in everyone}

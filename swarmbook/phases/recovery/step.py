@@ -246,7 +246,7 @@ def _serves(book: Book, names: list[str], limit_s: float | None = None) -> None:
         timeout_s=limit_s or book.params.wait_timeout,
         where=", ".join(names),
         next=f"swarmbook ssh {names[0]} docker service logs --tail 40 {service_name(book.params, names[0])}",
-        first_s=0.3,
+        first_s=0.2,
     )
 
 

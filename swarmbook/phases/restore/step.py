@@ -304,7 +304,7 @@ def _stop(book: Book, services: list[str], nodes: list[str]) -> None:
         timeout_s=max(_STOP_S, book.params.wait_timeout),
         where=", ".join(nodes),
         next=f"swarmbook ssh {nodes[0]} docker ps; then: swarmbook restore PARAMS",
-        first_s=0.3,
+        first_s=0.2,
     )
 
 

@@ -70,7 +70,7 @@ def pass_gate(book: Book, before: str) -> None:
             timeout_s=book.params.wait_timeout,
             where=before,
             next="swarmbook status PARAMS",
-            first_s=0.5,
+            first_s=0.2,
         )
         wait_for_agents(book, {name: api(book, name) for name in book.params.nodes if name in managers})
     except WaitTimeout as error:

@@ -36,7 +36,7 @@ _UP: Probe[bool] = Probe(
 
 
 def _wait(book: Book, what: str, look: Callable[[], tuple[bool, str]], where: str, next: str) -> None:
-    wait_for(what, look, timeout_s=book.params.wait_timeout, where=where, next=next, first_s=0.3, slowest_s=0.5)
+    wait_for(what, look, timeout_s=book.params.wait_timeout, where=where, next=next, first_s=0.2, slowest_s=0.5)
 
 
 def restart_member(book: Book, name: str) -> None:

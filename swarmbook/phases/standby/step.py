@@ -151,7 +151,7 @@ class Follow(Step[Pair, Wanted]):
             where=f"cluster {book.cluster.name}",
             next="swarmbook explain standby-cannot-read",
             code=Code.STANDBY_CANNOT_READ,
-            first_s=0.3,
+            first_s=0.2,
         )
 
     def verify(self, wanted: Wanted, seen: Pair) -> list[Check]:

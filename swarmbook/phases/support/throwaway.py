@@ -62,5 +62,5 @@ def started(book: Book, host: Host, name: str, image: str, folder: str, options:
         where=host.name,
         next=next,
         code=Code.SNAPSHOT_DAMAGED,
-        first_s=0.3,
+        first_s=0.2,
     )

@@ -88,7 +88,7 @@ def _settled(book: Book, asked: Prometheus) -> list[Target]:
             timeout_s=min(book.params.wait_timeout, 2 * book.params.watch_interval + _SLACK_S),
             where=asked.node,
             next="swarmbook run PARAMS --only 24",
-            first_s=0.5,
+            first_s=0.2,
         )
     except WorldError:
         if not last:

@@ -212,7 +212,7 @@ class Deploy(Step[Watch, Wanted]):
             timeout_s=wanted.params.wait_timeout,
             where="cluster",
             next=f"swarmbook ssh {wanted.params.nodes[0]} docker service ps --no-trunc {watch_service(wanted.params, 'prometheus')}",
-            first_s=0.3,
+            first_s=0.2,
         )
 
     def verify(self, wanted: Wanted, seen: Watch) -> list[Check]:
