@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import io
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import IO
 
 from swarmbook.access.docker_api import Engine
 from swarmbook.access.docker_types import labels
@@ -17,6 +19,7 @@ __all__ = [
     "Image",
     "build_image",
     "commit_image",
+    "export_files",
     "import_image",
     "labelled_images",
     "pull_image",
@@ -105,9 +108,7 @@ def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, by
     """
     found = {}
     api = engine.client.api
-    with engine.asked(f"docker create {image}"):
-        container = str(api.create_container(image, ["true"])["Id"])
-    try:
+    with _never_started(engine, image) as container:
         for path in paths:
             try:
                 with engine.asked(f"docker cp {container[:12]}:{path} -"):
@@ -122,10 +123,31 @@ def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, by
                     raise
                 continue
             found[path] = bytes(archive)
+    return found
+
+
+def export_files(engine: Engine, image: str, archive: IO[bytes]) -> None:
+    """Write all files of an image as one tar archive, without running anything of it.
+
+    Args:
+        engine: Where it is.
+        image: Its name.
+        archive: Where to.
+    """
+    with _never_started(engine, image) as container, engine.asked(f"docker export {container[:12]}"):
+        archive.writelines(engine.client.api.export(container))
+
+
+@contextlib.contextmanager
+def _never_started(engine: Engine, image: str) -> Iterator[str]:
+    """Yield the id of a container that is only there for its files."""
+    with engine.asked(f"docker create {image}"):
+        container = str(engine.client.api.create_container(image, ["true"])["Id"])
+    try:
+        yield container
     finally:
         with engine.asked(f"docker rm {container[:12]}"):
-            api.remove_container(container, v=True, force=True)
-    return found
+            engine.client.api.remove_container(container, v=True, force=True)
 
 
 def pull_image(engine: Engine, name: str, *, again: bool = False) -> bool:

@@ -5,11 +5,16 @@ from __future__ import annotations
 import json
 from contextlib import nullcontext
 from datetime import datetime, timezone
+from typing import TYPE_CHECKING
 
 import click
 
 from swarmbook.cli.common import example, open_book, say, screen, with_json, with_parameters
+from swarmbook.model.checks import Table
 from swarmbook.params import Params
+
+if TYPE_CHECKING:
+    from swarmbook.access.docker_api import Engine
 
 __all__ = ["images", "prune"]
 
@@ -21,16 +26,14 @@ __all__ = ["images", "prune"]
     is_flag=True,
     help="Build base and images again, with the packages of today. The next run sends them to the nodes and changes the services to them, one member after the other.",
 )
+@click.option("--sizes", is_flag=True, help="List what is in the images that the cluster runs, the largest first.")
 @with_json
-def images(params: Params, refresh: bool, as_json: bool) -> None:
+def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
     """Show the images that were built on this computer, and which of them the cluster's services run.
 
     An image is named by its recipe and its content: images with one tag are the same everywhere.
     """
-    from swarmbook.access.docker_images import labelled_images
     from swarmbook.machines.host_engine import engine_there
-    from swarmbook.machines.images.labels import BASE, LABEL
-    from swarmbook.model.checks import Table
     from swarmbook.phases.support.images import image_of
     from swarmbook.phases.support.refresh import images_of, refresh_images
 
@@ -43,7 +46,19 @@ def images(params: Params, refresh: bool, as_json: bool) -> None:
         if book.cluster.exists():
             say("to bring them in: swarmbook run PARAMS", err=as_json)
     runs = {image_of(book, name) for name in images_of(book)} if book.cluster.exists() else set()
-    engine = engine_there()
+    if sizes:
+        table = _sizes(engine_there(), runs)
+        nothing = f"No image of the cluster {params.cluster} is on this computer; first: swarmbook run PARAMS"
+    else:
+        table, nothing = _built(engine_there(), runs, params.cluster), "No images were built here."
+    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()) if table.rows else nothing)
+    book.close()
+
+
+def _built(engine: Engine | None, runs: set[str], cluster: str) -> Table:
+    from swarmbook.access.docker_images import labelled_images
+    from swarmbook.machines.images.labels import BASE, LABEL
+
     rows = [
         [
             tag,
@@ -57,15 +72,20 @@ def images(params: Params, refresh: bool, as_json: bool) -> None:
     ]
     there = {row[0] for row in rows}
     rows += [[tag, "not on this computer", "", "", "yes"] for tag in sorted(runs - there) if "-" in tag]
-    table = Table(["image", "built (UTC)", "size", "base", f"of cluster {params.cluster}"], rows)
-    say(
-        json.dumps(table.to_json(), indent=2)
-        if as_json
-        else table.to_text(screen())
-        if rows
-        else "No images were built here."
-    )
-    book.close()
+    return Table(["image", "built (UTC)", "size", "base", f"of cluster {cluster}"], rows)
+
+
+def _sizes(engine: Engine | None, runs: set[str]) -> Table:
+    from swarmbook.machines.images.labels import PREFIX
+    from swarmbook.machines.images.sizes import sizes_in
+
+    rows = [
+        [tag.removeprefix(PREFIX).partition(":")[0], what, f"{size / 2**20:.1f}"]
+        for tag in sorted(runs)
+        if engine is not None and engine.has_image(tag)
+        for what, size in sizes_in(engine, tag)
+    ]
+    return Table(["image", "package or file", "MiB"], rows)
 
 
 @click.command(epilog=example("swarmbook prune"))

@@ -7,6 +7,8 @@ from collections.abc import Callable
 
 import pytest
 
+from swarmbook.base.calls import FILE, Kind, read_calls
+
 from .conftest import ROOT, Done, Lab
 
 NODES = ["sw1", "sw2", "sw3"]
@@ -63,6 +65,21 @@ def test_an_application_is_given_an_address_and_works(lab: Lab) -> None:
     for number in ("00", "20", "09"):
         lab.book("run", "--only", number).expect(0)
         show(lab)
+
+
+def test_a_profile_gets_the_calls_to_every_node(lab: Lab) -> None:
+    built(lab)
+    noted = lab.home / "calls"
+    lab.book("run", "--only", "03", env={FILE: str(noted)}).expect(0)
+    called = {(call.host, call.kind) for call in read_calls(noted.read_text())}
+    assert called >= {(node, kind) for node in NODES for kind in (Kind.LOGIN, Kind.SSH, Kind.DOCKER)}
+
+
+def test_what_is_in_the_images_is_listed_by_size(lab: Lab) -> None:
+    built(lab)
+    rows = lab.book("images", "--sizes", "--json").expect(0).json
+    largest = {row["image"]: row["package or file"] for row in reversed(rows)}
+    assert largest["consul"].endswith("/consul") and largest["galera"].startswith("mariadb-")
 
 
 def test_make_destroy_leaves_nothing(lab: Lab) -> None:
