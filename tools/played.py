@@ -11,7 +11,6 @@ import logging
 import multiprocessing
 import re
 import resource
-import shlex
 import socket
 import subprocess
 import threading
@@ -117,13 +116,22 @@ class Likeness:
             return f"arrived\n{''.join(sorted(self._arrived[self._at(host)]))}\n"
         if "as tries" not in script:
             return ""
-        words = shlex.split(shlex.split(script, comments=True)[-4])
+        words = _words(_words(script)[-4])
         tcp, udp, whole, own = words[words.index("tries") + 1 :][:4]
         for address, port in map(str.split, udp.splitlines()):
             self._arrived[address].add(f" {port} {own}\n")
         through = [f"{name} tcp {port}" for name, _, port in map(str.split, tcp.splitlines())]
         through += [f"{line.split()[0]} full 0" for line in whole.splitlines()]
         return "tries\n" + "".join(f" through {one}\n" for one in through) + "\n"
+
+
+_QUOTED = r"""'([^']*)'|"([^"]*)\""""
+
+
+def _words(script: str) -> list[str]:
+    """Split what ``shlex.quote`` has quoted. ``shlex.split`` takes seconds for a hundred hosts, which would count against the runner."""
+    words = re.finditer(rf"""(?:{_QUOTED}|[^\s'"])+""", script)
+    return [re.sub(_QUOTED, r"\1\2", word[0]) for word in words]
 
 
 # -- the process that plays them -----------------------------------------------------------------------------------------
