@@ -4,7 +4,8 @@ Usage: python -m tools.bench [--nodes 3 5 7] [--repeat N] [--profile] [--floor] 
 
 Drives the real command line on clusters of its own, each in a temporary folder, and cancels each of them at the end, also after a
 failure or Ctrl-C. Writes OUT/bench.json and OUT/bench.svg, and for each size OUT/profile-N.svg and OUT/profile-N-again.svg: when this
-computer's cores were busy, above the steps and the hosts. A target that is missed is reported and is no failure.
+computer's cores were busy, above the steps and the hosts; a JSON file beside each has the figures of every host in every step. After
+`make prune`, it measures a run that has to build the images, too. A target that is missed is reported and is no failure.
 """
 
 from __future__ import annotations
@@ -15,19 +16,26 @@ import os
 import signal
 import statistics
 import sys
+import time
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime, timezone
-from html import escape
 from pathlib import Path
 from typing import Any
 
+from swarmbook.access.docker_api import local_engine
+from swarmbook.access.docker_images import labelled_images
+from swarmbook.base.calls import read_calls
 from swarmbook.base.files import write_atomic
+from swarmbook.machines.host_engine import ensure_engine
+from swarmbook.machines.images.labels import LABEL
 from swarmbook.record.reader import read_record
-from tools.costs import Sampler, profile, rows
+from tools.bench_picture import svg
+from tools.costs import Counted, Profile, profile, text
 from tools.costs import svg as svg_of_costs
 from tools.floor import measure as raw_commands
 from tools.lab import ROOT, Failed, Lab, a_lab, columns, interrupt, machine, managers_for
+from tools.sampler import Sampler
 from tools.targets import targets
 
 FORMAT = 1
@@ -49,6 +57,8 @@ class Measured:
         bound_seconds: What the same work takes at least: all cores busy all the time.
         phases: Seconds by notebook, in order.
         costs: Seconds by notebook that are not its steps': kernel, imports, papermill, saving.
+        memory_gib: By how much the computer's available memory fell, at most.
+        late_seconds: The longest pause after which a wait ended.
     """
 
     wall_seconds: float
@@ -59,6 +69,8 @@ class Measured:
     bound_seconds: float = 0.0
     phases: Mapping[str, float] = field(default_factory=dict)
     costs: Mapping[str, float] = field(default_factory=dict)
+    memory_gib: float = 0.0
+    late_seconds: float = 0.0
 
     @property
     def other_seconds(self) -> float:
@@ -146,6 +158,8 @@ def median(runs: Sequence[Measured]) -> Measured:
         import_seconds=middle(r.import_seconds for r in runs),
         step_seconds=middle(r.step_seconds for r in runs),
         bound_seconds=middle(r.bound_seconds for r in runs),
+        memory_gib=middle(r.memory_gib for r in runs),
+        late_seconds=middle(r.late_seconds for r in runs),
         phases={name: middle(r.phases.get(name, 0.0) for r in runs) for name in names},
         costs={name: middle(r.costs.get(name, 0.0) for r in runs) for name in names},
     )
@@ -163,6 +177,7 @@ def table(sizes: Sequence[Size]) -> str:
         "changes",
         "kernels+imports",
         "most a notebook",
+        "GiB more",
     ]
     rows = [head]
     for size in sizes:
@@ -177,156 +192,109 @@ def table(sizes: Sequence[Size]) -> str:
                     str(run.changes),
                     f"{run.kernel_seconds + run.import_seconds:.1f} ({run.kernel_share:.0%})",
                     f"{max(run.costs.values(), default=0.0):.2f}",
+                    f"{run.memory_gib:.1f}",
                 ]
             )
     return columns(rows)
 
 
-# -- the picture; pure -------------------------------------------------------------------------------------------------
-
-_COLOURS = ("#3b7dd8", "#45b5c4", "#2a9d5c", "#b98500", "#7f8a2a", "#c76fa8", "#d9622b", "#7d62c4")
-_REST = "#8a8f98"
-_STYLE = """
-.panel { fill: #ffffff; stroke: #d0d7de } .ink { fill: #1f2328 } .faint { fill: #59636e } .grid { stroke: #d8dee4 } .cut { stroke: #ffffff }
-@media (prefers-color-scheme: dark) {
-  .panel { fill: #0d1117; stroke: #3d444d } .ink { fill: #f0f6fc } .faint { fill: #9198a1 } .grid { stroke: #2a313c } .cut { stroke: #0d1117 }
-}
-text { font-family: system-ui, -apple-system, 'Segoe UI', 'Noto Sans', 'DejaVu Sans', sans-serif; font-size: 12px } .head { font-size: 16px; font-weight: 600 }
-"""
-
-
-def _ticks(most: float) -> list[float]:
-    step = next((s for s in (1, 2, 5, 10, 20, 30, 60, 120, 300, 600) if most / s <= 8), 1800)
-    return [step * i for i in range(int(most / step) + 1)]
-
-
-def svg(sizes: Sequence[Size], caption: str) -> str:
-    """Draw stacked bars, one for each size and one for its second run, a segment for each phase.
-
-    It has a background of its own, light or dark as the reader's screen is, so that it can be read on any page.
-
-    Args:
-        sizes: What was measured.
-        caption: One line below the title: machine and date.
-    """
-    width, left, right, bar, gap, top = 960, 128, 96, 24, 7, 124
-    names = list(dict.fromkeys(name for size in sizes for name in size.fresh.phases))
-    colour = {name: _COLOURS[i % len(_COLOURS)] for i, name in enumerate(names)} | {"other": _REST}
-    most = max([run.wall_seconds for size in sizes for run in (size.fresh, size.again)], default=1.0) or 1.0
-    scale = (width - left - right) / most
-    bottom = top + len(sizes) * (2 * bar + gap + 20)
-    height = bottom + 40
-    total = "; ".join(
-        f"{s.nodes} nodes {s.fresh.wall_seconds:.1f} s, again {s.again.wall_seconds:.1f} s" for s in sizes
-    )
-    out = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" role="img" '
-        f'aria-label="{escape(f"Seconds from nothing to a verified cluster: {total}", quote=True)}">',
-        f"<style>{_STYLE}</style>",
-        f'<rect class="panel" x="0.5" y="0.5" width="{width - 1}" height="{height - 1}" rx="8"/>',
-        '<text class="ink head" x="20" y="30">From nothing to a verified cluster, images warm</text>',
-        f'<text class="faint" x="20" y="49">{escape(caption)}</text>',
-    ]
-    x, y = 20.0, 66
-    for name in [*names, "other"]:  # the legend, in as many lines as it takes
-        label = name.replace("_", " ") if name != "other" else "around the notebooks"
-        long = 17 + 6.5 * len(label) + 16
-        if x + long > width - 10:
-            x, y = 20.0, y + 20
-        out.append(f'<rect x="{x:.0f}" y="{y}" width="12" height="12" rx="2" fill="{colour[name]}"/>')
-        out.append(f'<text class="ink" x="{x + 17:.0f}" y="{y + 10}">{escape(label)}</text>')
-        x += long
-    for tick in _ticks(most):
-        at = left + tick * scale
-        out.append(f'<line class="grid" x1="{at:.1f}" y1="{top - 8}" x2="{at:.1f}" y2="{bottom - 8}"/>')
-        out.append(f'<text class="faint" x="{at:.1f}" y="{bottom + 8}" text-anchor="middle">{tick:.0f} s</text>')
-    y = top
-    for size in sizes:
-        for what, run in ((f"{size.nodes} nodes", size.fresh), ("second run", size.again)):
-            out.append(
-                f'<text class="{"ink" if run is size.fresh else "faint"}" x="{left - 10}" y="{y + 16}" text-anchor="end">{what}</text>'
-            )
-            x = left
-            for name, seconds in [*run.phases.items(), ("other", run.other_seconds)]:
-                wide = seconds * scale
-                if wide < 0.05:
-                    continue
-                out.append(
-                    f'<rect class="cut" x="{x:.1f}" y="{y}" width="{wide:.1f}" height="{bar}" fill="{colour.get(name, _REST)}">'
-                    f"<title>{escape(name)}: {seconds:.1f} s</title></rect>"
-                )
-                if wide >= 34:
-                    out.append(
-                        f'<text x="{x + wide / 2:.1f}" y="{y + 16}" text-anchor="middle" fill="#ffffff">{seconds:.1f}</text>'
-                    )
-                x += wide
-            out.append(
-                f'<text class="ink" x="{x + 8:.1f}" y="{y + 16}" font-weight="600">{run.wall_seconds:.1f} s</text>'
-            )
-            y += bar + gap
-        y += 20 - gap  # between sizes
-    out.append("</svg>")
-    return "\n".join(out) + "\n"
-
-
 # -- doing it ----------------------------------------------------------------------------------------------------------
 
 
-def run(lab: Lab, what: str, out: Path, *, tell: bool) -> Measured:
-    """Run the whole book once, and keep a picture of where its time went.
+@dataclass(frozen=True)
+class _Run:
+    measured: Measured
+    profile: Profile
+    picture: str
+
+
+def run(lab: Lab, what: str, which: str = "") -> _Run:
+    """Run the whole book once, and find out where its time went.
 
     Args:
         lab: Where.
-        what: Which run, for the picture's file.
-        out: Folder for the picture.
-        tell: Print the steps' costs as well.
+        what: Which kind of run, in words.
+        which: Which of several.
     """
-    with Sampler() as sampler:
+    with Sampler(lab.name, lab.nodes) as sampler:
         wall = lab.run()
     record = read_record(lab.newest)
-    found = profile(record, sampler.samples, len(os.sched_getaffinity(0)))
-    write_atomic(
-        out / f"profile-{what}.svg", svg_of_costs(record, sampler.samples, found, f"Where the time went: {what}")
+    counted = Counted(sampler.samples, sampler.machines, read_calls(lab.calls.read_text("utf-8")))
+    found = profile(record, counted, len(os.sched_getaffinity(0)))
+    measured = replace(
+        measure(json.loads((lab.newest / "summary.json").read_text("utf-8")), wall, found.bound_s),
+        memory_gib=round(sampler.memory / 2**30, 2),
+        late_seconds=round(max(found.late_s, default=0.0), 3),
     )
+    words = f"{wall:.1f} s, {found.bound_s:.1f} s if the cores never waited, {measured.changes} changes"
+    print(f"{what}{which}: {words}", flush=True)
+    return _Run(measured, found, svg_of_costs(record, counted, found, f"Where the time went: {what}"))
+
+
+def _keep(runs: Sequence[_Run], file: Path, *, tell: bool) -> None:
+    """Keep the profile of the run whose time is the middle one."""
+    middle = sorted(runs, key=lambda each: each.measured.wall_seconds)[len(runs) // 2]
+    write_atomic(file.with_suffix(".svg"), middle.picture)
+    write_atomic(file.with_suffix(".json"), json.dumps(middle.profile.to_json(), indent=1) + "\n")
     if tell:
-        print(f"\n{columns(rows(found), left=(0, 6))}\n", flush=True)
-    return measure(json.loads((lab.newest / "summary.json").read_text("utf-8")), wall, found.bound_s)
+        print(f"\n{file.name}\n{text(middle.profile)}\n", flush=True)
+
+
+def warm_up(out: Path, *, tell: bool) -> Measured | None:
+    """Have the images built. Where this computer has none of ours, that is a first run on a fresh machine: return its figures."""
+    engine = local_engine()
+    if engine is None or not labelled_images(engine, LABEL):
+        began = time.time()
+        with a_lab(3) as lab:
+            cold = run(lab, "3 nodes, with engine and images still to come")
+        # An engine that was only stopped may have had them.
+        if all(image.created >= int(began) for image in labelled_images(ensure_engine(), LABEL)):
+            _keep([cold], out / "profile-cold", tell=tell)
+            return cold.measured
+        return None
+    with a_lab(1) as lab:
+        print(f"images made warm: {lab.command('run', '--to', '03'):.1f} s, not counted", flush=True)
+    return None
 
 
 def bench(nodes: int, repeat: int, out: Path, *, tell: bool, floor: bool) -> Size:
-    """Measure one size: from nothing, again, away; as often as asked, and each time beside the floor."""
-    fresh: list[Measured] = []
-    again: list[Measured] = []
-    floors, empties = [], []
+    """Measure one size: from nothing, again, away; as often as asked."""
+    fresh, again, floors, empties = [], [], [], []
     for turn in range(repeat):
         which = f" ({turn + 1} of {repeat})" if repeat > 1 else ""
+        # Only three nodes are held against the floor. For the others once is enough: it takes three times as long as the book.
+        beside = nodes == 3 or turn == repeat // 2
         with a_lab(nodes) as lab:
-            for name, runs in ((f"{nodes}", fresh), (f"{nodes}-again", again)):
-                runs.append(run(lab, name, out, tell=tell))
-                words = f"{runs[-1].wall_seconds:.1f} s, {runs[-1].bound_seconds:.1f} s if the cores never waited, {runs[-1].changes} changes"
-                print(f"{nodes} nodes{', again' if runs is again else ''}{which}: {words}", flush=True)
-            if tell:
+            fresh.append(run(lab, f"{nodes} nodes", which))
+            again.append(run(lab, f"{nodes} nodes, again", which))
+            if tell and beside:
                 empties.append(lab.run_without_steps())
                 print(f"{nodes} nodes, the notebooks without their steps{which}: {empties[-1]:.1f} s", flush=True)
-        if floor:
+        if floor and beside:
             try:
                 floors.append(sum(raw_commands(nodes).values()))
                 print(f"{nodes} nodes by raw docker commands{which}: {floors[-1]:.1f} s", flush=True)
             except Failed as error:  # the book's own figures are worth keeping
                 print(f"{nodes} nodes by raw docker commands{which}: {error}", flush=True)
-    walls = tuple(r.wall_seconds for r in fresh), tuple(r.wall_seconds for r in again), tuple(floors), tuple(empties)
-    return Size(nodes, managers_for(nodes), median(fresh), median(again), *walls)
+    _keep(fresh, out / f"profile-{nodes}", tell=tell)
+    _keep(again, out / f"profile-{nodes}-again", tell=tell)
+    first, second = ([each.measured for each in runs] for runs in (fresh, again))
+    walls = tuple(r.wall_seconds for r in first), tuple(r.wall_seconds for r in second), tuple(floors), tuple(empties)
+    return Size(nodes, managers_for(nodes), median(first), median(second), *walls)
 
 
-def write(out: Path, sizes: Sequence[Size], about: Mapping[str, Any], repeat: int, date: str) -> None:
+def write(
+    out: Path, sizes: Sequence[Size], cold: Measured | None, about: Mapping[str, Any], repeat: int, date: str
+) -> None:
     """Write bench.json and bench.svg."""
-    found = [{**asdict(target), "verdict": target.verdict} for target in targets(sizes)]
+    found = [{**asdict(target), "verdict": target.verdict} for target in targets(sizes, cold)]
     data = {
         "format": FORMAT,
         "date": date,
         "machine": dict(about),
         "repeat": repeat,
         "sizes": [s.to_json() for s in sizes],
+        "cold": cold.to_json() if cold else None,
         "targets": found,
     }
     write_atomic(out / "bench.json", json.dumps(data, indent=1) + "\n")
@@ -338,7 +306,7 @@ def write(out: Path, sizes: Sequence[Size], about: Mapping[str, Any], repeat: in
 
 def _arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        description=(__doc__ or "").splitlines()[0], epilog="Example: python tools/bench.py --nodes 3 --repeat 3"
+        description=(__doc__ or "").splitlines()[0], epilog="Example: python -m tools.bench --nodes 3 --repeat 3"
     )
     parser.add_argument(
         "--nodes", type=int, nargs="+", default=[3, 5, 7], metavar="N", help="sizes of the lab (default: 3 5 7)"
@@ -357,7 +325,9 @@ def _arguments(arguments: Sequence[str]) -> argparse.Namespace:
         metavar="FOLDER",
         help="where the results go (default: bench-results)",
     )
-    parser.add_argument("--profile", action="store_true", help="print what each step cost")
+    parser.add_argument(
+        "--profile", action="store_true", help="print what each step and each host cost, and the critical path"
+    )
     parser.add_argument(
         "--floor", action="store_true", help="measure the fewest raw docker commands beside it (tools/floor.py)"
     )
@@ -376,12 +346,11 @@ def main(arguments: Sequence[str]) -> int:
     date = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M UTC")
     sizes: list[Size] = []
     try:
-        with a_lab(1) as lab:
-            print(f"images made warm: {lab.command('run', '--to', '03'):.1f} s, not counted", flush=True)
+        cold = warm_up(options.out, tell=options.profile)
         for nodes in dict.fromkeys(options.nodes):
             sizes.append(bench(nodes, options.repeat, options.out, tell=options.profile, floor=options.floor))
             write(
-                options.out, sizes, machine(), options.repeat, date
+                options.out, sizes, cold, machine(), options.repeat, date
             )  # what was measured so far is kept if the next size fails
     except Failed as error:
         print(error, file=sys.stderr)
@@ -394,7 +363,7 @@ def main(arguments: Sequence[str]) -> int:
         columns(
             [
                 ["target", "wanted", "measured", "", "what stands in the way"],
-                *([t.what, t.wanted, t.seen, t.verdict, t.why] for t in targets(sizes)),
+                *([t.what, t.wanted, t.seen, t.verdict, t.why] for t in targets(sizes, cold)),
             ],
             left=(0, 1, 2, 3, 4),
         )

@@ -25,7 +25,7 @@ from pathlib import Path
 
 from swarmbook.machines.images.labels import PREFIX
 from swarmbook.machines.lab.privileges import wanted_privileges
-from tools.lab import Failed, columns, interrupt
+from tools.lab import Failed, columns, interrupt, managers_for
 
 _LABEL = "swarmbook.floor"
 _WAIT_S = 300.0
@@ -87,7 +87,7 @@ class Floor:
     def __init__(self, nodes: int) -> None:
         self.name = f"floor-{secrets.token_hex(3)}"
         self.nodes = [f"n{number}" for number in range(1, nodes + 1)]
-        self.servers = self.nodes[: 3 if nodes >= 3 else 1]
+        self.servers = self.nodes[: managers_for(nodes)]
         self.consul, self.galera = newest("consul"), newest("galera")
         self.addresses: dict[str, str] = {}
 

@@ -20,6 +20,7 @@ from typing import Any
 import nbformat
 import yaml
 
+from swarmbook.base import calls
 from swarmbook.record.notebooks import step_titles
 
 __all__ = ["ROOT", "Failed", "Lab", "a_lab", "columns", "interrupt", "machine", "managers_for"]
@@ -32,8 +33,8 @@ _FINISH_UP_S = 60
 
 
 def managers_for(nodes: int) -> int:
-    """Choose three managers where there are enough nodes, else one."""
-    return 3 if nodes >= 3 else 1
+    """Choose five managers from 15 nodes on, three from three on, else one."""
+    return 5 if nodes >= 15 else 3 if nodes >= 3 else 1
 
 
 def columns(rows: Sequence[Sequence[str]], left: Sequence[int] = (0,)) -> str:
@@ -86,6 +87,8 @@ class Lab:
         (self.home / "notebooks").symlink_to(ROOT / "notebooks")
         (self.home / "params").mkdir()
         self.params = self.home / "params" / "bench.yaml"
+        #: The calls of the last command: see :mod:`swarmbook.base.calls`.
+        self.calls = self.home / "calls.jsonl"
         base = yaml.safe_load((ROOT / "params" / "lab.yaml").read_text("utf-8"))
         names = [f"sw{i}" for i in range(1, nodes + 1)]
         # The same Consul on every computer; with client agents, Debian's has to be asked for by name.
@@ -101,13 +104,14 @@ class Lab:
         program = Path(sys.executable).with_name("swarmbook")
         environment = {key: value for key, value in os.environ.items() if not key.startswith("SWARMBOOK_")}
         log = self.home / "output.txt"
+        self.calls.write_text("")
         began = time.monotonic()
         with log.open("wb") as stream:
             # In a session of its own: Ctrl-C comes to us alone, and we pass it on once.
             child = subprocess.Popen(
                 [str(program), verb, str(self.params), *options],
                 cwd=self.home,
-                env={**environment, "SWARMBOOK_HOME": str(self.home)},
+                env={**environment, "SWARMBOOK_HOME": str(self.home), calls.FILE: str(self.calls)},
                 stdin=subprocess.DEVNULL,
                 stdout=stream,
                 stderr=subprocess.STDOUT,

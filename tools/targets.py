@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from tools.bench import Size
+    from tools.bench import Measured, Size
 
 __all__ = ["Target", "targets"]
 
@@ -18,6 +18,8 @@ TO_THREE: Mapping[int, float] = {7: 1.4, 15: 3.0}
 SECOND_RUN_S: Mapping[int, float] = {3: 5.0, 7: 8.0}
 #: Seconds of a notebook beyond its steps.
 NOTEBOOK_S = 0.5
+#: Seconds for three nodes where no image is built yet; seconds by which a wait may end late.
+COLD_S, LATE_S = 90.0, 0.2
 
 
 @dataclass(frozen=True)
@@ -59,27 +61,41 @@ def obstacle(wall_s: float, least_s: float, most_s: float) -> str:
     return f"waiting: {wall_s - least_s:.1f} s, in which the cores have little to do"
 
 
-def targets(sizes: Sequence[Size]) -> list[Target]:
-    """Compare what was measured with what is aimed at."""
+def targets(sizes: Sequence[Size], cold: Measured | None = None) -> list[Target]:
+    """Compare what was measured with what is aimed at.
+
+    Args:
+        sizes: With warm images.
+        cold: A run that had to build them, if there was one.
+    """
     by = {size.nodes: size for size in sizes}
     found = [*_three(by.get(3)), *(_larger(nodes, times, by) for nodes, times in TO_THREE.items())]
-    found += [_again(size) for size in sizes]
-    costs = [
-        (cost, name, size.nodes)
-        for size in sizes
-        for run in (size.fresh, size.again)
-        for name, cost in run.costs.items()
-    ]
-    worst = max(costs, default=None)
-    found.append(
-        Target(
-            "a notebook, beyond what the hosts need",
-            f"at most {NOTEBOOK_S} s",
-            f"{worst[0]:.2f} s at most ({worst[1]}, {worst[2]} nodes)" if worst else "",
-            worst[0] <= NOTEBOOK_S if worst else None,
-        )
-    )
-    return found
+    return [*found, *map(_again, sizes), *map(_notebook, sizes), *map(_late, sizes), _cold(cold)]
+
+
+def _notebook(size: Size) -> Target:
+    costs = ((cost, name, run) for run in (size.fresh, size.again) for name, cost in run.costs.items())
+    cost, name, run = max(costs, key=lambda each: each[0])
+    others = max((each for other, each in run.costs.items() if other != name), default=0.0)
+    why = f"kernels and imports: {run.kernel_seconds + run.import_seconds:.1f} s in all; no other takes over {others:.2f} s"
+    what, met = f"a notebook beyond its steps, {size.nodes} nodes", cost <= NOTEBOOK_S
+    return Target(what, f"at most {NOTEBOOK_S} s", f"{cost:.2f} s ({name[:2]})", met, "" if met else why)
+
+
+def _late(size: Size) -> Target:
+    late = max(size.fresh.late_seconds, size.again.late_seconds)
+    why = "" if late <= LATE_S else "busy hosts: a wait rests as long as its last poll took"
+    return Target(f"last pause of a wait, {size.nodes} nodes", f"at most {LATE_S} s", f"{late:.2f} s", not why, why)
+
+
+def _cold(run: Measured | None) -> Target:
+    what, wanted = "3 nodes without images (make prune bench)", f"at most {COLD_S:.0f} s"
+    if run is None:
+        return Target(what, wanted, "", None)
+    why = obstacle(run.wall_seconds, run.bound_seconds, COLD_S)
+    if why:
+        why += f"; 01, which builds the images, takes {next(iter(run.phases.values())):.1f} s"
+    return Target(what, wanted, f"{run.wall_seconds:.1f} s", not why, why)
 
 
 def _three(size: Size | None) -> list[Target]:

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
+from swarmbook.base.calls import Call, Kind
 from swarmbook.model.record import Record
 from swarmbook.model.results import ChapterRecord, StepRecord
-from swarmbook.model.transcript import Command
-from tools.costs import AROUND, Sample, profile, read_cpu, read_sent, rows, svg
+from tools.costs import Counted, Work, critical_path, profile, svg, text
+from tools.sampler import Sample, cpu_file, read_cpu, read_sent, read_usage
 
 STAT = "cpu  100 10 50 900 30 5 5 0 0 0\ncpu0 50 5 25 450 15 2 3 0 0 0\n"
 DEV = """Inter-|   Receive                                                |  Transmit
@@ -24,42 +27,63 @@ def test_the_kernel_s_counts_are_read() -> None:
 
 
 def a_run() -> Record:
-    """Ten seconds: a step of four with a command on each of two hosts, and one of two."""
-    commands = (
-        Command("sw1", "true", 0, seconds=1.0, began=101.0),
-        Command("sw2", "true", 0, seconds=3.0, began=101.0),
-    )
-    send = StepRecord("03", "build_swarm", "Send", "completed", seconds=4.0, began=101.0, commands=commands)
+    """Ten seconds: a step of four, and one of two."""
+    send = StepRecord("03", "build_swarm", "Send", "completed", seconds=4.0, began=101.0)
     look = StepRecord("05", "verify_swarm", "Look", "completed", seconds=2.0, began=106.0)
     chapters = tuple(
         ChapterRecord(step.number, step.chapter, "completed", seconds=step.seconds, steps=(step,))
         for step in (send, look)
     )
-    return Record(Path("run"), began=100.0, seconds=10.0, chapters=chapters, commands=commands)
+    return Record(Path("run"), began=100.0, seconds=10.0, chapters=chapters)
 
 
 #: Both cores busy for the first five seconds, one of them later; 8 MB at 104.
 SAMPLES = [
-    Sample(99.0, 0.0, 0),
     Sample(100.0, 0.0, 0),
     Sample(104.0, 8.0, 8e6),
     Sample(105.0, 10.0, 8e6),
-    Sample(111.0, 16.0, 8e6),
+    Sample(110.0, 15.0, 8e6),
 ]
+CALLS = [
+    Call(Kind.LOGIN, "sw1", 101.0, 0.5),
+    Call(Kind.SSH, "sw1", 101.0, 1.0),
+    Call(Kind.SSH, "sw2", 101.0, 3.0),
+    Call(Kind.LAST_PAUSE, "", 104.0, 0.2),
+    Call(Kind.DOCKER, "sw1", 106.5, 0.5),
+]
+COUNTED = Counted(SAMPLES, {"sw1": [Sample(100.0, 50.0, 0), Sample(110.0, 55.0, 1000)]}, CALLS)
 
 
-def test_each_step_gets_what_was_counted_meanwhile() -> None:
-    found = profile(a_run(), SAMPLES, 2)
-    send, look, rest = found.costs
-    assert (send.what, send.cpu_s, send.sent, send.commands) == ("03 Send", 8.0, 6_000_000, 2)
-    assert (send.host, send.host_s) == ("sw2", 3.0), "the host that the step waited for"
-    assert (look.cpu_s, look.sent) == (2.0, 0)
-    assert (rest.what, rest.seconds, rest.cpu_s) == (AROUND, 4.0, 5.0)
-    assert (found.cpu_s, found.bound_s) == (15.0, 7.5), "with both cores busy all the time"
-    assert rows(found)[-1][:4] == ["all", "10.0", "15.0 s", "25%"]
+def test_each_step_and_each_host_gets_what_was_counted_meanwhile() -> None:
+    found = profile(a_run(), COUNTED, 2)
+    send, look = found.steps
+    assert send.work == Work(4.0, 8.0, 6_000_000, logins=1, ssh=2)
+    assert send.hosts == {"sw1": Work(1.0, 2.0, 400, logins=1, ssh=1), "sw2": Work(3.0, ssh=1)}
+    assert look.work == Work(2.0, 2.0, docker=1)
+    assert found.around.work == Work(4.0, 5.0, 2_000_000)
+    assert (found.bound_s, found.late_s) == (7.5, (0.2,))
+    assert "all 10.0 15.0 s 8.0 1 2 1 25% sw2 3.0 s" in " ".join(text(found).split())
+
+
+def test_the_critical_path_names_whom_each_step_waited_for() -> None:
+    assert critical_path(profile(a_run(), COUNTED, 2)) == [
+        "03 Send: 4.0 s, 0.0 s of them waiting; slowest host: sw2 3.0 s",
+        "around the steps: 4.0 s, 1.5 s of them waiting",
+        "05 Look: 2.0 s, 1.0 s of them waiting; slowest host: sw1 0.5 s",
+    ]
 
 
 def test_the_picture_says_it_in_words() -> None:
-    record = a_run()
-    drawn = svg(record, SAMPLES, profile(record, SAMPLES, 2), "Where the time went")
-    assert "7.5 s if all 2 always were, 2.5 s are waiting" in drawn and "sw2" in drawn
+    drawn = svg(a_run(), COUNTED, profile(a_run(), COUNTED, 2), "Where the time went")
+    assert "7.5 s if all 2 always were, 2.5 s are waiting" in drawn and "slowest host: sw2" in drawn
+
+
+@pytest.mark.parametrize(
+    ("cgroups", "file", "content"),
+    [
+        ("2:cpu,cpuacct:/docker/abc/init.scope\n0::/docker/abc\n", "cpuacct/docker/abc/cpuacct.usage", "1500000000\n"),
+        ("0::/a.slice/docker-abc.scope/init.scope\n", "a.slice/docker-abc.scope/cpu.stat", "usage_usec 1500000\n"),
+    ],
+)
+def test_a_machine_s_cpu_is_found_with_both_versions_of_cgroups(cgroups: str, file: str, content: str) -> None:
+    assert (cpu_file(cgroups, "abc"), read_usage(content)) == (Path("/sys/fs/cgroup", file), 1.5)

@@ -31,8 +31,18 @@ def test_each_target_has_its_verdict_and_a_missed_one_its_reason() -> None:
         "zero to verified, 15 nodes": "not measured",
         "second run, 3 nodes": "missed",
         "second run, 7 nodes": "met",
-        "a notebook, beyond what the hosts need": "met",
+        "a notebook beyond its steps, 3 nodes": "met",
+        "a notebook beyond its steps, 7 nodes": "met",
+        "last pause of a wait, 3 nodes": "met",
+        "last pause of a wait, 7 nodes": "met",
+        "3 nodes without images (make prune bench)": "not measured",
     }
     assert all(bool(target.why) == (target.verdict == "missed") for target in found.values())
     assert found["zero to verified, 7 nodes"].why.startswith("the cores: they are at work for 60.0 s, and 40.6 s")
     assert found["second run, 3 nodes"].why.endswith("the notebooks without any step take 4.5 s")
+
+
+def test_no_target_is_missed_without_a_reason() -> None:
+    slow = Measured(120.0, 0, 0.4, 0.6, 100.0, 70.0, {"01 provision": 80.0}, {"01 provision": 0.9}, late_seconds=0.7)
+    found = targets([Size(3, 3, slow, slow, floor_walls=(60.0,))], cold=slow)
+    assert [bool(target.why) for target in found if target.met is not None] == [True] * 6
