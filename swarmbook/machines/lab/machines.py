@@ -68,14 +68,17 @@ class Machines:
         """Return the name of a machine's container; it is also the prefix of its volume."""
         return f"swarmbook-{self.cluster}-{name}"
 
-    def all(self) -> list[Machine]:
+    def all(self, name: str = "") -> list[Machine]:
         """List the machines that are there, in whatever state.
+
+        Args:
+            name: Only this one: the engine is asked about each that is listed.
 
         Raises:
             ForeignData: A lab of the same name belongs to another folder.
         """
         found = []
-        for container in self._containers.all(self._ours, _NODE_LABEL):
+        for container in self._containers.all(self._ours, f"{_NODE_LABEL}={name}" if name else _NODE_LABEL):
             self._refuse_foreign(container.labels)
             state = MachineState.read(str(container.state))
             address = container.addresses.get(self.network, "")
@@ -276,7 +279,7 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
             where=self.container(name),
             next=f"docker exec {self.container(name)} journalctl -b -n 50",
         )
-        machine = next(m for m in self.all() if m.name == name)
+        (machine,) = self.all(name)
         ends = {port: Endpoint("127.0.0.1", outer) for port, outer in machine.ports.items()}
         key_type, key = seen.split()[:2]
         return Node(
