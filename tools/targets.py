@@ -58,7 +58,9 @@ def obstacle(wall_s: float, least_s: float, most_s: float) -> str:
         return ""
     if least_s > most_s:
         return f"the cores: they are at work for {least_s:.1f} s, and {most_s:.1f} s are wanted"
-    return f"waiting: {wall_s - least_s:.1f} s, in which the cores have little to do"
+    return (
+        f"waiting: {wall_s - least_s:.1f} s; the cores are at work for {least_s:.1f} s, and {most_s:.1f} s are wanted"
+    )
 
 
 def targets(sizes: Sequence[Size], cold: Measured | None = None) -> list[Target]:
