@@ -13,8 +13,6 @@ from swarmbook.base.errors import WaitTimeout
 
 __all__ = ["wait_for"]
 
-#: Longest rest, in seconds, after a probe that took long.
-_REST_S = 3.0
 #: Longest pause, in seconds, while a wait is young, and how long it is: after that, pauses grow with the time waited.
 _SHORT_S, _YOUNG_S = 0.2, 20.0
 
@@ -31,6 +29,7 @@ def wait_for(
     code: Code | None = None,
     first_s: float = 0.05,
     slowest_s: float = 1.0,
+    rest_s: float = 3.0,
     clock: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
 ) -> T:
@@ -49,7 +48,8 @@ def wait_for(
         next: The command to type when it does not come.
         code: What its not coming is; by default just that.
         first_s: First pause, seconds; each pause is half as long again as the one before, up to 0.2 s in the first 20 s.
-        slowest_s: Longest pause, seconds; after a probe that took longer than that, as long as the probe, up to 3 s.
+        slowest_s: Longest pause, seconds; after a probe that took longer than that, as long as the probe.
+        rest_s: Longest pause after such a probe, seconds; 0 for a probe that spares its hosts by itself.
 
     Returns:
         What the satisfied probe saw.
@@ -76,6 +76,6 @@ def wait_for(
             if isinstance(seen, str) and seen:
                 say(f"waits: {what} (now {seen})")
             # Who is slow to answer is busy: asking takes half of the time at most, so that it is not we who keep it busy.
-            rested = min(max(pause, min(now - asked, _REST_S)), left)
+            rested = min(max(pause, min(now - asked, rest_s)), left)
             sleep(rested)
             pause = min(pause * 1.5, max(first_s, _SHORT_S) * max((now - started) / _YOUNG_S, 1), slowest_s)

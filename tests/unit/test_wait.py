@@ -47,7 +47,8 @@ def test_what_comes_is_noticed_soon(comes: float) -> None:
     assert clock.now - comes <= max(0.2, 0.01 * clock.now) + 1e-9
 
 
-def test_who_is_slow_to_answer_is_asked_for_half_of_the_time_at_most() -> None:
+@pytest.mark.parametrize(("rest_s", "pauses"), [(3.0, [0.5, 2.0, 3.0]), (0, [0.05, 0.075, 0.1125])])
+def test_who_is_slow_to_answer_is_asked_for_half_of_the_time_at_most(rest_s: float, pauses: list[float]) -> None:
     clock, took = Clock(), iter([0.5, 2.0, 9.0, 0.0])
 
     def probe() -> tuple[bool, float]:
@@ -55,8 +56,8 @@ def test_who_is_slow_to_answer_is_asked_for_half_of_the_time_at_most() -> None:
         clock.now += took_now
         return took_now == 0.0, took_now
 
-    wait_for("x", probe, timeout_s=60, clock=lambda: clock.now, sleep=clock.sleep)
-    assert clock.pauses == pytest.approx([0.5, 2.0, 3.0])
+    wait_for("x", probe, timeout_s=60, rest_s=rest_s, clock=lambda: clock.now, sleep=clock.sleep)
+    assert clock.pauses == pytest.approx(pauses)
 
 
 def test_it_runs_out_with_the_last_thing_seen() -> None:

@@ -67,7 +67,7 @@ class Arrival:
         self._names, self._founder = names, founder
         self._updates = Updates() if updating else None
         self._began = time.monotonic()
-        self._due = self._began + _ASKED_S
+        self._due, self._rested = self._began + _ASKED_S, self._began
         self._members: dict[str, Member] = {}  # as they were when they were last asked
         self._states = dict.fromkeys(names, "starting")
         self._engine, self._consul = book.engine(manager), api(book, manager)
@@ -93,6 +93,7 @@ class Arrival:
                     where=", ".join(self._names),
                     next=f"swarmbook ssh {name} docker service logs --tail 40 {service_name(self._params, name)}",
                     slowest_s=0.2,
+                    rest_s=0,  # only asking the members is dear, and _settled sees to their rest
                 )
             except WaitTimeout:
                 # Initial scripts run once: one that is at work is not ended, however long it takes. It shows how far it is.
@@ -111,8 +112,14 @@ class Arrival:
         self._failures = failures
         felt: Mapping[str, Member] = {}
         # To ask a member takes a process in its container, and keeps it from getting there: first Consul, whom they tell.
-        if called_for or (not rolling and _announced(self._consul, cluster, self._names)):
+        rested = time.monotonic() >= self._rested
+        if called_for or (rested and not rolling and _announced(self._consul, cluster, self._names)):
+            begun = time.monotonic()
             felt = self._look()
+            if (
+                not called_for
+            ):  # Consul may be wrong or silent for long: asking on its word takes half of the time at most
+                self._rested = 2 * time.monotonic() - begun
         self._states.update({name: member.state for name, member in felt.items()})
         book.samples += [(time.time(), name, state) for name, state in self._states.items()]
         late = [name for name in self._names if name not in felt or not felt[name].synced or name in rolling]
