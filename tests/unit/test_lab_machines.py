@@ -56,6 +56,18 @@ def engine_with(api: Api) -> Engine:
     return Engine(SimpleNamespace(api=api, containers=listed), "this computer")
 
 
+def test_one_machine_is_waited_for_without_asking_about_all(tmp_path: Path) -> None:
+    api, asked = Api(tmp_path, [(0, b"ssh-ed25519 AAAA")]), []
+
+    def listed(filters: dict[str, list[str]], **_: object) -> list[SimpleNamespace]:
+        asked.append(filters["label"])
+        return [SimpleNamespace(attrs=api.attrs)]
+
+    engine = Engine(SimpleNamespace(api=api, containers=SimpleNamespace(list=listed)), "this computer")
+    Machines(engine, "lab", tmp_path).node("n1", 1)
+    assert asked == [["swarmbook.cluster=lab", "swarmbook.node=n1"]]
+
+
 def test_an_answer_whose_text_was_lost_is_asked_for_again(tmp_path: Path) -> None:
     """Seen under fire: the engine gave exit code 0 and no output, and a machine without a host key is none that one may talk to."""
     api = Api(tmp_path, [(3, b"ssh-ed25519 AAAA root@n1\n"), (0, b""), (0, b"ssh-ed25519 AAAA root@n1\n")])
