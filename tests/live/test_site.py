@@ -48,7 +48,7 @@ def page() -> Iterator[Any]:
 
 def pages(site: Path) -> list[str]:
     """The pages above, and the report of the run that is shown."""
-    reports = [str(path.relative_to(site)) for path in sorted(site.glob("runs/**/report.html"))[:1]]
+    reports = [f"{path.parent.relative_to(site)}/report.html" for path in sorted(site.glob("runs/**/summary.json"))[:1]]
     return [*PAGES, *reports]
 
 

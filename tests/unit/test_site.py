@@ -102,3 +102,12 @@ def test_links_of_the_built_site(tmp_path: Path, link: str, wrong: str) -> None:
     (tmp_path / "folder/index.html").write_text("")
     found = faults(tmp_path)
     assert len(found) == bool(wrong) and all(wrong in line for line in found)
+
+
+def test_a_report_may_link_to_a_run_that_is_not_shown(tmp_path: Path) -> None:
+    run, site = tmp_path / "runs" / "lab" / "2026-12-25T00-05-22Z", tmp_path / "site"
+    shutil.copytree(Path(__file__).parents[2] / KEPT, run)
+    (run / "report.html").write_text('<a href="../2026-12-25T00-04-47Z/report.html">before</a>')
+    copy([run], site)
+    (site / "run.html").touch()
+    assert faults(site) == []

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
@@ -15,6 +16,12 @@ from swarmbook.record.reader import read_record
 
 __all__ = ["copy", "place", "run_page"]
 
+#: A report's link to that of the run before it, or of the one that it resumes.
+_EARLIER = re.compile(r'href="\.\./([\w-]+)/report\.html"')
+_NOT_SHOWN = """<!doctype html>
+<html lang="en"><meta charset="utf-8"><title>An earlier run</title>
+<p>This site does not include that run. <a href="../../../run.html">See the runs that it shows.</a></p></html>
+"""
 _NONE = """# A real run
 
 This site was built without a run, so the notebooks stand here without results.
@@ -81,3 +88,9 @@ def copy(runs: Sequence[Path], site: Path) -> None:
         there = site / place(run)
         shutil.copytree(run, there)
         shutil.make_archive(str(there), "zip", run.parent, run.name)
+    # A report is part of its record and stays as it is, so its links get a page to lead to.
+    for report in [report for run in runs for report in (site / place(run)).glob("report.html")]:
+        for name in _EARLIER.findall(report.read_text("utf-8")):
+            if not (earlier := report.parent.with_name(name)).exists():
+                earlier.mkdir()
+                (earlier / "report.html").write_text(_NOT_SHOWN, "utf-8")
