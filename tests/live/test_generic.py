@@ -212,6 +212,7 @@ def test_the_whole_book(lab: Lab) -> None:
 @pytest.mark.long
 def test_login_shells_that_are_no_sh_make_no_difference(lab: Lab) -> None:
     """fish and tcsh, each with a greeting of its own: another run finds nothing to change, and files still arrive."""
+    lab.book("run").expect(0)  # `make test-long` leaves out the test above, which builds it
     shells = {"h1": "fish", "h2": "tcsh"}
     for name, shell in shells.items():
         lab.host(name).sh(
