@@ -26,6 +26,8 @@ _STARTS = 4
 _ASKED_S = 10.0
 #: ... or, if that is more, this many times what the last one took: on a busy computer it is not we who keep it busy.
 _ASKED_TIMES = 5
+#: Longest rest of the members, in seconds, while Consul says that they have come.
+_REST_S = 3.0
 
 
 def ask_members(book: Book, params: Params, names: Iterable[str]) -> dict[str, Member]:
@@ -116,10 +118,10 @@ class Arrival:
         if called_for or (rested and not rolling and _announced(self._consul, cluster, self._names)):
             begun = time.monotonic()
             felt = self._look()
-            if (
-                not called_for
-            ):  # Consul may be wrong or silent for long: asking on its word takes half of the time at most
-                self._rested = 2 * time.monotonic() - begun
+            # Consul may be wrong or silent for long: after a look on its word, the members rest as long as it took.
+            if not called_for:
+                now = time.monotonic()
+                self._rested = now + min(now - begun, _REST_S)
         self._states.update({name: member.state for name, member in felt.items()})
         book.samples += [(time.time(), name, state) for name, state in self._states.items()]
         late = [name for name in self._names if name not in felt or not felt[name].synced or name in rolling]
