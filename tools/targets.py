@@ -86,7 +86,7 @@ def _notebook(size: Size) -> Target:
 
 def _late(size: Size) -> Target:
     late = max(size.fresh.late_seconds, size.again.late_seconds)
-    why = "" if late <= LATE_S else "busy hosts: a wait rests as long as its last poll took"
+    why = "" if late <= LATE_S else "a wait pauses longer after a slow poll, and after 20 s"
     return Target(f"last pause of a wait, {size.nodes} nodes", f"at most {LATE_S} s", f"{late:.2f} s", not why, why)
 
 
