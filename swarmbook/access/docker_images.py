@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import io
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import IO
 
 from swarmbook.access.docker_api import Engine
+from swarmbook.access.docker_containers import Containers
 from swarmbook.access.docker_types import labels
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
@@ -25,6 +25,7 @@ __all__ = [
     "pull_image",
     "read_files",
     "remove_image",
+    "remove_readers",
     "tag_image",
     "untag_image",
 ]
@@ -32,6 +33,8 @@ __all__ = [
 _TAIL = 8
 #: Bytes of an archive of a file that is read out of an image.
 _MOST = 16 << 20
+#: The label of a container that is only there for its files.
+_READER = "swarmbook.image-reader"
 
 
 @dataclass(frozen=True)
@@ -126,23 +129,29 @@ def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, by
     return found
 
 
-def export_files(engine: Engine, image: str, archive: IO[bytes]) -> None:
-    """Write all files of an image as one tar archive, without running anything of it.
+def export_files(engine: Engine, image: str) -> Generator[bytes, None, None]:
+    """Yield all files of an image as one tar archive, piece by piece, without running anything of it.
 
     Args:
         engine: Where it is.
         image: Its name.
-        archive: Where to.
     """
     with _never_started(engine, image) as container, engine.asked(f"docker export {container[:12]}"):
-        archive.writelines(engine.client.api.export(container))
+        yield from engine.client.api.export(container)
+
+
+def remove_readers(engine: Engine) -> None:
+    """Remove the containers that a process left when it was killed while it read an image: they keep its layers on the disk."""
+    containers = Containers(engine)
+    for left in containers.all(_READER):
+        containers.remove(left.id, volumes=True)
 
 
 @contextlib.contextmanager
 def _never_started(engine: Engine, image: str) -> Iterator[str]:
     """Yield the id of a container that is only there for its files."""
     with engine.asked(f"docker create {image}"):
-        container = str(engine.client.api.create_container(image, ["true"])["Id"])
+        container = str(engine.client.api.create_container(image, ["true"], labels=[_READER])["Id"])
     try:
         yield container
     finally:

@@ -11,7 +11,14 @@ from dataclasses import dataclass
 from importlib.resources import files
 
 from swarmbook.access.docker_api import Engine
-from swarmbook.access.docker_images import build_image, labelled_images, remove_image, tag_image, untag_image
+from swarmbook.access.docker_images import (
+    build_image,
+    labelled_images,
+    remove_image,
+    remove_readers,
+    tag_image,
+    untag_image,
+)
 from swarmbook.access.fleet import fan_out
 from swarmbook.base.activity import doing
 from swarmbook.machines.images.bases import Base, find_base
@@ -119,6 +126,7 @@ def node_image(engine: Engine) -> str | None:
 
 def remove_images(engine: Engine) -> list[str]:
     """Remove every image that this library has built; return their names."""
+    remove_readers(engine)
     removed: list[str] = []
     for image in labelled_images(engine, LABEL):
         remove_image(engine, image)

@@ -9,10 +9,12 @@ import re
 import tarfile
 import tempfile
 from collections import Counter
+from contextlib import closing
 from typing import IO
 
 from swarmbook.access.docker_api import Engine
 from swarmbook.access.docker_images import export_files
+from swarmbook.base.border import border
 
 __all__ = ["read_sizes", "sizes_in"]
 
@@ -30,10 +32,12 @@ def sizes_in(engine: Engine, tag: str) -> list[tuple[str, int]]:
         tag: Its name.
 
     Raises:
-        WorldError: The engine does not hand out its files.
+        WorldError: The engine does not hand out its files, or the temporary folder has no room for them (``no-room-here``).
     """
-    with tempfile.TemporaryFile() as archive:
-        export_files(engine, tag, archive)
+    folder = tempfile.gettempdir()
+    with border(where=folder, next=f"df -h '{folder}'"), tempfile.TemporaryFile() as archive:
+        with closing(export_files(engine, tag)) as pieces:
+            archive.writelines(pieces)
         archive.seek(0)
         return read_sizes(archive)
 
