@@ -96,8 +96,9 @@ def test_a_swarm_is_formed_by_hand(lab: Lab) -> None:
     lab.book("run", "--to", "03").expect(0)
     for name in NODES:
         typed(lab, box("90-step2-text").script.replace("sw3", name)).expect(0)
-    typed(lab, box("03-step3-text").script).expect(0)
-    typed(lab, box("03-step4-text").script).expect(0)
+    swarm, images = (each for each in BOXES if each.cell == "03-step3-text" and each.instead)
+    typed(lab, swarm.script).expect(0)
+    typed(lab, images.script).expect(0, "Loaded image")
     lab.book("run", "--only", "03").expect(0)
     assert set(changes(lab).values()) == {0}, changes(lab)
 
