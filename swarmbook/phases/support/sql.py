@@ -19,6 +19,7 @@ from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.book.asking import ask_lately
 from swarmbook.book.book import Book
 from swarmbook.phases.support.members import endpoint_name, endpoint_service, member_name, of_service, service_name
+from swarmbook.phases.support.preconditions import require_swarm
 
 __all__ = ["VERIFIER", "VERIFY_SCHEMA", "Place", "address_of", "connect", "place_of"]
 
@@ -120,18 +121,19 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
         endpoint: A role of the endpoint's; the member's container by default.
 
     Raises:
-        OutOfOrder: None was ever started there.
+        OutOfOrder: The swarm has no such service.
         WorldError: It does not run.
     """
     host, phase = book.fleet[name], "20" if endpoint else "07"
     service = endpoint_service(book.params, endpoint) if endpoint else service_name(book.params, name)
     place = ask_lately(book, host, place_of(service))
-    if place.ended:
+    # The swarm removes the container of a service that is scaled down, so the node alone cannot tell.
+    if place.ended or (not place.address and _deployed(book, service)):
         raise WorldError(
             f"the {'member' if phase == '07' else 'endpoint'} on {host.name} does not run",
             where=host.name,
             wanted=f"a running container of the service {service}",
-            seen=place.ended,
+            seen=place.ended or "the swarm has the service, but no container of it runs there",
             next=f"swarmbook logs PARAMS {host.name}; then: "
             + ("swarmbook run PARAMS --from 07" if phase == "07" else "swarmbook run PARAMS --only 20"),
             code=Code.MEMBER_DOWN,
@@ -144,3 +146,8 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
             next="swarmbook run PARAMS --from 07" if phase == "07" else "swarmbook run PARAMS --only 20",
         )
     return place.address
+
+
+def _deployed(book: Book, service: str) -> bool:
+    script = sh("docker service inspect @{service} >/dev/null 2>&1", service=service)
+    return book.fleet[require_swarm(book)].run(script, check=False).ok
