@@ -73,7 +73,6 @@ def test_ports_that_are_closed(lab: Lab) -> None:
     lab.book("run", "--only", "01").expect(0)
 
 
-@pytest.mark.long
 def test_a_link_that_is_narrower_than_it_says(lab: Lab) -> None:
     p2 = lab.machine("p2")
     p2.sh("iptables -A INPUT -p icmp -m length --length 1451:65535 -j DROP")
@@ -152,7 +151,7 @@ def test_a_first_start_that_is_not_through_is_waited_for(lab: Lab) -> None:
         "swarmbook explain starts-yet",
     )
     running = lab.start("run", "--only", "01")
-    running.until(lambda: "Preflight" in running.said or lab.kernels())
+    running.until(lambda: "Preflight" in running.said)
     p1.sh("touch /run/cloud-init/result.json")
     running.wait().expect(0)
     p1.sh("rm -r /run/cloud-init /var/log/cloud-init-output.log")
@@ -177,7 +176,7 @@ def test_a_package_manager_that_is_at_work_is_waited_for(lab: Lab) -> None:
         "swarmbook explain packages-locked",
     )
     running = lab.start("run", "--only", "02", packages=["jq"])
-    running.until(lambda: lab.kernels())
+    running.until(lambda: "the package manager of p1 is free" in running.said)
     p1.sh("systemctl stop upgrades")
     running.wait().expect(0)
     assert p1.sh("jq --version").startswith("jq-")

@@ -107,13 +107,16 @@ def _read_listening(facts: Facts) -> Listening:
 
 
 #: One line a connection: name, address, port. What it comes to is said when it is known, so that the reader sees that something goes on.
+#: A lost packet is reported before it is sent again: both pings together outlast the silence. A later `through` overrules `split`.
 _CONNECT = """while read -r name at port; do [ -z "$name" ] || (
   why=$( { exec 3<>"/dev/tcp/$at/$port"; } 2>&1 ) && said=through || case $why in *'Connection refused'*) said=refused ;; *'timed out'*) exit ;; *) said=barred ;; esac
   echo "$said $name tcp $port" ) & done <<< "$1"
 [ -z "$2" ] || (for again in 1 2 3; do while read -r at port; do [ -z "$at" ] || echo "$4" > "/dev/udp/$at/$port"; done <<< "$2"; sleep 0.1; done) 2>/dev/null &
 command -v ping >/dev/null && while read -r name at; do [ -z "$name" ] ||
-  ( whole="ping -q -W 2 -M do -s $5 $at"  # one that was lost is sent again
-    { $whole -c 1 || $whole -c 3 -i 0.2; } >/dev/null 2>&1 && echo "through $name full 0" || echo "split $name full 0" ) & done <<< "$3"
+  ( for count in 1 3; do
+      ping -q -W 2 -M do -s $5 -c $count -i 0.2 $at >/dev/null 2>&1 && { echo "through $name full 0"; break; }
+      echo "split $name full 0"
+    done ) & done <<< "$3"
 wait"""
 
 
