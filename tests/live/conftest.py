@@ -439,9 +439,12 @@ class Lab:
     def kernels(self) -> list[int]:
         """Processes that a run of this cluster has started and that are still there."""
         mark, found = f"SWARMBOOK_LOCK_OWNER={self.name}:".encode(), []
+        home = f"SWARMBOOK_HOME={self.home}\0".encode()
         for folder in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
-                if mark in (folder / "environ").read_bytes():
+                environ = (folder / "environ").read_bytes()
+                # Of a forked kernel, /proc shows the server's environment, which is older than the lock.
+                if mark in environ or (home in environ and b"fork_server" in (folder / "cmdline").read_bytes()):
                     found.append(int(folder.name))
         return found
 

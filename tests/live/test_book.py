@@ -742,11 +742,11 @@ def test_a_node_is_added_and_only_that(lab: Lab) -> None:
                 summary = step["text"].splitlines()[0]
                 changed[notebook.name[:2]] = summary
                 assert not re.search(r"\bsw[123]: ", summary), f"{notebook.name}: {summary}"
-    assert set(changed) == {"01", "02", "03", "04", "07"}, changed
+    assert set(changed) == {"01", "02", "03", "04", "06", "07"}, changed
     node = json.loads(lab.machine("sw1").sh("docker node inspect sw4"))[0]
     assert (node["Spec"]["Role"], node["Status"]["State"]) == ("worker", "ready")
     services = lab.machine("sw4").sh("docker ps --format '{{.Label \"com.docker.swarm.service.name\"}}'").split()
-    assert sorted(services) == ["consul_client", "galera_sw4"]
+    assert sorted(services) == ["backend-overlay_anchor", "consul_client", "galera_sw4"]
     assert "btrfs" in lab.machine("sw4").sh("findmnt -n -o FSTYPE /var/lib/docker")
     for name in FOUR:
         assert wsrep(lab, name)["cluster_size"] == "4"

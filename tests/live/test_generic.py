@@ -156,7 +156,7 @@ def test_logins_that_run_nothing_are_named_for_what_they_are(lab: Lab) -> None:
         3, "h2 to answer over SSH: not within 10 s", "System is booting up", "swarmbook explain login-not-yet"
     )
     running = lab.start("run", "--only", "01")
-    running.until(lambda: "System is booting up" in running.said or lab.kernels())
+    running.until(lambda: "System is booting up" in running.said)
     h2.sh("rm /run/nologin")
     running.wait().expect(0)
     h2.sh("echo 'AllowTcpForwarding no' > /etc/ssh/sshd_config.d/00-hard.conf && systemctl reload ssh")
@@ -307,7 +307,7 @@ def test_a_host_that_is_off_is_waited_for_and_only_its_owner_starts_it(lab: Lab)
         3, "h2 to answer over SSH: not within 10 s", "only you can start", "swarmbook explain host-off"
     )
     running = lab.start("run", "--only", "01")
-    running.until(lambda: "Create the machines" in running.said or lab.kernels())
+    running.until(lambda: "Create the machines" in running.said)
     lab.host("h2").start()
     running.wait().expect(0)
 

@@ -46,6 +46,7 @@ def reached(lab: Lab, last: str) -> None:
 
 def killed(lab: Lab, run: Running) -> None:
     """Kill a run as hard as can be; nothing that it has started goes on for long."""
+    assert lab.kernels(), "the test does not see this run's kernels, so it could not miss them"
     run.process.send_signal(signal.SIGKILL)
     assert run.wait().code == -signal.SIGKILL
     until(lambda: not lab.kernels(), timeout=SOON_S, why=lambda: f"kernels left behind: {lab.kernels()}")
@@ -236,8 +237,9 @@ def test_killed_while_the_swarm_is_formed(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_full_disk(lab: Lab) -> None:
-    at(lab, "02")
+    at(lab, "03")
     n1, n2 = lab.machine("n1"), lab.machine("n2")
+    n2.sh("docker rmi -f $(docker images -q)")  # a lab's machine comes with them
     # All but 60 MB: less than the images take.
     n2.sh(
         "free=$(df --output=avail -B1M /var/lib/docker | tail -n 1); fallocate -l $((free - 60))M /var/lib/docker/ballast"
@@ -519,6 +521,7 @@ def test_a_member_that_does_not_run(lab: Lab) -> None:
         lambda: not n2.sh("docker ps -q --filter label=com.docker.swarm.service.name=galera_n2"),
         why="the member still runs",
     )
+    n2.sh("docker container prune -f")  # an earlier test may have left one that has ended
     try:
         lab.book("verify").refused(
             3, "the member on n2 does not run", "swarmbook logs PARAMS n2", "swarmbook explain member-down"
@@ -608,6 +611,7 @@ def test_destroy_leaves_the_machines_and_nothing_else(lab: Lab) -> None:
 def test_what_a_stopped_engine_held_is_kept(lab: Lab) -> None:
     """An engine that its owner had stopped before the book came: its volume is not the book's to take away."""
     at(lab, "02")
+    lab.book("destroy", "--yes").expect(0)  # an earlier test may have gone further
     n1 = lab.machine(NODES[0])
     n1.sh("systemctl start docker && docker volume create theirs && systemctl stop docker docker.socket")
     lab.book("run", "--only", "03").expect(0)
