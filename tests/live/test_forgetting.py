@@ -13,7 +13,7 @@ from collections.abc import Callable
 import pytest
 
 from .conftest import Lab, until
-from .test_use import works
+from .test_use import works, writer
 from .writer import ask
 
 pytestmark = pytest.mark.long
@@ -94,7 +94,7 @@ def test_disks_that_forget_lose_nothing_that_was_acknowledged(lab: Lab) -> None:
 
 
 def test_with_less_than_that_the_loss_is_found(lab: Lab) -> None:
-    """The same cut, while servers write their log to the disk once a second: the application misses what it was promised, and says so."""
+    """The same cut, while servers write their log to the disk once a minute: the application misses what it was promised, and says so."""
     if not lab.folder.exists():
         build(lab)
     lab.need()
@@ -102,11 +102,12 @@ def test_with_less_than_that_the_loss_is_found(lab: Lab) -> None:
     running = lab.start("use", "--seconds", "120", "--json")
     works(lab, running, 100)
     renew_the_view(lab)
-    for node in NODES:
-        lab.machine(node).sh(
-            "docker exec $(docker ps -q --filter name=galera_) mariadb -e 'SET GLOBAL innodb_flush_log_at_trx_commit = 0'"
-        )
-    works(lab, running, 300)
+    # An agent would set it back. The writer comes last: the endpoint drops it 1.5 s after its agent has stopped.
+    careless = 'kill -STOP $(pgrep -f [i]mages.galera.agent); mariadb -e "SET GLOBAL innodb_flush_log_at_timeout = 60, GLOBAL innodb_flush_log_at_trx_commit = 0"'
+    last = until(lambda: writer(lab))
+    for node in sorted(NODES, key=lambda node: node == last):
+        lab.machine(node).sh(f"docker exec $(docker ps -q --filter name=galera_) bash -ec '{careless}'")
+    works(lab, running, 10)
     power_cut(lab)
     done = running.wait()
     found = json.loads(done.out[done.out.index("{\n") :])
