@@ -466,6 +466,8 @@ def test_an_adapter_makes_every_foreign_error_ours(
         with monkeypatch.context() as patch:
             try:
                 answer = TRIALS[name](error, patch, book)
+                if inspect.isgenerator(answer):  # it asks nothing until it is read
+                    answer = list(answer)
             except SwarmbookError as caught:
                 named += 1
                 missing = [field for field in FIELDS if not getattr(caught, field)]

@@ -15,6 +15,7 @@ from typing import IO
 from swarmbook.access.docker_api import Engine
 from swarmbook.access.docker_images import export_files
 from swarmbook.base.border import border
+from swarmbook.base.words import typed
 
 __all__ = ["read_sizes", "sizes_in"]
 
@@ -35,7 +36,7 @@ def sizes_in(engine: Engine, tag: str) -> list[tuple[str, int]]:
         WorldError: The engine does not hand out its files, or the temporary folder has no room for them (``no-room-here``).
     """
     folder = tempfile.gettempdir()
-    with border(where=folder, next=f"df -h '{folder}'"), tempfile.TemporaryFile() as archive:
+    with border(where=folder, next=f"df -h {typed(folder)}"), tempfile.TemporaryFile() as archive:
         with closing(export_files(engine, tag)) as pieces:
             archive.writelines(pieces)
         archive.seek(0)
