@@ -140,11 +140,13 @@ def export_files(engine: Engine, image: str) -> Generator[bytes, None, None]:
         yield from engine.client.api.export(container)
 
 
-def remove_readers(engine: Engine) -> None:
-    """Remove the containers that a process left when it was killed while it read an image: they keep its layers on the disk."""
+def remove_readers(engine: Engine) -> list[str]:
+    """Remove the containers that a process left when it was killed while it read an image, which keep its layers on the disk; return their ids."""
     containers = Containers(engine)
-    for left in containers.all(_READER):
-        containers.remove(left.id, volumes=True)
+    left = [container.id for container in containers.all(_READER)]
+    for reader in left:
+        containers.remove(reader, volumes=True)
+    return left
 
 
 @contextlib.contextmanager

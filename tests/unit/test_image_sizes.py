@@ -59,6 +59,6 @@ def test_prune_removes_the_container_of_a_reader_that_never_finished() -> None:
     engine = Engine(client, "here")
     unfinished = export_files(engine, "image")
     next(unfinished)
-    remove_images(engine)
+    assert remove_images(engine) == [f"container {READER}"]
     assert client.containers.list.call_args.kwargs["filters"] == {"label": client.api.create_container.call_args.kwargs["labels"]}  # fmt: skip
     client.api.remove_container.assert_called_once_with(READER, v=True, force=True)

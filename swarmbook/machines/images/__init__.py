@@ -125,9 +125,8 @@ def node_image(engine: Engine) -> str | None:
 
 
 def remove_images(engine: Engine) -> list[str]:
-    """Remove every image that this library has built; return their names."""
-    remove_readers(engine)
-    removed: list[str] = []
+    """Remove every image that this library has built, and the containers left from reading one; return their names."""
+    removed = [f"container {reader}" for reader in remove_readers(engine)]
     for image in labelled_images(engine, LABEL):
         remove_image(engine, image)
         removed += image.names
