@@ -64,7 +64,7 @@ test-live: $(DEV) $(BOOK) ## labs, disks, a browser: what shows each kind of thi
 	@$(PYTEST) -n $(AT_ONCE) --dist loadfile -m 'not long' tests/live --ignore=tests/live/test_main_job.py --durations=20
 
 .PHONY: test-long
-test-long: $(DEV) $(BOOK) ## the other live tests, which show more of the same, and a sample of the fire: each night, say; three hours, as root
+test-long: $(DEV) $(BOOK) ## the other live tests, which show more of the same, and a sample of the fire: each night, say; over two hours, as root
 	@tools/needs.sh root restic ssh sshd ps docker mmdebstrap linux.uml mkfs.ext4 cc chromium mariadb sysbench mydumper pt-table-checksum npm rclone
 	@$(PYTEST) -n $(AT_ONCE) --dist loadfile -m long tests/live --ignore=tests/live/test_standby.py --durations=20
 	@# Alone: its two clusters beside a third bring two cores to load 100, and no writer answers in time.
