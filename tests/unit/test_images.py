@@ -21,9 +21,12 @@ from swarmbook.machines import images
 from swarmbook.machines.images import Recipe, bases, carries, ensure_image
 from swarmbook.machines.images.contents import installed_packages, pack, read_contents, unpack
 from swarmbook.machines.images.pins import pin, pinned, recipe_of
+from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.phases.support import images as delivery
 from swarmbook.phases.support.images import ensure_images, image_of
+
+from .doubles import Host
 
 IMAGES = ["consul", "galera", "node"]
 CONTENT = "ab" * 32
@@ -120,6 +123,14 @@ def sent(monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, tuple[str, ...], li
     return calls
 
 
+def passed_on(book: Any, tags: list[str], giver: str, takers: list[str]) -> list[str]:
+    """A relay that reaches every node."""
+    engines = book.engines()
+    for name in takers:
+        engines[name].content |= {tag: engines[giver].content[tag] for tag in tags}
+    return []
+
+
 def test_another_computer_takes_the_image_from_a_node_and_builds_none(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any]
 ) -> None:
@@ -151,17 +162,49 @@ def test_an_image_that_nobody_has_any_more_is_built_and_named_as_the_clusters(
     monkeypatch.setattr(delivery, "local_engine", lambda: None)
     monkeypatch.setattr(delivery, "ensure_engine", lambda: here)
     monkeypatch.setattr(delivery, "ensure_image", lambda engine, recipe: (f"{recipe.tag}-{CONTENT[:12]}", True))
-
-    def relay(_: Any, tags: list[str], giver: str, takers: list[str]) -> list[str]:
-        for name in takers:
-            engines[name].content |= {tag: engines[giver].content[tag] for tag in tags}
-        return []
-
-    monkeypatch.setattr(delivery, "relay", relay)
+    monkeypatch.setattr(delivery, "relay", passed_on)
     monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
     ensure_images(book, {"sw1": ["consul"], "sw2": ["consul"]})
     assert sent == [("this computer", (f"{bare}-{CONTENT[:12]}",), ["sw1"])]
     assert image_of(book, "consul") == f"{bare}-{CONTENT[:12]}"
+
+
+@pytest.mark.parametrize(
+    ("has_it", "lacking", "sent_to", "removes_it"),
+    [
+        pytest.param(True, ["sw2", "sw3"], [], False, id="new nodes"),
+        pytest.param(True, ["sw3"], [], False, id="one new node"),
+        pytest.param(False, ["sw1", "sw2", "sw3"], ["sw1"], False, id="a new cluster"),
+        pytest.param(False, ["sw2", "sw3"], ["sw1"], True, id="the manager runs none"),
+        pytest.param(False, ["sw3"], ["sw3"], False, id="one node alone runs it"),
+    ],
+)
+def test_an_image_leaves_this_computer_once_at_most(
+    monkeypatch: pytest.MonkeyPatch,
+    sent: list[Any],
+    has_it: bool,
+    lacking: list[str],
+    sent_to: list[str],
+    removes_it: bool,
+) -> None:
+    """The manager is sw1. Steps name only the nodes that lack an image."""
+    tag = f"{Recipe('galera', 'a').tag}-{CONTENT[:12]}"
+    engines = {
+        name: FakeEngine(name, {tag: CONTENT} if has_it and name == "sw1" else {}) for name in ("sw1", "sw2", "sw3")
+    }
+    manager = Host("sw1")
+    book: Any = SimpleNamespace(
+        engines=lambda: engines,
+        node=lambda _: SimpleNamespace(here=False),
+        fleet={"sw1": manager},
+        transcript=Transcript(),
+    )
+    monkeypatch.setattr(delivery, "_sources", lambda *_: {"galera": (tag, FakeEngine("this computer", {tag: CONTENT}))})
+    monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
+    monkeypatch.setattr(delivery, "relay", passed_on)
+    ensure_images(book, {name: ["galera"] for name in lacking})
+    assert [node for _, _, nodes in sent for node in nodes] == sent_to
+    assert manager.ran == ([f"docker rmi {tag} >/dev/null"] if removes_it else [])
 
 
 def test_a_node_that_shows_other_bytes_under_the_tag_is_named(

@@ -32,6 +32,8 @@ __all__ = [
     "nodes_without_image",
 ]
 
+#: Tags of images that travel together, so that the layers which they share come once.
+_Archive = tuple[str, ...]
 #: MiB that are free where an engine keeps its data.
 _FREE_MIB: Probe[int] = Probe(
     sh("df --output=avail -B1M @{at} | tail -n 1 | as free", at=MOUNT_POINT),
@@ -149,14 +151,15 @@ def ensure_images(book: Book, wanted: Mapping[str, Iterable[str]]) -> None:
     sources = _sources(book, names, engines)
     tags = {name: tag for name, (tag, _) in sources.items()}
     lacking = missing_images(engines, {node: [tags[name] for name in images] for node, images in wanted.items()})
-    # Nodes that lack the same are sent one archive, in which layers that images share come once.
     for source in dict.fromkeys(engine for _, engine in sources.values()):
         has = {tag for tag, engine in sources.values() if engine is source}
-        from_here = {node: tuple(tag for tag in tags if tag in has) for node, tags in lacking.items()}
-        for archive in dict.fromkeys(tags for tags in from_here.values() if tags):
-            nodes = [node for node, tags in from_here.items() if tags == archive]
-            have = [node for node, images in wanted.items() if {*archive} <= {tags[name] for name in images} - {*lacking[node]}]  # fmt: skip
-            _send(book, source, archive, nodes, engines, have)
+        left = {node: archive for node in lacking if (archive := tuple(tag for tag in lacking[node] if tag in has))}
+        # To a machine on this computer there is no line to spare, only cores.
+        here = all(book.node(node).here for node in left)
+        if not here and len(engines) > 1:
+            left = _through_manager(book, source, left, engines)
+        for archive, nodes in _alike(left).items():
+            _sent(book, source, archive, nodes, engines, packed=not here)
     still = {node: tags for node, tags in missing_images(engines, lacking).items() if tags}
     if still:
         seen = "; ".join(f"{node}: {' '.join(tags)}" for node, tags in still.items())
@@ -168,28 +171,29 @@ def ensure_images(book: Book, wanted: Mapping[str, Iterable[str]]) -> None:
         )
 
 
-def _send(
-    book: Book,
-    source: Engine,
-    archive: Sequence[str],
-    nodes: Sequence[str],
-    engines: Mapping[str, Engine],
-    have: Sequence[str],
-) -> None:
-    """Send images to all that lack them; over a line to other places once, where a manager of the swarm can pass them on."""
-    # To a machine on this computer there is no line to spare, only cores.
-    here = all(book.node(node).here for node in nodes)
-    if here or (len(nodes) == 1 and not have):
-        _sent(book, source, archive, nodes, engines, packed=not here)
-        return
-    left, manager = list(nodes), require_swarm(book)
-    if manager in left:
-        _sent(book, source, archive, [manager], engines, packed=True)
-        left.remove(manager)
-    if left and (manager in nodes or manager in have):
-        left = relay(book, archive, manager, left)
-    if left:
-        _sent(book, source, archive, left, engines, packed=True)
+def _alike(lacking: Mapping[str, _Archive]) -> dict[_Archive, list[str]]:
+    """Group the nodes that lack the same images."""
+    return {archive: [node for node in lacking if lacking[node] == archive] for archive in lacking.values()}
+
+
+def _through_manager(
+    book: Book, source: Engine, lacking: Mapping[str, _Archive], engines: Mapping[str, Engine]
+) -> dict[str, _Archive]:
+    """Send a manager of the swarm what the nodes lack, unless it has it, and let it pass that on; return what is still lacking."""
+    manager = require_swarm(book)
+    needed = dict.fromkeys(tag for archive in lacking.values() for tag in archive)
+    new = missing_images(engines, {manager: needed})[manager]
+    if new and len(lacking) == 1:  # the way round would save nothing
+        return dict(lacking)
+    if new:
+        _sent(book, source, new, [manager], engines, packed=True)
+    takers = _alike({node: archive for node, archive in lacking.items() if node != manager})
+    try:
+        return {node: archive for archive, nodes in takers.items() for node in relay(book, archive, manager, nodes)}
+    finally:
+        # The plan did not give it these.
+        if lent := [tag for tag in new if tag not in lacking.get(manager, ())]:
+            book.fleet[manager].run(sh("docker rmi @{lent} >/dev/null", lent=lent), check=False)
 
 
 def _sent(
