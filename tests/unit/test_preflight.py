@@ -169,6 +169,14 @@ def test_what_was_not_tried_is_not_said_to_be_reached() -> None:
         assert row.ok and row.seen.startswith(f"{tried} of {ALL} reached; the others not tried")
 
 
+def test_an_mtu_that_was_not_tried_has_a_row_that_says_so() -> None:
+    found = rows({**HEARD, "s1": Heard({}, {}, 1500, {"s2": ALL})})
+    assert {check.host: check.seen for check in found if check.name == "MTU to the others"} == {
+        "s1": "not tried to 1 of 1 node: ping is missing, or too slow to answer",
+        "s2": "1500 bytes, to 1 node",
+    }
+
+
 def test_a_wall_that_does_not_know_a_new_node_yet_is_no_failure() -> None:
     """01 comes before 03, which tells the walls: the ports of the others are tried for nothing until then."""
     shut = {**HEARD, "s1": Heard({"s2": (Port("tcp", 2377, "swarm"),)}, {}, 1500, {"s2": ALL})}

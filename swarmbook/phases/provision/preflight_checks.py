@@ -301,13 +301,19 @@ def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Heard, late
             code=Code.PORTS_CLOSED,
         )
     ]
-    if heard.full:
+    if others:
+        unknown = [name for name in others if name not in heard.full]
+        passes = f"{heard.mtu} bytes, to {many(len(others), 'node')}"
+        if unknown:
+            passes = (
+                f"not tried to {len(unknown)} of {many(len(others), 'node')}: ping is missing, or too slow to answer"
+            )
         rows.append(
             _row(
                 node,
                 "MTU to the others",
                 f"{heard.mtu} bytes pass whole",
-                f"not to {', '.join(split)}" if split else f"{heard.mtu} bytes, to {many(len(heard.full), 'node')}",
+                f"not to {', '.join(split)}" if split else passes,
                 not split or 0 < params.overlay_mtu < heard.mtu - 50,
                 "fix the MTU of a link on the way, or set overlay_mtu to what passes less 50",
                 code=Code.PACKETS_TOO_LARGE,
