@@ -350,6 +350,22 @@ def test_the_last_one_that_ran_goes_on_alone_and_the_others_join(lab: Lab) -> No
 
 
 @pytest.mark.long
+def test_a_swarm_without_a_leader_is_not_taken_for_an_empty_one(lab: Lab) -> None:
+    """After a restart the last manager knows neither the overlay nor a service. The error's command brings a leader back."""
+    lab.need()
+    for node in NODES[1:]:
+        lab.machine(node).sh("systemctl stop docker docker.socket")
+    lab.machine("r1").sh("systemctl restart docker && docker container prune -f")
+    try:
+        for phase in ("06", "07", "08"):
+            lab.book("run", "--only", phase).refused(3, "the swarm has no leader", "swarmbook run PARAMS --to 03")
+    finally:
+        lab.book("run", "--to", "03").expect(0)
+    lab.book("recover").expect(0)
+    all_serve(lab)
+
+
+@pytest.mark.long
 def test_the_only_member_survives_every_stop(make_lab: Callable[..., Lab]) -> None:
     lab = make_lab(["r1"], swarm_managers=1, lab_disk_gb=3, mariadb_port=SQL, wait_timeout=240)
     lab.book("run").expect(0)

@@ -16,7 +16,7 @@ from swarmbook.phases.overlay.pings import Carried, Pair
 from swarmbook.phases.overlay.places import Place, anchor_stack, from_place, standing
 from swarmbook.phases.overlay.step import network_named
 from swarmbook.phases.support import stack
-from swarmbook.phases.support.preconditions import require_swarm
+from swarmbook.phases.support.preconditions import require_leader, require_swarm
 
 __all__ = ["pending", "reach"]
 
@@ -43,6 +43,7 @@ def reach(book: Book) -> CheckTable:
     found = ask_lately(book, book.fleet[manager], network_named(book.params.overlay_network))
     engine = book.engine(manager)
     if found is None or not stack.specs(engine, anchor_stack(found.name)):
+        require_leader(book, manager)
         what = f"no anchor in the network {found.name}" if found else f"no network {book.params.overlay_network}"
         raise OutOfOrder(
             f"run the steps before first: {what}",

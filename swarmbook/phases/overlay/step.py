@@ -20,7 +20,7 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.phases.support import stack
 from swarmbook.phases.support.esp import HAS_ESP
-from swarmbook.phases.support.preconditions import require_swarm
+from swarmbook.phases.support.preconditions import require_leader, require_swarm
 
 __all__ = ["Network", "Overlay", "create", "network_named"]
 
@@ -129,6 +129,8 @@ class Create(Step[Overlay, Network]):
         mtu = {name: found for name, (_, found, _) in seen.items()}
         esp = {name: found for name, (_, _, found) in seen.items()}
         network = ask_lately(book, book.fleet[manager], network_named(book.params.overlay_network))
+        if network is None:
+            require_leader(book, manager)
         return Overlay(routes, mtu, network, esp)
 
     def want(self, book: Book, seen: Overlay) -> Network:

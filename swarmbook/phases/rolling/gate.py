@@ -24,11 +24,14 @@ __all__ = ["pass_gate", "swarm_manager"]
 def _short(cluster: str) -> Probe[list[str]]:
     """Ask which services lack a task: also those of another database, whose member may be the one too many."""
     script = sh(
-        "docker service ls --filter @{label} --format '{{.Replicas}} {{.Name}}' | as services",
+        """found=$(docker service ls --filter @{label} --format '{{.Replicas}} {{.Name}}') || echo yes | as failed
+echo "$found" | as services""",
         label=f"label={stack.CLUSTER_LABEL}={cluster}",
     )
 
     def read(facts: Mapping[str, Sequence[str]]) -> list[str]:
+        if "failed" in facts:
+            return ["the manager cannot list the services"]
         found = [line(each) for each in facts["services"] if each]
         return [each for each in found if len(set(each.split()[0].split("/"))) > 1]
 

@@ -148,7 +148,7 @@ class _Leaving:
         # The swarm starts it again where the label says so.
         self._book.fleet[self._manager].run(
             sh(
-                "id=$(docker node ls -q --filter @{filter}); "
+                "id=$(docker node ls -q --filter @{filter}) || exit 1; "
                 '[ -z "$id" ] || docker node update --label-rm consul $id >/dev/null',
                 filter=f"node.label=name={name}",
             )
@@ -220,11 +220,13 @@ class _Leaving:
 
     def _forget(self, id: str) -> None:
         """Remove a node's entry. It has left, and the swarm would take a minute to see that; raft takes a moment to let it go."""
+        script = sh(
+            'exec 2>&1; ids=$(docker node ls -q) || exit 1; echo "$ids" | grep -q @{id} || exit 0; docker node rm --force @{id}',
+            id=id,
+        )
 
         def look() -> tuple[bool, str]:
-            done = self._book.fleet[self._manager].run(
-                sh("docker node ls -q | grep -q @{id} || exit 0; docker node rm --force @{id} 2>&1", id=id), check=False
-            )
+            done = self._book.fleet[self._manager].run(script, check=False)
             return done.ok, done.stdout.strip()
 
         self._wait("the swarm forgets a node that has left", look, self._manager, "docker node ls")

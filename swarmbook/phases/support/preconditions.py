@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from swarmbook.access.commands import sh
-from swarmbook.access.probe import Facts, Probe, container_id
+from swarmbook.access.probe import Facts, Probe, container_id, line
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import OutOfOrder, UsageError
+from swarmbook.base.errors import OutOfOrder, UsageError, WorldError
 from swarmbook.book.asking import ask_lately
 from swarmbook.book.book import Book
 from swarmbook.model.health import SwarmState
 from swarmbook.params import Params
 
-__all__ = ["labs_only", "require_consul", "require_swarm"]
+__all__ = ["labs_only", "no_leader", "require_consul", "require_leader", "require_swarm"]
 
 
 def _part(facts: Facts) -> tuple[SwarmState, bool]:
@@ -23,10 +23,15 @@ def _part(facts: Facts) -> tuple[SwarmState, bool]:
 _PART: Probe[tuple[SwarmState, bool]] = Probe(
     sh("docker info --format '{{.Swarm.LocalNodeState}} {{.Swarm.ControlAvailable}}' 2>/dev/null | as part"), _part
 )
+#: What a manager says if it cannot list the swarm's nodes; None if it can.
+_LEADERLESS: Probe[str | None] = Probe(
+    sh('said=$(docker node ls -q 2>&1) || echo "$said" | as failed'),
+    lambda facts: line(" ".join(facts["failed"])) if "failed" in facts else None,
+)
 #: Ids of the containers of Consul's stack on a node.
 _AGENTS: Probe[tuple[str, ...]] = Probe(
     sh("docker ps -q --filter label=com.docker.stack.namespace=consul | as agents"),
-    lambda facts: tuple(container_id(line) for line in facts["agents"] if line),
+    lambda facts: tuple(container_id(each) for each in facts["agents"] if each),
 )
 
 
@@ -82,6 +87,36 @@ def require_swarm(book: Book) -> str:
             next="swarmbook run PARAMS --from 03",
         )
     return manager
+
+
+def no_leader(manager: str, said: str) -> WorldError:
+    """Return the error for a manager that cannot list the swarm's nodes.
+
+    Args:
+        manager: Its name.
+        said: What its engine answered.
+    """
+    return WorldError(
+        "the swarm has no leader: too many managers are gone",
+        where=manager,
+        wanted="a majority of the managers",
+        seen=said,
+        next="start the managers that are down: swarmbook run PARAMS --to 03; then: swarmbook status PARAMS",
+    )
+
+
+def require_leader(book: Book, manager: str) -> None:
+    """Make sure that the swarm has a leader, before believing that it lacks a network or a service: without one, a manager finds none.
+
+    Args:
+        book: The open book.
+        manager: The one that found none.
+
+    Raises:
+        WorldError: It has no leader.
+    """
+    if (said := book.fleet[manager].ask(_LEADERLESS, quiet=True)) is not None:
+        raise no_leader(manager, said)
 
 
 def require_consul(book: Book) -> None:

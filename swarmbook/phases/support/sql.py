@@ -19,7 +19,7 @@ from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.book.asking import ask_lately
 from swarmbook.book.book import Book
 from swarmbook.phases.support.members import endpoint_name, endpoint_service, member_name, of_service, service_name
-from swarmbook.phases.support.preconditions import require_swarm
+from swarmbook.phases.support.preconditions import require_leader, require_swarm
 
 __all__ = ["VERIFIER", "VERIFY_SCHEMA", "Place", "address_of", "connect", "place_of"]
 
@@ -122,7 +122,7 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
 
     Raises:
         OutOfOrder: The swarm has no such service.
-        WorldError: It does not run.
+        WorldError: It does not run, or the swarm has no leader.
     """
     host, phase = book.fleet[name], "20" if endpoint else "07"
     service = endpoint_service(book.params, endpoint) if endpoint else service_name(book.params, name)
@@ -148,6 +148,13 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
     return place.address
 
 
+def _there(service: str) -> Probe[bool]:
+    """Ask whether the swarm has a service."""
+    script = sh("docker service inspect --format '{{.ID}}' @{service} 2>/dev/null | as found", service=service)
+    return Probe(script, lambda facts: any(facts["found"]))
+
+
 def _deployed(book: Book, service: str) -> bool:
-    script = sh("docker service inspect @{service} >/dev/null 2>&1", service=service)
-    return book.fleet[require_swarm(book)].run(script, check=False).ok
+    manager = require_swarm(book)
+    require_leader(book, manager)
+    return book.fleet[manager].ask(_there(service))

@@ -16,6 +16,7 @@ from swarmbook.book.book import Book
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
 from swarmbook.phases.support.autolock import key_is_kept
+from swarmbook.phases.support.preconditions import no_leader
 from swarmbook.phases.swarm.probe import LISTING, LOCAL, NOT_INSTALLED, Local
 
 __all__ = ["IN_RAFT", "Swarm", "gone", "late", "listed", "observe", "read"]
@@ -154,13 +155,7 @@ def listed(book: Book, manager: str) -> tuple[SwarmNode, ...]:
     with contextlib.suppress(WaitTimeout):
         wait_for("the swarm has a leader that knows its nodes", known, timeout_s=_ELECTED_S, where=manager)
     if isinstance(found, str):
-        raise WorldError(
-            "the swarm has no leader: too many managers are gone",
-            where=manager,
-            wanted="a majority of the managers",
-            seen=found,
-            next="start the managers that are down: swarmbook run PARAMS --only 01; then: swarmbook status PARAMS",
-        )
+        raise no_leader(manager, found)
     return found
 
 
