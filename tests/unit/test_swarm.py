@@ -18,6 +18,7 @@ from swarmbook.phases.support.preconditions import require_swarm
 from swarmbook.phases.swarm import nodes_table, state
 from swarmbook.phases.swarm.probe import NOT_INSTALLED, Local
 from swarmbook.phases.swarm.state import listed, observe
+from swarmbook.phases.swarm.step import form
 
 from .doubles import Fleet, Host
 
@@ -67,6 +68,13 @@ def test_a_leader_that_was_just_elected_is_given_the_time_to_hear_of_its_nodes()
     asked = Host("sw2", "The swarm does not have a leader.", (node("sw2"), node("sw3", "unknown")), heard)
     one = SimpleNamespace(fleet=Fleet(sw2=asked), ready=lambda: ["sw2", "sw3"])
     assert listed(cast(Any, one), "sw2") == heard and len(asked.asked) == 3
+
+
+def test_a_swarm_that_was_electing_when_it_was_asked_is_not_founded_again() -> None:
+    electing = Local(SwarmState.PENDING, "id-sw1", manager=True, error="The swarm does not have a leader.")
+    elected = Local(SwarmState.ACTIVE, "id-sw1", manager=True, swarm="s" * 25, heartbeat_s=20)
+    one: Any = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", (node("sw1"),), electing, elected)), ready=lambda: ["sw1"])
+    assert form.plan(Params(nodes=["sw1"], swarm_managers=1), state.read(one, {"sw1": electing})) == []
 
 
 def test_a_swarm_that_elects_none_is_said_to_have_none(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -114,6 +114,8 @@ def read(book: Book, local: Mapping[str, Local]) -> Swarm:
             )
         return Swarm(local)
     nodes = {node.id: node for node in listed(book, manager)}
+    if not local[manager].swarm:
+        local = {**local, manager: _after_election(book, manager)}
     foreign = [name for name, seen in local.items() if seen.state is SwarmState.ACTIVE and seen.id not in nodes]
     if foreign:
         raise ForeignData(
@@ -126,6 +128,19 @@ def read(book: Book, local: Mapping[str, Local]) -> Swarm:
     seen = local[manager]
     key = seen.autolock and key_is_kept(book, manager)
     return Swarm(local, nodes, seen.swarm, seen.autolock, seen.heartbeat_s, key)
+
+
+def _after_election(book: Book, manager: str) -> Local:
+    """Ask a manager again: without a leader it knew neither the swarm's id nor its settings, as if there were no swarm."""
+    seen = Local()
+
+    def knows() -> tuple[bool, str]:
+        nonlocal seen
+        seen = book.fleet[manager].ask(LOCAL)
+        return bool(seen.swarm), seen.error
+
+    wait_for("the manager knows its swarm", knows, timeout_s=_ELECTED_S, where=manager, next="swarmbook status PARAMS")
+    return seen
 
 
 def listed(book: Book, manager: str) -> tuple[SwarmNode, ...]:
