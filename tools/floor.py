@@ -169,12 +169,17 @@ class Floor:
     def database(self) -> None:
         """Found the database, and let the other members join, one after the other."""
         for number, node in enumerate(self.nodes):
-            peers = "g1" if number else ""
+            # By its address: with seven nodes, one of them often never resolved the founder's name.
+            peers = self.on(self.nodes[0], "docker exec g1 hostname -i") if number else ""
             # A joiner may fail, and come in at its second start; without this the whole measurement would be lost.
             run = f"docker run -d --restart=on-failure --network=db --name=g{number + 1} --hostname=g{number + 1} --entrypoint=bash {self.galera} -s"
             # The script by an argument: what is read from stdin ends with it.
             self.on(node, f"{run.removesuffix(' -s')} -c \"$(cat)\" galera '{peers}'", given=_GALERA)
-            self.until(node, f"docker exec g{number + 1} mariadb -Ne \"SHOW STATUS LIKE 'wsrep_local_state_comment'\"", "Synced")  # fmt: skip
+            state = f"docker exec g{number + 1} mariadb -Ne \"SHOW STATUS LIKE 'wsrep_local_state_comment'\""
+            try:
+                self.until(node, state, "Synced")
+            except Failed:
+                raise Failed(f"the member on {node}", 1, self.on(node, f"docker logs g{number + 1} 2>&1")) from None
 
     def end(self) -> None:
         """Take it all away."""
