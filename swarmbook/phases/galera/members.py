@@ -177,6 +177,7 @@ def nobody_serves(members: Mapping[str, Member]) -> WorldError:
     )
 
 
+#: The log comes after the state: if a member is found Synced, its log says how it got there.
 _SCRIPT = """
 d=@{folder}
 { [ -d "$d" ] && echo folder; [ -d "$d/data/mysql" ] || [ -e "$d/data/ibdata1" ] && echo data
@@ -189,8 +190,8 @@ running=$(echo "$found" | grep -E '^[^ ]+ (running|paused) ' | head -n 1)
 c=${running%% *}
 [ -n "$c" ] || { { @!{holder}; } | as port; exit 0; }
 echo "$running" | sed 's/.*(\\(.*\\))$/\\1/' | as running
-docker logs --timestamps "$c" 2>&1 | head -n 800 | grep -E @{milestones} | cut -c1-180 | as log
 docker exec "$c" galera-status 2>/dev/null | as wsrep
+docker logs --timestamps "$c" 2>&1 | head -n 800 | grep -E @{milestones} | cut -c1-180 | as log
 [ ! -e "$d/bootstrap.used" ] || [ -e "$d/bootstrapped" ] || docker exec "$c" galera-script 2>/dev/null | as script
 """
 
