@@ -60,7 +60,7 @@ def test_the_manager_alone_is_sent_them_and_gives_them_to_new_hosts(lab: Lab) ->
     assert sent_images(lab, 9) == []
 
 
-def test_nine_hosts_are_sent_no_more_than_three(lab: Lab) -> None:
+def test_of_nine_hosts_the_manager_alone_is_sent_them(lab: Lab) -> None:
     remove_images(lab)
     assert sent_images(lab, 9) == ["d1"]
 
