@@ -207,6 +207,18 @@ def test_an_image_leaves_this_computer_once_at_most(
     assert manager.ran == ([f"docker rmi {tag} >/dev/null"] if removes_it else [])
 
 
+def test_a_manager_is_not_lent_what_comes_from_a_worker(monkeypatch: pytest.MonkeyPatch, sent: list[Any]) -> None:
+    tag = f"{Recipe('galera', 'a').tag}-{CONTENT[:12]}"
+    engines = {name: FakeEngine(name) for name in ("sw1", "sw3", "sw4")} | {"sw2": FakeEngine("sw2", {tag: CONTENT})}
+    book: Any = SimpleNamespace(
+        engines=lambda: engines, node=lambda _: SimpleNamespace(here=False), transcript=Transcript()
+    )
+    monkeypatch.setattr(delivery, "_sources", lambda *_: {"galera": (tag, engines["sw2"])})
+    monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
+    ensure_images(book, {"sw3": ["galera"], "sw4": ["galera"]})
+    assert sent == [("sw2", (tag,), ["sw3", "sw4"])]
+
+
 def test_a_node_that_shows_other_bytes_under_the_tag_is_named(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

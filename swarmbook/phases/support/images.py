@@ -185,6 +185,10 @@ def _through_manager(
     new = missing_images(engines, {manager: needed})[manager]
     if new and len(lacking) == 1:  # the way round would save nothing
         return dict(lacking)
+    lent = [tag for tag in new if tag not in lacking.get(manager, ())]
+    # A worker's archive may hold other images too, so a manager is not given one that it does not need.
+    if lent and any(source is engine for engine in engines.values()):
+        return dict(lacking)
     if new:
         _sent(book, source, new, [manager], engines, packed=True)
     takers = _alike({node: archive for node, archive in lacking.items() if node != manager})
@@ -192,7 +196,7 @@ def _through_manager(
         return {node: archive for archive, nodes in takers.items() for node in relay(book, archive, manager, nodes)}
     finally:
         # The plan did not give it these.
-        if lent := [tag for tag in new if tag not in lacking.get(manager, ())]:
+        if lent:
             book.fleet[manager].run(sh("docker rmi @{lent} >/dev/null", lent=lent), check=False)
 
 
