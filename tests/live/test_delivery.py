@@ -65,7 +65,7 @@ def test_of_nine_hosts_the_manager_alone_is_sent_them(lab: Lab) -> None:
     assert sent_images(lab, 9) == ["d1"]
 
 
-def test_a_manager_without_a_member_passes_its_image_on_and_does_not_keep_it(lab: Lab) -> None:
+def test_a_manager_without_a_member_passes_its_image_on_and_keeps_it(lab: Lab) -> None:
     remove_images(lab)
     assert sent_images(lab, 9, galera_nodes=NODES[2:]) == ["d1"]
-    assert [node for node in NODES if lab.host(node).sh("docker images -q '*/swarmbook/galera'")] == NODES[2:]
+    assert [node for node in NODES if lab.host(node).sh("docker images -q '*/swarmbook/galera'")] == ["d1", *NODES[2:]]

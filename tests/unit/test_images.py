@@ -25,8 +25,7 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.phases.support import images as delivery
 from swarmbook.phases.support.images import ensure_images, image_of
-
-from .doubles import Host
+from swarmbook.phases.swarm.delivery import deliver
 
 IMAGES = ["consul", "galera", "node"]
 CONTENT = "ab" * 32
@@ -170,13 +169,12 @@ def test_an_image_that_nobody_has_any_more_is_built_and_named_as_the_clusters(
 
 
 @pytest.mark.parametrize(
-    ("has_it", "lacking", "sent_to", "removes_it"),
+    ("has_it", "lacking", "sent_to"),
     [
-        pytest.param(True, ["sw2", "sw3"], [], False, id="new nodes"),
-        pytest.param(True, ["sw3"], [], False, id="one new node"),
-        pytest.param(False, ["sw1", "sw2", "sw3"], ["sw1"], False, id="a new cluster"),
-        pytest.param(False, ["sw2", "sw3"], ["sw1"], True, id="the manager runs none"),
-        pytest.param(False, ["sw3"], ["sw3"], False, id="one node alone runs it"),
+        pytest.param(True, ["sw2", "sw3"], [], id="new nodes"),
+        pytest.param(True, ["sw3"], [], id="one new node"),
+        pytest.param(False, ["sw1", "sw2", "sw3"], ["sw1"], id="a new cluster"),
+        pytest.param(False, ["sw3"], ["sw3"], id="one node alone runs it"),
     ],
 )
 def test_an_image_leaves_this_computer_once_at_most(
@@ -185,18 +183,16 @@ def test_an_image_leaves_this_computer_once_at_most(
     has_it: bool,
     lacking: list[str],
     sent_to: list[str],
-    removes_it: bool,
 ) -> None:
     """The manager is sw1. Steps name only the nodes that lack an image."""
     tag = f"{Recipe('galera', 'a').tag}-{CONTENT[:12]}"
     engines = {
         name: FakeEngine(name, {tag: CONTENT} if has_it and name == "sw1" else {}) for name in ("sw1", "sw2", "sw3")
     }
-    manager = Host("sw1")
     book: Any = SimpleNamespace(
         engines=lambda: engines,
         node=lambda _: SimpleNamespace(here=False),
-        fleet={"sw1": manager},
+        params=Params(swarm_managers=1),
         transcript=Transcript(),
     )
     monkeypatch.setattr(delivery, "_sources", lambda *_: {"galera": (tag, FakeEngine("this computer", {tag: CONTENT}))})
@@ -204,19 +200,29 @@ def test_an_image_leaves_this_computer_once_at_most(
     monkeypatch.setattr(delivery, "relay", passed_on)
     ensure_images(book, {name: ["galera"] for name in lacking})
     assert [node for _, _, nodes in sent for node in nodes] == sent_to
-    assert manager.ran == ([f"docker rmi {tag} >/dev/null"] if removes_it else [])
 
 
-def test_a_manager_is_not_lent_what_comes_from_a_worker(monkeypatch: pytest.MonkeyPatch, sent: list[Any]) -> None:
-    tag = f"{Recipe('galera', 'a').tag}-{CONTENT[:12]}"
-    engines = {name: FakeEngine(name) for name in ("sw1", "sw3", "sw4")} | {"sw2": FakeEngine("sw2", {tag: CONTENT})}
-    book: Any = SimpleNamespace(
-        engines=lambda: engines, node=lambda _: SimpleNamespace(here=False), transcript=Transcript()
-    )
-    monkeypatch.setattr(delivery, "_sources", lambda *_: {"galera": (tag, engines["sw2"])})
-    monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
-    ensure_images(book, {"sw3": ["galera"], "sw4": ["galera"]})
-    assert sent == [("sw2", (tag,), ["sw3", "sw4"])]
+def test_managers_keep_the_image_of_members_that_run_elsewhere() -> None:
+    params = Params(nodes=[f"sw{at}" for at in range(1, 6)], swarm_managers=1, galera_nodes=["sw3", "sw4", "sw5"])
+    nothing: Any = None
+    wanted = deliver.assume(nothing, params, None).names
+    assert [node for node in wanted if "galera" not in wanted[node].values()] == ["sw2"]
+
+
+@pytest.mark.parametrize("taker", ["sw1", "sw3"], ids=["a manager", "a worker"])
+def test_no_node_takes_an_image_from_a_worker(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any], taker: str
+) -> None:
+    book = Book("03", Params(swarm_managers=1), cluster=cluster)
+    tag = f"{image_of(book, 'galera')}-{CONTENT[:12]}"
+    pin(cluster.folder, {"galera": tag})
+    engines: Any = {"sw1": FakeEngine("sw1"), "sw2": FakeEngine("sw2", {tag: CONTENT}), "sw3": FakeEngine("sw3")}
+    monkeypatch.setattr(book, "engines", lambda names=None: engines)
+    monkeypatch.setattr(delivery, "local_engine", lambda: None)
+    ensure_images(book, {"sw2": ["galera"]})  # it may go on with its own
+    with pytest.raises(WorldError, match="only workers") as caught:
+        ensure_images(book, {taker: ["galera"]})
+    assert (caught.value.where, sent, image_of(book, "galera")) == (taker, [], tag)
 
 
 def test_a_node_that_shows_other_bytes_under_the_tag_is_named(

@@ -114,15 +114,15 @@ def image_sboms(engine: Engine, tags: Iterable[str]) -> dict[str, str]:
 def _sources(book: Book, names: Iterable[str], engines: Mapping[str, Engine]) -> dict[str, tuple[str, Engine]]:
     """Find, or build, each image: its tag, and an engine that has it.
 
-    An image that the cluster runs already is taken from wherever it is: a new one would be another.
+    An image that the cluster runs already is not built again, since a new one would be another. Workers are asked last.
     """
-
     recipes = {name: recipe_of(book.params, name) for name in names}
     here = local_engine()
+    nodes = sorted(engines, key=lambda node: node not in book.params.managers())
+    places = [*([here] if here is not None else []), *(engines[node] for node in nodes)]
     found: dict[str, tuple[str, Engine]] = {}
     for name, recipe in recipes.items():
         tag = pinned(book.cluster.folder, recipe)
-        places = [*([here] if here is not None else []), *engines.values()]
         carrier = next((engine for engine in places if carries(engine, tag)), None)
         if carrier is not None:
             found[name] = tag, carrier
@@ -142,7 +142,7 @@ def ensure_images(book: Book, wanted: Mapping[str, Iterable[str]]) -> None:
         wanted: Names of images (folders of ``swarmbook/machines/images``) by node.
 
     Raises:
-        WorldError: A build failed or an engine did not take an image.
+        WorldError: A build failed, an engine did not take an image, or only workers have one that a node lacks.
     """
     names = list(dict.fromkeys(name for images in wanted.values() for name in images))
     if not names:
@@ -151,6 +151,10 @@ def ensure_images(book: Book, wanted: Mapping[str, Iterable[str]]) -> None:
     sources = _sources(book, names, engines)
     tags = {name: tag for name, (tag, _) in sources.items()}
     lacking = missing_images(engines, {node: [tags[name] for name in images] for node, images in wanted.items()})
+    workers = [engine for node, engine in engines.items() if node not in book.params.managers()]
+    for tag, source in sources.values():
+        if any(source is worker for worker in workers) and (takers := [n for n in lacking if tag in lacking[n]]):
+            raise _only_on_worker(tag, source.name, takers)
     for source in dict.fromkeys(engine for _, engine in sources.values()):
         has = {tag for tag, engine in sources.values() if engine is source}
         left = {node: archive for node in lacking if (archive := tuple(tag for tag in lacking[node] if tag in has))}
@@ -171,6 +175,17 @@ def ensure_images(book: Book, wanted: Mapping[str, Iterable[str]]) -> None:
         )
 
 
+def _only_on_worker(tag: str, worker: str, takers: Sequence[str]) -> WorldError:
+    """Refuse a worker's archive: it may hold other images, or the same layers with another entrypoint."""
+    return WorldError(
+        "only workers still have an image of this cluster, and no node takes an image from a worker; nothing was sent",
+        where=", ".join(takers),
+        wanted=f"{tag} on this computer or on a manager",
+        seen=f"on the worker {worker}",
+        next="run this on the computer that built it, or build a new one: swarmbook images PARAMS --refresh, then swarmbook run PARAMS",
+    )
+
+
 def _alike(lacking: Mapping[str, _Archive]) -> dict[_Archive, list[str]]:
     """Group the nodes that lack the same images."""
     return {archive: [node for node in lacking if lacking[node] == archive] for archive in lacking.values()}
@@ -179,25 +194,16 @@ def _alike(lacking: Mapping[str, _Archive]) -> dict[_Archive, list[str]]:
 def _through_manager(
     book: Book, source: Engine, lacking: Mapping[str, _Archive], engines: Mapping[str, Engine]
 ) -> dict[str, _Archive]:
-    """Send a manager of the swarm what the nodes lack, unless it has it, and let it pass that on; return what is still lacking."""
+    """Send a manager of the swarm what it lacks, and let it pass the images on; return what is still lacking."""
     manager = require_swarm(book)
     needed = dict.fromkeys(tag for archive in lacking.values() for tag in archive)
     new = missing_images(engines, {manager: needed})[manager]
-    if new and len(lacking) == 1:  # the way round would save nothing
-        return dict(lacking)
-    lent = [tag for tag in new if tag not in lacking.get(manager, ())]
-    # A worker's archive may hold other images too, so a manager is not given one that it does not need.
-    if lent and any(source is engine for engine in engines.values()):
+    if not set(new) <= set(lacking.get(manager, ())):  # the plan does not give it these
         return dict(lacking)
     if new:
         _sent(book, source, new, [manager], engines, packed=True)
     takers = _alike({node: archive for node, archive in lacking.items() if node != manager})
-    try:
-        return {node: archive for archive, nodes in takers.items() for node in relay(book, archive, manager, nodes)}
-    finally:
-        # The plan did not give it these.
-        if lent:
-            book.fleet[manager].run(sh("docker rmi @{lent} >/dev/null", lent=lent), check=False)
+    return {node: archive for archive, nodes in takers.items() for node in relay(book, archive, manager, nodes)}
 
 
 def _sent(

@@ -23,7 +23,7 @@ Wanted = tuple[Params, Images]
 
 
 class Build(Step[Seen, Wanted]):
-    """Form the swarm, and send Consul's image to every node and MariaDB's to those that will carry a member.
+    """Form the swarm, and send Consul's image to every node and MariaDB's to the managers and to those that will carry a member.
 
     Raises:
         ForeignData: A node belongs to another swarm.

@@ -1,4 +1,4 @@
-"""Phase 03, a half of its last step: Consul's and MariaDB's images on the nodes that will run them."""
+"""Phase 03, a half of its last step: Consul's and MariaDB's images on the nodes that will run them or pass them on."""
 
 from __future__ import annotations
 
@@ -42,15 +42,15 @@ class Images:
 
 
 def _wanted(params: Params, tag_of: Callable[[str], str]) -> Images:
-    """Return Consul's image for every node, and MariaDB's for those that will carry a member."""
-    members = params.members()
-    names = {node: ("consul", *(("galera",) if node in members else ())) for node in params.nodes}
+    """Return Consul's image for every node, and MariaDB's for those that will carry a member and for managers, which pass it on."""
+    keepers = {*params.members(), *params.managers()}
+    names = {node: ("consul", *(("galera",) if node in keepers else ())) for node in params.nodes}
     tags = {name: tag_of(name) for name in ALWAYS}
     return Images({node: {tags[name]: name for name in images} for node, images in names.items()})
 
 
 class Deliver(Step[Images, Images]):
-    """Send Consul's image to every node, and MariaDB's to those that will carry a member."""
+    """Send Consul's image to every node, and MariaDB's to the managers and to those that will carry a member."""
 
     def observe(self, book: Book) -> Images:
         wanted = _wanted(book.params, lambda name: image_of(book, name))
