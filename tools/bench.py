@@ -34,7 +34,7 @@ from tools.bench_picture import svg
 from tools.costs import Counted, Profile, profile, text
 from tools.costs import svg as svg_of_costs
 from tools.floor import measure as raw_commands
-from tools.lab import ROOT, Failed, Lab, a_lab, columns, interrupt, machine, managers_for
+from tools.lab import ROOT, Failed, Lab, a_lab, columns, interrupt, machine, managers_for, warm_images
 from tools.sampler import Sampler
 from tools.targets import targets
 
@@ -241,8 +241,8 @@ def _keep(runs: Sequence[_Run], file: Path, *, tell: bool) -> None:
 
 
 def warm_up(out: Path, *, tell: bool) -> Measured | None:
-    """Have the images built. Where this computer has none of ours, that is a first run on a fresh machine: return its figures."""
-    engine = local_engine()
+    """Have the images built and packed. Where this computer has none of ours, that is a first run on a fresh machine: return its figures."""
+    engine, fresh = local_engine(), None
     if engine is None or not labelled_images(engine, LABEL):
         began = time.time()
         with a_lab(3) as lab:
@@ -250,11 +250,9 @@ def warm_up(out: Path, *, tell: bool) -> Measured | None:
         # An engine that was only stopped may have had them.
         if all(image.created >= int(began) for image in labelled_images(ensure_engine(), LABEL)):
             _keep([cold], out / "profile-cold", tell=tell)
-            return cold.measured
-        return None
-    with a_lab(1) as lab:
-        print(f"images made warm: {lab.command('run', '--to', '03'):.1f} s, not counted", flush=True)
-    return None
+            fresh = cold.measured
+    print(f"images made warm: {warm_images():.1f} s, not counted", flush=True)
+    return fresh
 
 
 def bench(nodes: int, repeat: int, out: Path, *, tell: bool, floor: bool) -> Size:

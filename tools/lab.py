@@ -206,6 +206,15 @@ def _engine() -> str:
     return engine.about().version if engine is not None else ""
 
 
+def warm_images() -> float:
+    """Have the images built, which a first lab does, and packed, which a second one does; return the seconds."""
+    seconds = 0.0
+    for _ in range(2):
+        with a_lab(1) as lab:
+            seconds += lab.command("run", "--to", "01")
+    return seconds
+
+
 def machine() -> dict[str, Any]:
     """Describe the machine that it ran on."""
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30

@@ -21,7 +21,7 @@ from datetime import datetime, timezone
 from swarmbook.base.files import write_atomic
 from swarmbook.show.curves import Curve, curves
 from tools.floor import measure as raw_commands
-from tools.lab import ROOT, Failed, a_lab, interrupt, machine
+from tools.lab import ROOT, Failed, a_lab, interrupt, machine, warm_images
 
 NODES = 3
 #: The smallest change that is reported.
@@ -88,8 +88,7 @@ def measure(repeat: int) -> Measured:
         Failed: One was not built.
     """
     book, raw = [], []
-    with a_lab(1) as lab:  # makes the images, where there are none
-        lab.command("run", "--to", "03")
+    warm_images()
     for _ in range(repeat):
         with a_lab(NODES) as lab:
             book.append(lab.run())

@@ -130,7 +130,7 @@ def test_the_lab_takes_the_images_that_the_cluster_runs(
             raise WorldError("the images cannot be packed")
         return f"{machine} with {' '.join(tag.rpartition(':')[0].rpartition('/')[2] for tag in tags)}"
 
-    monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: ("node" if recipe.name == "node" else f"{recipe.tag}-new", True))  # fmt: skip
+    monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: ("node" if recipe.name == "node" else f"{recipe.tag}-new", False))  # fmt: skip
     monkeypatch.setattr(provider, "carries", lambda _, tag: tag.endswith("-here"))
     monkeypatch.setattr(provider, "with_images", packed)
     monkeypatch.setattr(provider, "ensure_engine", lambda: SimpleNamespace(about=lambda: SimpleNamespace(id="x", labels=())))  # fmt: skip
@@ -142,3 +142,15 @@ def test_the_lab_takes_the_images_that_the_cluster_runs(
         assert provider.LabProvider(book)._image([Change("sw1", action)]) == image
         wanted = "" if image == "node" and not fails else "-new"
         assert pinned(cluster.folder, recipe) == recipe.tag + (f"-{runs}" if runs else wanted)
+
+
+@pytest.mark.parametrize(("built", "count", "image"), [(True, 3, "node"), (True, 7, "packed"), (False, 3, "packed")])
+def test_a_small_first_lab_does_not_wait_for_packing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, built: bool, count: int, image: str
+) -> None:
+    engine = SimpleNamespace(about=lambda: SimpleNamespace(id="x", labels=()))
+    monkeypatch.setattr(provider, "ensure_engine", lambda: engine)
+    monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: (recipe.name, built))
+    monkeypatch.setattr(provider, "with_images", lambda *_: "packed")
+    with closing(Book("01", Params(), cluster=Cluster("lab", tmp_path))) as book:
+        assert provider.LabProvider(book)._image([Change(f"sw{at}", Action.CREATE) for at in range(count)]) == image

@@ -32,6 +32,8 @@ __all__ = ["LabProvider"]
 #: Published even where no member is: it may be later, and a machine's ports are chosen when it is made.
 _MARIADB = 3306
 _SSH = 22
+#: Machines from which on it is quicker to pack the images once than to send them to each.
+_WORTH_PACKING = 6
 
 #: What 03 says of an engine; see :mod:`swarmbook.phases.engine.settings`.
 _NODE_LABELS = frozenset({"dc", "instance_type"})
@@ -189,17 +191,23 @@ class LabProvider:
         if all(change.action is not Action.CREATE for change in changes):
             return ensure_image(engine, machine)[0]
 
-        def one(recipe: Recipe) -> str:
+        def one(recipe: Recipe) -> tuple[str, bool]:
             tag = pinned(folder, recipe)
+            if tag == recipe.tag:
+                return ensure_image(engine, recipe)
             # One that the cluster runs and that is not here must not become another one: the nodes pass it on.
-            return ensure_image(engine, recipe)[0] if tag == recipe.tag else tag if carries(engine, tag) else ""
+            return tag if carries(engine, tag) else "", False
 
         recipes = {"node": machine, **{name: recipe_of(params, name) for name in ALWAYS}}
-        tags = fan_out(one, recipes)
+        found = fan_out(one, recipes)
+        tags = {name: tag for name, (tag, _) in found.items()}
         image = tags.pop("node")
         if not all(tags.values()):
             return image
         pin(folder, tags)
+        # The first lab of new images may stay the only one.
+        if any(built for _, built in found.values()) and len(changes) < _WORTH_PACKING:
+            return image
         with contextlib.suppress(WorldError):  # an engine whose data lie on a file system without overlays, say
             return with_images(self._machines, image, list(tags.values()))
         return image
