@@ -10,6 +10,7 @@ import pytest
 
 from swarmbook.base.errors import OutOfOrder, WaitTimeout, WorldError
 from swarmbook.params import Params
+from swarmbook.phases.overlay import step as overlay
 from swarmbook.phases.rolling.gate import _short
 from swarmbook.phases.scale import step as scale
 from swarmbook.phases.support import sql
@@ -44,6 +45,13 @@ def test_a_member_without_a_container(
     monkeypatch.setattr(sql, "ask_lately", lambda _, host, probe: host.ask(probe))
     with pytest.raises(error, match=words):
         sql.address_of(book, "sw1")
+
+
+def test_a_network_is_found_once_the_election_has_ended(monkeypatch: pytest.MonkeyPatch) -> None:
+    answers = iter([None, None, "the network"])  # none found; there is a leader now; found
+    book: Any = SimpleNamespace(fleet={"sw1": SimpleNamespace(ask=lambda *_, **__: next(answers))}, params=Params())
+    monkeypatch.setattr(overlay, "ask_lately", lambda _, host, probe: host.ask(probe))
+    assert overlay.find_network(book, "sw1") is not None
 
 
 def test_the_gate_stays_shut() -> None:

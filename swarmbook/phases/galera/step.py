@@ -28,7 +28,7 @@ from swarmbook.phases.support.consul_api import api
 from swarmbook.phases.support.consul_tokens import Token, forget_others, lingering, tokens_there, write_token
 from swarmbook.phases.support.images import ensure_images, image_of, nodes_without_image
 from swarmbook.phases.support.members import ROLES, endpoint_name
-from swarmbook.phases.support.preconditions import require_leader, require_swarm
+from swarmbook.phases.support.preconditions import ask_with_leader, require_swarm
 
 __all__ = ["bootstrap"]
 
@@ -52,8 +52,8 @@ class Bootstrap(Step[Galera, Parts]):
     def _look(self, book: Book, known: Mapping[str, Member]) -> Galera:
         manager = require_swarm(book)
         params = book.params
-        if not book.fleet[manager].ask(_there(params.overlay_network)):
-            require_leader(book, manager)
+        there = _there(params.overlay_network)
+        if not (book.fleet[manager].ask(there) or ask_with_leader(book, manager, there)):
             raise OutOfOrder(
                 f"run 06 first: no network {params.overlay_network}",
                 where=manager,

@@ -8,15 +8,14 @@ from collections.abc import Callable, Mapping
 
 from swarmbook.base.errors import OutOfOrder, WaitTimeout
 from swarmbook.base.wait import wait_for
-from swarmbook.book.asking import ask_lately
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.model.checks import CheckTable, equal
 from swarmbook.phases.overlay.pings import Carried, Pair
 from swarmbook.phases.overlay.places import Place, anchor_stack, from_place, standing
-from swarmbook.phases.overlay.step import network_named
+from swarmbook.phases.overlay.step import find_network
 from swarmbook.phases.support import stack
-from swarmbook.phases.support.preconditions import require_leader, require_swarm
+from swarmbook.phases.support.preconditions import require_swarm
 
 __all__ = ["pending", "reach"]
 
@@ -40,10 +39,9 @@ def pending(seen: Mapping[Pair, Carried], since: Mapping[Pair, float], now: floa
 def reach(book: Book) -> CheckTable:
     """Ping every node's container from every other's: a packet of the full MTU passes, one byte more does not."""
     manager = require_swarm(book)
-    found = ask_lately(book, book.fleet[manager], network_named(book.params.overlay_network))
+    found = find_network(book, manager)
     engine = book.engine(manager)
     if found is None or not stack.specs(engine, anchor_stack(found.name)):
-        require_leader(book, manager)
         what = f"no anchor in the network {found.name}" if found else f"no network {book.params.overlay_network}"
         raise OutOfOrder(
             f"run the steps before first: {what}",

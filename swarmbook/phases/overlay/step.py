@@ -20,9 +20,9 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.phases.support import stack
 from swarmbook.phases.support.esp import HAS_ESP
-from swarmbook.phases.support.preconditions import require_leader, require_swarm
+from swarmbook.phases.support.preconditions import ask_with_leader, require_swarm
 
-__all__ = ["Network", "Overlay", "create", "network_named"]
+__all__ = ["Network", "Overlay", "create", "find_network", "network_named"]
 
 #: What VXLAN's headers take from every packet (RFC 7348: outer IP 20, UDP 8, VXLAN 8, inner Ethernet 14).
 VXLAN_BYTES = 50
@@ -111,6 +111,20 @@ def network_named(name: str) -> Probe[Network | None]:
     return Probe(sh("docker network inspect @{name} 2>/dev/null | as network", name=name), read)
 
 
+def find_network(book: Book, manager: str) -> Network | None:
+    """Return the book's network; None if the swarm has none of that name.
+
+    Args:
+        book: The open book.
+        manager: The one to ask.
+
+    Raises:
+        WorldError: The swarm has no leader.
+    """
+    probe = network_named(book.params.overlay_network)
+    return ask_lately(book, book.fleet[manager], probe) or ask_with_leader(book, manager, probe)
+
+
 class Create(Step[Overlay, Network]):
     """Make the overlay network.
 
@@ -128,10 +142,7 @@ class Create(Step[Overlay, Network]):
         routes = {name: found for name, (found, _, _) in seen.items()}
         mtu = {name: found for name, (_, found, _) in seen.items()}
         esp = {name: found for name, (_, _, found) in seen.items()}
-        network = ask_lately(book, book.fleet[manager], network_named(book.params.overlay_network))
-        if network is None:
-            require_leader(book, manager)
-        return Overlay(routes, mtu, network, esp)
+        return Overlay(routes, mtu, find_network(book, manager), esp)
 
     def want(self, book: Book, seen: Overlay) -> Network:
         return wanted_network(book.params, seen)

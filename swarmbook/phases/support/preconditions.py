@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TypeVar
+
 from swarmbook.access.commands import sh
 from swarmbook.access.probe import Facts, Probe, container_id, line
 from swarmbook.base.codes import Code
@@ -11,7 +13,9 @@ from swarmbook.book.book import Book
 from swarmbook.model.health import SwarmState
 from swarmbook.params import Params
 
-__all__ = ["labs_only", "no_leader", "require_consul", "require_leader", "require_swarm"]
+__all__ = ["ask_with_leader", "labs_only", "no_leader", "require_consul", "require_swarm"]
+
+T = TypeVar("T")
 
 
 def _part(facts: Facts) -> tuple[SwarmState, bool]:
@@ -105,18 +109,20 @@ def no_leader(manager: str, said: str) -> WorldError:
     )
 
 
-def require_leader(book: Book, manager: str) -> None:
-    """Make sure that the swarm has a leader, before believing that it lacks a network or a service: without one, a manager finds none.
+def ask_with_leader(book: Book, manager: str, probe: Probe[T]) -> T:
+    """Make sure that the swarm has a leader, then ask a manager: without one, it finds no network and no service.
 
     Args:
         book: The open book.
-        manager: The one that found none.
+        manager: Its name.
+        probe: The question. An earlier answer to it may be from before an election ended.
 
     Raises:
         WorldError: It has no leader.
     """
     if (said := book.fleet[manager].ask(_LEADERLESS, quiet=True)) is not None:
         raise no_leader(manager, said)
+    return book.fleet[manager].ask(probe)
 
 
 def require_consul(book: Book) -> None:

@@ -19,7 +19,7 @@ from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.book.asking import ask_lately
 from swarmbook.book.book import Book
 from swarmbook.phases.support.members import endpoint_name, endpoint_service, member_name, of_service, service_name
-from swarmbook.phases.support.preconditions import require_leader, require_swarm
+from swarmbook.phases.support.preconditions import ask_with_leader, require_swarm
 
 __all__ = ["VERIFIER", "VERIFY_SCHEMA", "Place", "address_of", "connect", "place_of"]
 
@@ -155,6 +155,4 @@ def _there(service: str) -> Probe[bool]:
 
 
 def _deployed(book: Book, service: str) -> bool:
-    manager = require_swarm(book)
-    require_leader(book, manager)
-    return book.fleet[manager].ask(_there(service))
+    return ask_with_leader(book, require_swarm(book), _there(service))
