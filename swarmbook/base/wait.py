@@ -48,8 +48,8 @@ def wait_for(
         next: The command to type when it does not come.
         code: What its not coming is; by default just that.
         first_s: First pause, seconds; each pause is half as long again as the one before, up to 0.2 s in the first 20 s.
-        slowest_s: Longest pause, seconds; after a probe that took longer than that, as long as the probe.
-        rest_s: Longest pause after such a probe, seconds; 0 for a probe that spares its hosts by itself.
+        slowest_s: Longest pause, seconds. After the first 20 s, a slower probe is followed by a rest as long as it took.
+        rest_s: Longest such rest, seconds; 0 for a probe that spares its hosts by itself.
 
     Returns:
         What the satisfied probe saw.
@@ -75,7 +75,8 @@ def wait_for(
                 )
             if isinstance(seen, str) and seen:
                 say(f"waits: {what} (now {seen})")
-            # Who is slow to answer is busy: asking takes half of the time at most, so that it is not we who keep it busy.
-            rested = min(max(pause, min(now - asked, rest_s)), left)
+            # A host that stays slow is busy: asking then takes half of the time at most, so that it is not we who keep it busy.
+            rest = min(now - asked, rest_s) if now - started > _YOUNG_S else 0.0
+            rested = min(max(pause, rest), left)
             sleep(rested)
             pause = min(pause * 1.5, max(first_s, _SHORT_S) * max((now - started) / _YOUNG_S, 1), slowest_s)

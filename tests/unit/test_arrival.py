@@ -100,14 +100,14 @@ def test_a_joiner_may_fail_now_and_then(around: Around) -> None:
         waits._settled()
 
 
-def test_members_rest_as_long_as_they_were_asked(around: Around, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_members_rest_only_if_consul_stays_wrong(around: Around, monkeypatch: pytest.MonkeyPatch) -> None:
     waited: list[float] = []  # beside that, a second passes for each member that is asked
     clock = SimpleNamespace(monotonic=lambda: len(around.asked) + sum(waited), time=float)
     monkeypatch.setattr(arrival, "time", clock)
     around.passing, around.members = None, {"sw1": SYNCED, "sw2": Member(running=True)}
     waits, asked = awaited(around), []
-    for seconds in (0, 1.9, 0.2):
+    for seconds in (0, 0.1, 1.0, 1.9, 0.2):
         waited.append(seconds)
         waits._settled()
         asked.append(len(around.asked))
-    assert asked == [2, 2, 4]
+    assert asked == [2, 4, 6, 6, 8]

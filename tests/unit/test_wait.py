@@ -47,9 +47,9 @@ def test_what_comes_is_noticed_soon(comes: float) -> None:
     assert clock.now - comes <= max(0.2, 0.01 * clock.now) + 1e-9
 
 
-@pytest.mark.parametrize(("rest_s", "pauses"), [(3.0, [0.5, 2.0, 3.0]), (0, [0.05, 0.075, 0.1125])])
-def test_who_is_slow_to_answer_is_asked_for_half_of_the_time_at_most(rest_s: float, pauses: list[float]) -> None:
-    clock, took = Clock(), iter([0.5, 2.0, 9.0, 0.0])
+@pytest.mark.parametrize(("rest_s", "pauses"), [(3.0, [0.05, 0.075, 3.0, 2.0]), (0, [0.05, 0.075, 0.1125, 0.16875])])
+def test_a_slow_host_gets_a_rest_only_after_the_first_20_seconds(rest_s: float, pauses: list[float]) -> None:
+    clock, took = Clock(), iter([0.5, 12.0, 9.0, 2.0, 0.0])
 
     def probe() -> tuple[bool, float]:
         took_now = next(took)

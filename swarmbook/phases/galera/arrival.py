@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Iterable, Mapping
 
@@ -28,6 +29,8 @@ _ASKED_S = 10.0
 _ASKED_TIMES = 5
 #: Longest rest of the members, in seconds, while Consul says that they have come.
 _REST_S = 3.0
+#: Seconds by which Consul may hear of a member before its engine calls it healthy.
+_AHEAD_S = 3.0
 
 
 def ask_members(book: Book, params: Params, names: Iterable[str]) -> dict[str, Member]:
@@ -70,6 +73,7 @@ class Arrival:
         self._updates = Updates() if updating else None
         self._began = time.monotonic()
         self._due, self._rested = self._began + _ASKED_S, self._began
+        self._wrong_since = math.inf
         self._members: dict[str, Member] = {}  # as they were when they were last asked
         self._states = dict.fromkeys(names, "starting")
         self._engine, self._consul = book.engine(manager), api(book, manager)
@@ -118,10 +122,12 @@ class Arrival:
         if called_for or (rested and not rolling and _announced(self._consul, cluster, self._names)):
             begun = time.monotonic()
             felt = self._look()
-            # Consul may be wrong or silent for long: after a look on its word, the members rest as long as it took.
+            # Consul is often a moment ahead. If it stays wrong or silent, the members rest as long as each look on its word took.
             if not called_for:
                 now = time.monotonic()
-                self._rested = now + min(now - begun, _REST_S)
+                self._wrong_since = min(self._wrong_since, now)
+                if begun - self._wrong_since > _AHEAD_S:
+                    self._rested = now + min(now - begun, _REST_S)
         self._states.update({name: member.state for name, member in felt.items()})
         book.samples += [(time.time(), name, state) for name, state in self._states.items()]
         late = [name for name in self._names if name not in felt or not felt[name].synced or name in rolling]

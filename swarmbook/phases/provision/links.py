@@ -111,7 +111,7 @@ def _read_listening(facts: Facts) -> Listening:
 _CONNECT = """while read -r name at port; do [ -z "$name" ] || (
   why=$( { exec 3<>"/dev/tcp/$at/$port"; } 2>&1 ) && said=through || case $why in *'Connection refused'*) said=refused ;; *'timed out'*) exit ;; *) said=barred ;; esac
   echo "$said $name tcp $port" ) & done <<< "$1"
-[ -z "$2" ] || (for again in 1 2 3; do while read -r at port; do [ -z "$at" ] || echo "$4" > "/dev/udp/$at/$port"; done <<< "$2"; sleep 0.1; done) 2>/dev/null &
+[ -z "$2" ] || (for pause in 0 0.1 0.1; do sleep $pause; while read -r at port; do [ -z "$at" ] || echo "$4" > "/dev/udp/$at/$port"; done <<< "$2"; done) 2>/dev/null &
 command -v ping >/dev/null && while read -r name at; do [ -z "$name" ] ||
   ( for count in 1 3; do
       ping -q -W 2 -M do -s $5 -c $count -i 0.2 $at >/dev/null 2>&1 && { echo "through $name full 0"; break; }
