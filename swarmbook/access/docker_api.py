@@ -259,6 +259,19 @@ class Engine:
                 [remote], token, listen_addr=listen, advertise_addr=advertise, data_path_addr=advertise
             )
 
+    def reaches_leader(self, within_s: float) -> bool:
+        """Tell whether this manager gets an answer from the swarm's leader.
+
+        Args:
+            within_s: Seconds to wait for it.
+        """
+        api = self.client.api
+        try:
+            with self.asked("asking for the swarm"):
+                return bool(api._get(api._url("/swarm"), timeout=within_s).ok)
+        except EngineUnavailable:
+            return False
+
 
 _HERE = "this computer"
 

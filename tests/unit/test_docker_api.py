@@ -167,6 +167,14 @@ def test_what_is_made_is_sent_in_the_body_and_an_engine_s_words_become_a_code(ma
     assert "SWMTKN" not in str(part.value)
 
 
+def test_a_manager_that_refuses_or_holds_the_question_has_not_reached_its_leader(make: Make) -> None:
+    assert not make({"GET /swarm": (503, {"message": "no leader"})})[0].reaches_leader(10)
+    engine, daemon = make({"GET /swarm": (200, {})})
+    assert engine.reaches_leader(10)
+    daemon.shutdown()  # it still listens
+    assert not engine.reaches_leader(0.05)
+
+
 def test_one_that_does_not_answer(make: Make) -> None:
     engine, daemon = make({})
     daemon.shutdown()

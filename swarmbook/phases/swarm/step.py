@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ipaddress
 import time
 from collections.abc import Mapping
@@ -9,7 +10,7 @@ from dataclasses import replace
 
 from swarmbook.access.commands import Script, lines, sh
 from swarmbook.base.activity import doing
-from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.base.errors import UsageError, WaitTimeout, WorldError
 from swarmbook.base.secrets import register
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -34,6 +35,8 @@ _PORT = 2377
 _HEARTBEAT_S = 20
 #: The engine's own; any other is what a person has set.
 _DEFAULT_HEARTBEAT_S = 5
+#: Seconds between the leader's heartbeats to the other managers.
+_RAFT_TICK_S = 1.0
 #: Label of a node that a run went on without, and drained; a node that a person has drained does not have it.
 _LEFT_OUT = "swarmbook.left-out"
 
@@ -111,6 +114,8 @@ class Form(Step[Swarm, Params]):
                 _join_all(book, joins, address, leader)
                 book.fleet[leader].run(NEW_JOIN_TOKENS)
                 new += [change.host for change in joins]
+                if joins[-1].things == (Role.MANAGER.value,):
+                    _hears_of_leader(book, joins[-1].host)
             ids = {name: local.id for name, local in seen.local.items()}
             ids |= {name: local.id for name, local in book.fleet.each(lambda host: host.ask(LOCAL), new).items()}
             script: list[Script] = [sh("set -e")]
@@ -241,6 +246,21 @@ def _join_all(book: Book, joins: list[Change], address: Mapping[str, str], leade
         _join(book, name, address[name], remote, tokens.manager)
     workers = by_role[Role.WORKER]
     book.fleet.each(lambda host: _join(book, host.name, address[host.name], remote, tokens.worker), workers)
+
+
+def _hears_of_leader(book: Book, manager: str) -> None:
+    """Wait for the heartbeat by which a new manager learns who leads.
+
+    It holds a question that comes earlier for a whole second (``LeaderConn`` in swarmkit's raft.go), so these are given up quickly.
+    """
+    engine = book.engine(manager)
+    with contextlib.suppress(WaitTimeout):  # a slow manager is waited for with all other nodes
+        wait_for(
+            f"{manager} knows the leader",
+            lambda: (engine.reaches_leader(0.1), ""),
+            timeout_s=_RAFT_TICK_S,
+            slowest_s=0.05,
+        )
 
 
 def _join(book: Book, name: str, own: str, remote: str, token: str) -> None:
