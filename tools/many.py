@@ -14,15 +14,19 @@ import functools
 import json
 import resource
 import signal
+import socket
 import statistics
 import sys
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
+import paramiko
 import yaml
 
 from swarmbook.access.cluster import Cluster
@@ -31,6 +35,8 @@ from swarmbook.access.hosts import Host
 from swarmbook.access.node import Endpoint, Node
 from swarmbook.access.probe import Probe
 from swarmbook.access.ssh_keys import generate_key
+from swarmbook.access.transport import transport
+from swarmbook.base.calls import Kind, read_calls
 from swarmbook.base.files import write_atomic
 from swarmbook.model.transcript import Transcript
 from tests.unit.test_answers import ANSWERS, probe_of
@@ -75,10 +81,53 @@ def run_all(like: Lab, hosts: int, delay_s: float) -> dict[str, float]:
         try:
             plan = lab.command("plan")
             first, again = (lab.command("run", "--to", "02") for _ in range(2))
+            calls = Counter(call.kind for call in read_calls(lab.calls.read_text("utf-8")))
             report = (lab.newest / "report.html").stat().st_size / 1e6
         finally:
             lab.end()
-    return {"plan_s": plan, "first_s": first, "again_s": again, "report_mb": report}
+    logins, commands = calls[Kind.LOGIN] // hosts, calls[Kind.SSH] // hosts
+    return {
+        "plan_s": plan,
+        "first_s": first,
+        "again_s": again,
+        "logins": logins,
+        "commands": commands,
+        "bare_s": bare(hosts, logins, commands, delay_s),
+        "report_mb": report,
+    }
+
+
+def bare(hosts: int, logins: int, commands: int, delay_s: float) -> float:
+    """Return the seconds that paramiko alone takes for a run's logins and round trips: nothing is sent, checked or recorded.
+
+    Args:
+        hosts: How many.
+        logins: To each.
+        commands: On each; as in a run, all hosts have answered one before the next is sent.
+        delay_s: Seconds that each answer takes.
+    """
+    key = paramiko.ECDSAKey.generate()
+
+    def log_in(port: int) -> Any:
+        connection = transport(socket.create_connection(("127.0.0.1", port)))
+        connection.connect(username="root", pkey=key)
+        return connection
+
+    def ask(connection: Any) -> None:
+        with connection.open_session() as channel:
+            channel.exec_command("sh")
+            channel.shutdown_write()
+            channel.recv_exit_status()
+
+    with played(hosts, functools.partial(Recorded, {"": ""}), delay_s) as ends, ThreadPoolExecutor(hosts) as pool:
+        began = time.monotonic()
+        for turn in range(logins):
+            connections = list(pool.map(log_in, (port for port, _ in ends)))
+            for _ in range(turn, commands, logins):
+                list(pool.map(ask, connections))
+            for connection in connections:
+                connection.close()
+        return time.monotonic() - began
 
 
 # -- the runner alone --------------------------------------------------------------------------------------------------
@@ -145,6 +194,7 @@ _SHOWN = {
     "plan_s": "plan",
     "first_s": "first run",
     "again_s": "again",
+    "bare_s": "paramiko alone",
     "login_s": "log in",
     "ask_s": "ask",
     "work_s": "its work",
@@ -170,6 +220,8 @@ def growth(few: Mapping[str, float], many: Mapping[str, float]) -> list[str]:
         *lines,
         f"What stands in the way: of the {both:.1f} s that it takes to log in to {hosts} and ask them, the runner's own work on one core "
         f"is {many['work_s']:.1f} s, and another core plays the hosts",
+        f"A second run may take {(_WANTED - 1) * few['again_s']:.1f} s longer for {hosts}; paramiko alone takes "
+        f"{many['bare_s'] - few['bare_s']:.1f} s longer for its {many['logins']:g} logins and {many['commands']:g} commands a host",
     ]
 
 

@@ -35,10 +35,13 @@ def test_a_runner_meets_more_hosts_than_it_logs_in_to_at_once(tmp_path: Path) ->
 def test_growth_is_held_against_the_target() -> None:
     few = {"hosts": 10, "plan_s": 2.0, "first_s": 10.0, "again_s": 8.0, "login_s": 0.2, "ask_s": 2.8, "work_s": 1.0}
     many = {"hosts": 100, "plan_s": 2.0, "first_s": 47.0, "again_s": 8.0, "login_s": 1.3, "ask_s": 6.3, "work_s": 6.5}
+    few["bare_s"] = 3.0
+    many |= {"bare_s": 6.0, "logins": 3, "commands": 12}
     assert growth(few, many) == [
         "plan: 100 hosts take 1.0 times as long as 10; wanted: 1.3",
         "first run: 100 hosts take 4.7 times as long as 10; wanted: 1.3",
         "again: 100 hosts take 1.0 times as long as 10; wanted: 1.3",
         "What stands in the way: of the 7.6 s that it takes to log in to 100 hosts and ask them, the runner's own work on one core is 6.5 s, "
         "and another core plays the hosts",
+        "A second run may take 2.4 s longer for 100 hosts; paramiko alone takes 3.0 s longer for its 3 logins and 12 commands a host",
     ]
