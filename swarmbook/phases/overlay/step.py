@@ -22,7 +22,7 @@ from swarmbook.phases.support import stack
 from swarmbook.phases.support.esp import HAS_ESP
 from swarmbook.phases.support.preconditions import ask_with_leader, require_swarm
 
-__all__ = ["Network", "Overlay", "create", "find_network", "network_named"]
+__all__ = ["Network", "Overlay", "create", "find_network"]
 
 #: What VXLAN's headers take from every packet (RFC 7348: outer IP 20, UDP 8, VXLAN 8, inner Ethernet 14).
 VXLAN_BYTES = 50
