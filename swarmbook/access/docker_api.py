@@ -264,13 +264,13 @@ class Engine:
 
         Args:
             within_s: Seconds to wait for it.
+
+        Raises:
+            EngineUnavailable: The manager has said nothing in that time.
         """
         api = self.client.api
-        try:
-            with self.asked("asking for the swarm"):
-                return bool(api._get(api._url("/swarm"), timeout=within_s).ok)
-        except EngineUnavailable:
-            return False
+        with self.asked("asking for the swarm"):
+            return bool(api._get(api._url("/swarm"), timeout=within_s).ok)
 
 
 _HERE = "this computer"

@@ -172,7 +172,8 @@ def test_a_manager_that_refuses_or_holds_the_question_has_not_reached_its_leader
     engine, daemon = make({"GET /swarm": (200, {})})
     assert engine.reaches_leader(10)
     daemon.shutdown()  # it still listens
-    assert not engine.reaches_leader(0.05)
+    with pytest.raises(EngineUnavailable):
+        engine.reaches_leader(0.05)
 
 
 def test_one_that_does_not_answer(make: Make) -> None:

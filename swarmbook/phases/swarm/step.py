@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from swarmbook.access.commands import Script, lines, sh
 from swarmbook.base.activity import doing
-from swarmbook.base.errors import UsageError, WaitTimeout, WorldError
+from swarmbook.base.errors import EngineUnavailable, UsageError, WaitTimeout, WorldError
 from swarmbook.base.secrets import register
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -254,13 +254,15 @@ def _hears_of_leader(book: Book, manager: str) -> None:
     It holds a question that comes earlier for a whole second (``LeaderConn`` in swarmkit's raft.go), so these are given up quickly.
     """
     engine = book.engine(manager)
+
+    def knows() -> tuple[bool, str]:
+        try:
+            return engine.reaches_leader(0.1), ""
+        except EngineUnavailable:
+            return False, "no answer"
+
     with contextlib.suppress(WaitTimeout):  # a slow manager is waited for with all other nodes
-        wait_for(
-            f"{manager} knows the leader",
-            lambda: (engine.reaches_leader(0.1), ""),
-            timeout_s=_RAFT_TICK_S,
-            slowest_s=0.05,
-        )
+        wait_for(f"{manager} knows the leader", knows, timeout_s=_RAFT_TICK_S, slowest_s=0.05)
 
 
 def _join(book: Book, name: str, own: str, remote: str, token: str) -> None:
