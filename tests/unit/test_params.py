@@ -282,7 +282,7 @@ def test_a_view_refuses_foreign_names() -> None:
         view.nonsense  # noqa: B018
 
 
-@pytest.mark.parametrize(("phase", "method"), [("04", "managers"), ("05", "members")])
+@pytest.mark.parametrize(("phase", "method"), [("06", "managers"), ("05", "members")])
 def test_a_view_refuses_what_is_computed_from_a_foreign_name(phase: str, method: str) -> None:
     needed = {"managers": "swarm_managers", "members": "galera_nodes"}[method]
     assert needed not in phase_params(phase), "choose a phase that does not declare it"
