@@ -225,6 +225,15 @@ def test_no_node_takes_an_image_from_a_worker(
     assert (caught.value.where, sent, image_of(book, "galera")) == (taker, [], tag)
 
 
+def test_a_worker_that_calls_itself_a_manager_passes_nothing_on(monkeypatch: pytest.MonkeyPatch) -> None:
+    tag = f"galera:a-{CONTENT[:12]}"
+    engines: Any = {name: FakeEngine(name, {tag: CONTENT}) for name in ("sw1", "sw2")}
+    book: Any = SimpleNamespace(params=Params(swarm_managers=1))
+    monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw2")
+    monkeypatch.setattr(delivery, "relay", lambda *_: pytest.fail("a worker gives"))
+    assert delivery._through_manager(book, engines["sw1"], {"sw3": (tag,)}, engines) == {"sw3": (tag,)}
+
+
 def test_a_node_that_shows_other_bytes_under_the_tag_is_named(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

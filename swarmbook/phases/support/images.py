@@ -196,6 +196,8 @@ def _through_manager(
 ) -> dict[str, _Archive]:
     """Send a manager of the swarm what it lacks, and let it pass the images on; return what is still lacking."""
     manager = require_swarm(book)
+    if manager not in book.params.managers():  # a stolen worker may call itself one
+        return dict(lacking)
     needed = dict.fromkeys(tag for archive in lacking.values() for tag in archive)
     new = missing_images(engines, {manager: needed})[manager]
     if not set(new) <= set(lacking.get(manager, ())):  # the plan does not give it these
