@@ -234,6 +234,17 @@ def test_a_worker_that_calls_itself_a_manager_passes_nothing_on(monkeypatch: pyt
     assert delivery._through_manager(book, engines["sw1"], {"sw3": (tag,)}, engines) == {"sw3": (tag,)}
 
 
+def test_an_image_that_the_manager_lacks_does_not_hold_back_the_others(monkeypatch: pytest.MonkeyPatch) -> None:
+    common, rare = (f"{name}:a-{CONTENT[:12]}" for name in ("exporters", "prometheus"))
+    engines: Any = {"sw1": FakeEngine("sw1", {common: CONTENT}), "sw2": FakeEngine("sw2"), "sw3": FakeEngine("sw3")}
+    book: Any = SimpleNamespace(params=Params(), engines=lambda: engines)
+    here: Any = FakeEngine("this computer")
+    monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
+    monkeypatch.setattr(delivery, "relay", passed_on)
+    left = delivery._through_manager(book, here, {"sw2": (common,), "sw3": (common, rare)}, engines)
+    assert left == {"sw3": (common, rare)} and common in engines["sw2"].content
+
+
 def test_a_node_that_shows_other_bytes_under_the_tag_is_named(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -199,13 +199,15 @@ def _through_manager(
     if manager not in book.params.managers():  # a stolen worker may call itself one
         return dict(lacking)
     needed = dict.fromkeys(tag for archive in lacking.values() for tag in archive)
-    new = missing_images(engines, {manager: needed})[manager]
-    if not set(new) <= set(lacking.get(manager, ())):  # the plan does not give it these
-        return dict(lacking)
-    if new:
-        _sent(book, source, new, [manager], engines, packed=True)
+    if manager in lacking:
+        _sent(book, source, lacking[manager], [manager], engines, packed=True)
+    absent = set(missing_images(engines, {manager: needed})[manager])  # the plan does not give it these
     takers = _alike({node: archive for node, archive in lacking.items() if node != manager})
-    return {node: archive for archive, nodes in takers.items() for node in relay(book, archive, manager, nodes)}
+    return {
+        node: archive
+        for archive, nodes in takers.items()
+        for node in (relay(book, archive, manager, nodes) if absent.isdisjoint(archive) else nodes)
+    }
 
 
 def _sent(
