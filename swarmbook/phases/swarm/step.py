@@ -115,7 +115,7 @@ class Form(Step[Swarm, Params]):
                 book.fleet[leader].run(NEW_JOIN_TOKENS)
                 new += [change.host for change in joins]
                 if joins[-1].things == (Role.MANAGER.value,):
-                    _hears_of_leader(book, joins[-1].host)
+                    _wait_for_heartbeat(book, joins[-1].host)
             ids = {name: local.id for name, local in seen.local.items()}
             ids |= {name: local.id for name, local in book.fleet.each(lambda host: host.ask(LOCAL), new).items()}
             script: list[Script] = [sh("set -e")]
@@ -248,7 +248,7 @@ def _join_all(book: Book, joins: list[Change], address: Mapping[str, str], leade
     book.fleet.each(lambda host: _join(book, host.name, address[host.name], remote, tokens.worker), workers)
 
 
-def _hears_of_leader(book: Book, manager: str) -> None:
+def _wait_for_heartbeat(book: Book, manager: str) -> None:
     """Wait for the heartbeat by which a new manager learns who leads.
 
     It holds a question that comes earlier for a whole second (``LeaderConn`` in swarmkit's raft.go), so these are given up quickly.
