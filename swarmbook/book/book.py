@@ -72,11 +72,12 @@ class Book:
         """Return a book of the same cluster and phase on other nodes of the inventory; it records to the same transcript.
 
         Args:
-            names: The nodes, in order; the others are left out.
+            names: The nodes, managers first; the others are left out, and no worker takes a manager's place.
         """
         nodes = list(names)
         without = [*self._all.without, *self.cluster.leaving([*nodes, *self._all.without])]
-        only = self._all.model_copy(update={"nodes": nodes, "without": without})
+        managers = len(set(nodes) & set(self._all.managers()))
+        only = self._all.model_copy(update={"nodes": nodes, "without": without, "swarm_managers": managers})
         other = Book(self.phase, only, cluster=self.cluster)
         other.transcript = self.transcript
         return other

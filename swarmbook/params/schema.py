@@ -157,7 +157,7 @@ class Params(BaseModel):
         2376, "01 03 04 05 06 07 08 20 21 22 23 24 25 26 27 28 29 30 90", "port of the engine's API (mutual TLS)"
     )
     swarm_managers: int = _p(
-        3, "00 03 04 05 07 20 21 22 24 27", "number of nodes that are managers: 1, 3, 5 or 7; the rest are workers"
+        3, "00 03 04 05 06 07 08 20 21 22 23 24 25 27 29 30", "number of managers: 1, 3, 5 or 7; the rest are workers"
     )
     swarm_autolock: bool = _p(
         False,

@@ -312,20 +312,32 @@ def test_no_management_token_is_in_a_servers_settings(lab: Lab) -> None:
 # -- hosts and images are not believed ---------------------------------------------------------------------------------
 
 
-def test_a_worker_that_lies_about_its_id_runs_nothing_on_the_manager(lab: Lab) -> None:
-    machine = lab.machine("a3")
+@contextlib.contextmanager
+def lying(lab: Lab, name: str, edit: str) -> Iterator[None]:
+    """Let what ``docker info`` says on a machine pass through a script of sed's."""
+    machine = lab.machine(name)
     machine.sh(
         "mv /usr/bin/docker /usr/bin/docker.true && cat > /usr/bin/docker <<'END'\n"
         "#!/bin/sh\n"
-        r"""case "$*" in *info*) /usr/bin/docker.true "$@" | sed 's#[a-z0-9]\{25\}#&; touch /root/owned#' ;; """
+        f"""case "$*" in *info*) /usr/bin/docker.true "$@" | sed {shlex.quote(edit)} ;; """
         '*) exec /usr/bin/docker.true "$@" ;; esac\nEND\nchmod 755 /usr/bin/docker'
     )
     try:
+        yield
+    finally:
+        machine.sh("mv /usr/bin/docker.true /usr/bin/docker")
+
+
+def test_a_worker_that_lies_about_its_id_runs_nothing_on_the_manager(lab: Lab) -> None:
+    with lying(lab, "a3", r"s#[a-z0-9]\{25\}#&; touch /root/owned#"):
         done = lab.book("run", "--only", "03")
         assert done.code == 3 and "the answer of a3 is not what it should be" in done.said, done
         unharmed(lab)
-    finally:
-        machine.sh("mv /usr/bin/docker.true /usr/bin/docker")
+
+
+def test_a_worker_that_calls_itself_a_manager_is_not_believed_while_the_manager_is_silent(lab: Lab) -> None:
+    with lying(lab, "a1", "d"), lying(lab, "a3", "s/^active false$/active true/"):
+        lab.book("run", "--only", "07").refused(3, "a3 calls itself a manager", "treat a3 as stolen")
 
 
 def test_no_registry_can_give_a_node_our_images(lab: Lab) -> None:

@@ -12,6 +12,7 @@ from docker.errors import APIError
 from swarmbook.access.docker_api import Engine
 from swarmbook.access.docker_swarm import unlock_key
 from swarmbook.base.codes import Code
+from swarmbook.base.errors import WorldError
 from swarmbook.base.secrets import MASK
 from swarmbook.book.book import Book
 from swarmbook.phases.support import autolock
@@ -99,6 +100,18 @@ def test_a_manager_that_no_key_here_opens_is_named(book: Book, swarm: Swarm) -> 
     book.cluster.replace_secret(autolock.KEY, lambda: NEW)
     with raises(Code.SWARM_LOCKED, "sw1", "invalid key"):
         autolock.unlock_manager(book, "sw1")
+
+
+def test_a_worker_that_says_it_is_locked_is_not_given_the_key(
+    open_book: Callable[..., Book], swarm: Swarm, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    book = open_book("03", swarm_autolock=True, swarm_managers=1)
+    monkeypatch.setattr(book, "engine", lambda name: Engine(SimpleNamespace(api=swarm), name))
+    autolock.lock(book, "sw1", True)
+    swarm.locked = True
+    with pytest.raises(WorldError, match="sw2 asks for the swarm's unlock key"):
+        autolock.unlock_manager(book, "sw2")
+    assert swarm.locked
 
 
 def test_a_manager_that_lies_about_its_key_is_not_believed(swarm: Swarm) -> None:

@@ -225,15 +225,6 @@ def test_no_node_takes_an_image_from_a_worker(
     assert (caught.value.where, sent, image_of(book, "galera")) == (taker, [], tag)
 
 
-def test_a_worker_that_calls_itself_a_manager_passes_nothing_on(monkeypatch: pytest.MonkeyPatch) -> None:
-    tag = f"galera:a-{CONTENT[:12]}"
-    engines: Any = {name: FakeEngine(name, {tag: CONTENT}) for name in ("sw1", "sw2")}
-    book: Any = SimpleNamespace(params=Params(swarm_managers=1))
-    monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw2")
-    monkeypatch.setattr(delivery, "relay", lambda *_: pytest.fail("a worker gives"))
-    assert delivery._through_manager(book, engines["sw1"], {"sw3": (tag,)}, engines) == {"sw3": (tag,)}
-
-
 def test_an_image_that_the_manager_lacks_does_not_hold_back_the_others(monkeypatch: pytest.MonkeyPatch) -> None:
     common, rare = (f"{name}:a-{CONTENT[:12]}" for name in ("exporters", "prometheus"))
     engines: Any = {"sw1": FakeEngine("sw1", {common: CONTENT}), "sw2": FakeEngine("sw2"), "sw3": FakeEngine("sw3")}

@@ -28,6 +28,11 @@ def test_fewer_nodes(node: Callable[..., Node]) -> None:
     assert [n.name for n in book.nodes] == ["sw1", "sw2", "sw3"]
 
 
+def test_no_worker_takes_the_place_of_a_manager_that_is_left_out() -> None:
+    book = Book("23", Params(nodes=["sw1", "sw2", "sw3", "sw4"], replace=["sw1"]))
+    assert book.over(["sw2", "sw3", "sw4"]).params.managers() == ["sw2", "sw3"]
+
+
 def test_the_secrets_of_a_member_are_not_those_of_one_whose_name_begins_alike() -> None:
     name = "galera-sw1-b-key-pem-0123456789"
     assert secret_base(name) in own_secrets(Params(), "sw1-b") and secret_base(name) not in own_secrets(Params(), "sw1")

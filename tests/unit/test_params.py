@@ -282,7 +282,7 @@ def test_a_view_refuses_foreign_names() -> None:
         view.nonsense  # noqa: B018
 
 
-@pytest.mark.parametrize(("phase", "method"), [("06", "managers"), ("05", "members")])
+@pytest.mark.parametrize(("phase", "method"), [("02", "managers"), ("05", "members")])
 def test_a_view_refuses_what_is_computed_from_a_foreign_name(phase: str, method: str) -> None:
     needed = {"managers": "swarm_managers", "members": "galera_nodes"}[method]
     assert needed not in phase_params(phase), "choose a phase that does not declare it"
@@ -297,9 +297,9 @@ def test_managers_and_members() -> None:
 
 
 def test_namespace_of_a_notebook() -> None:
-    params = params_from_namespace("06", {"overlay_subnet": "10.1.0.0/24", "swarm_managers": 17, "anything": object()})
+    params = params_from_namespace("06", {"overlay_subnet": "10.1.0.0/24", "certificate_days": 0, "anything": object()})
     assert params.overlay_subnet == "10.1.0.0/24"
-    assert params.swarm_managers == 3 or "swarm_managers" in phase_params("06")
+    assert params.certificate_days == 365
 
 
 @pytest.mark.parametrize(

@@ -74,7 +74,8 @@ def test_a_swarm_that_was_electing_when_it_was_asked_is_not_founded_again() -> N
     electing = Local(SwarmState.PENDING, "id-sw1", manager=True, error="The swarm does not have a leader.")
     elected = Local(SwarmState.ACTIVE, "id-sw1", manager=True, swarm="s" * 25, heartbeat_s=20)
     one: Any = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", (node("sw1"),), electing, elected)), ready=lambda: ["sw1"])
-    assert form.plan(Params(nodes=["sw1"], swarm_managers=1), state.read(one, {"sw1": electing})) == []
+    one.params = Params(nodes=["sw1"], swarm_managers=1)
+    assert form.plan(one.params, state.read(one, {"sw1": electing})) == []
 
 
 def test_a_swarm_that_elects_none_is_said_to_have_none(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -100,3 +101,21 @@ def test_a_manager_is_found_among_those_that_can_be_asked() -> None:
     """A plan that replaces the first node cannot ask it."""
     one = SimpleNamespace(fleet=Fleet(sw2=Host("sw2", PART)), params=Params(), ready=lambda: ["sw2", "sw3"])
     assert require_swarm(cast(Any, one)) == "sw2"
+
+
+@pytest.mark.parametrize("asked", [["sw1", "sw2", "sw3"], ["sw2", "sw3"]])
+def test_a_worker_that_calls_itself_a_manager_is_sent_no_secret(asked: list[str]) -> None:
+    """The real manager is stopped, or cannot be asked."""
+    down, worker = (SwarmState.NONE, False), (SwarmState.ACTIVE, False)
+    fleet = Fleet(sw1=Host("sw1", down), sw2=Host("sw2", PART), sw3=Host("sw3", worker))
+    one: Any = SimpleNamespace(fleet=fleet, params=Params(swarm_managers=1), ready=lambda: asked)
+    with pytest.raises(WorldError, match="sw2 calls itself a manager, and by the parameters is a worker"):
+        require_swarm(one)
+
+
+def test_a_new_machine_does_not_join_the_swarm_of_a_worker() -> None:
+    liar = Local(SwarmState.ACTIVE, "id-sw2", manager=True, swarm="s" * 25)
+    fleet = Fleet(sw2=Host("sw2", (node("sw2"),)))
+    one: Any = SimpleNamespace(fleet=fleet, params=Params(nodes=["sw1", "sw2"], swarm_managers=1), ready=list)
+    with pytest.raises(WorldError, match="sw2 calls itself a manager"):
+        state.read(one, {"sw1": Local(), "sw2": liar})

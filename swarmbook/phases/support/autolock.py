@@ -71,11 +71,19 @@ def unlock_manager(book: Book, name: str) -> None:
         name: The node.
 
     Raises:
-        WorldError: The cluster's folder has no key, or not the one that opens it.
+        WorldError: The cluster's folder has no key, or not the one that opens it; or the node is a worker by the parameters.
     """
     engine = book.engine(name)
     if engine.about().swarm is not SwarmState.LOCKED:
         return
+    if name not in book.params.managers():  # a stolen worker would only have to say so
+        raise WorldError(
+            f"{name} asks for the swarm's unlock key, and by the parameters is a worker; it was not given the key",
+            where=name,
+            wanted=f"a manager: {', '.join(book.params.managers())}",
+            seen="a worker whose engine says that it is locked",
+            next=f"if you changed nodes or swarm_managers, put them back, run, and only then scale; if you did not, treat {name} as stolen",
+        )
     kept = [book.cluster.secret(KEY), *book.cluster.earlier(KEY)] if _is_there(book) else []
     for key in kept:
         try:

@@ -196,8 +196,6 @@ def _through_manager(
 ) -> dict[str, _Archive]:
     """Send a manager of the swarm what it lacks, and let it pass the images on; return what is still lacking."""
     manager = require_swarm(book)
-    if manager not in book.params.managers():  # a stolen worker may call itself one
-        return dict(lacking)
     needed = dict.fromkeys(tag for archive in lacking.values() for tag in archive)
     if manager in lacking:
         _sent(book, source, lacking[manager], [manager], engines, packed=True)

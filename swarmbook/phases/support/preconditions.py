@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TypeVar
 
 from swarmbook.access.commands import sh
@@ -13,7 +14,7 @@ from swarmbook.book.book import Book
 from swarmbook.model.health import SwarmState
 from swarmbook.params import Params
 
-__all__ = ["ask_with_leader", "labs_only", "no_leader", "require_consul", "require_swarm"]
+__all__ = ["ask_with_leader", "believed_manager", "labs_only", "no_leader", "require_consul", "require_swarm"]
 
 T = TypeVar("T")
 
@@ -67,6 +68,33 @@ def labs_only(params: Params) -> None:
         )
 
 
+def believed_manager(params: Params, claiming: Sequence[str]) -> str | None:
+    """Return the first manager by the parameters among the nodes that call themselves one; None if no node does.
+
+    A manager is sent secrets and lets other nodes join, and a stolen worker can say of itself what it likes.
+
+    Args:
+        params: The parameters.
+        claiming: Names of the nodes that say that they manage a swarm.
+
+    Raises:
+        WorldError: Only workers say so.
+    """
+    managers = params.managers()
+    manager = next((name for name in claiming if name in managers), None)
+    if claiming and manager is None:
+        worker = claiming[0]
+        raise WorldError(
+            f"{worker} calls itself a manager, and by the parameters is a worker; swarmbook does not act on its word",
+            where=", ".join(claiming),
+            wanted=f"a manager among the first swarm_managers of the nodes: {', '.join(managers) or 'none is left'}",
+            seen=f"only on {', '.join(claiming)}",
+            next="if you changed nodes or swarm_managers, put them back, or make the new manager one first: "
+            f"swarmbook ssh {worker} docker node promote NODE; if you did not, treat {worker} as stolen",
+        )
+    return manager
+
+
 def require_swarm(book: Book) -> str:
     """Return the first manager by the parameters that answers as one.
 
@@ -75,13 +103,13 @@ def require_swarm(book: Book) -> str:
 
     Raises:
         OutOfOrder: There is no swarm.
+        WorldError: Only workers call themselves managers.
     """
     first, *rest = book.ready()
     seen = {first: ask_lately(book, book.fleet[first], _PART, quiet=True)}
-    if seen[first][1]:
-        return first
-    seen |= book.fleet.each(lambda host: host.ask(_PART, quiet=True), rest)
-    manager = next((name for name, (_, manages) in seen.items() if manages), None)
+    if not (seen[first][1] and first in book.params.managers()):
+        seen |= book.fleet.each(lambda host: host.ask(_PART, quiet=True), rest)
+    manager = believed_manager(book.params, [name for name, (_, manages) in seen.items() if manages])
     if manager is None:
         raise OutOfOrder(
             f"run 03 first: {first} manages no swarm",

@@ -16,7 +16,7 @@ from swarmbook.book.book import Book
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
 from swarmbook.phases.support.autolock import key_is_kept
-from swarmbook.phases.support.preconditions import no_leader
+from swarmbook.phases.support.preconditions import believed_manager, no_leader
 from swarmbook.phases.swarm.probe import LISTING, LOCAL, NOT_INSTALLED, Local
 
 __all__ = ["IN_RAFT", "Swarm", "gone", "late", "listed", "observe", "read"]
@@ -96,12 +96,12 @@ def read(book: Book, local: Mapping[str, Local]) -> Swarm:
 
     Raises:
         ForeignData: A node belongs to another swarm.
-        WorldError: The swarm has no leader, or an engine takes no part in it.
+        WorldError: The swarm has no leader, an engine takes no part in it, or only workers call themselves managers.
     """
     broken = [name for name, seen in local.items() if seen.state not in _SOUND]
     if broken:
         raise _broken(broken, local)
-    manager = next((name for name, seen in local.items() if seen.manager), None)
+    manager = believed_manager(book.params, [name for name, seen in local.items() if seen.manager])
     if manager is None:
         stranded = [name for name, seen in local.items() if seen.state is not SwarmState.INACTIVE]
         if stranded:
