@@ -147,11 +147,15 @@ def _record(phase: str, book: Book, params: Params) -> None:
         _records[-1].listen(shell)
 
 
-def warm() -> None:
-    """Import what any notebook needs: a kernel that is forked from this process has it then."""
+def warm(*numbers: str) -> None:
+    """Import what notebooks need: a kernel that is forked from this process has it then.
+
+    Args:
+        numbers: Of the notebooks; all by default.
+    """
     import docker  # noqa: F401
     import fabric  # noqa: F401
     import pymysql  # noqa: F401
 
-    for module in {step.partition(":")[0] for phase in PHASES.values() for step in phase.steps}:
+    for module in {step.partition(":")[0] for number in numbers or PHASES for step in PHASES[number].steps}:
         importlib.import_module(f"swarmbook.phases.{module}")

@@ -31,8 +31,7 @@ _SOON_S = 0.01
 def serve() -> None:
     """Fork for each order. In a kernel this returns when the kernel has ended, and nowhere else."""
     gc.disable()  # what imports create stays; a kernel collects its own garbage again
-    with contextlib.suppress(Exception):  # the notebook's own import says what is wrong
-        importlib.import_module("swarmbook.notebook")
+    _warm("01")  # the runner's own start takes about as long; to import all phases would keep it waiting
     # No one steps through a notebook that runs by itself, and importing the debugger takes a tenth of a second.
     with absent("debugpy"):
         from ipykernel.kernelapp import launch_new_instance
@@ -47,10 +46,10 @@ def serve() -> None:
     launch_new_instance()
 
 
-def _warm() -> None:
-    """Import what the notebooks after the first one need. That one is under way by now, and imports its own phase alone."""
+def _warm(*numbers: str) -> None:
+    """Import what some notebooks need; by default, what all of them do."""
     with contextlib.suppress(Exception):  # the notebook's own import says what is wrong
-        importlib.import_module("swarmbook.notebook").warm()
+        importlib.import_module("swarmbook.notebook").warm(*numbers)
 
 
 def _say(**what: int) -> None:
@@ -102,7 +101,7 @@ def _next_kernel() -> dict[str, Any]:
             os.close(theirs)
             kernels[pid] = ours
             _say(order=order["number"], pid=pid)
-        if not warm:
+        if not warm:  # the first notebook is under way by now
             warm = True
             _warm()
 

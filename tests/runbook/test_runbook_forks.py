@@ -84,6 +84,13 @@ def test_a_server_that_was_started_ahead_serves_the_first_pool(book: Any) -> Non
         assert pool.run(kernel.alive()) and server_of(pool) == ahead and not forks.is_ahead()
 
 
+def test_the_first_kernel_need_not_import_the_first_phase(book: Any) -> None:
+    with KernelPool(env=book.env, notebooks=2) as pool:
+        kernel: Any = pool.run(pool.take(OWN))
+        there = "import sys; assert {'swarmbook.phases.provision', 'fabric'} <= set(sys.modules)"
+        assert pool.run(kernel.kc.execute(there, reply=True, timeout=60))["content"]["status"] == "ok"
+
+
 def test_a_command_that_comes_to_no_notebook_leaves_no_server(tmp_path: Path) -> None:
     mark = f"MARK={tmp_path}"
     environment = {**os.environ, "MARK": str(tmp_path)}
