@@ -134,7 +134,10 @@ def _reboot(book: Book, host: Host) -> None:
         host.close()
         # A machine that is a container stays down when its system asks for a reboot. A host of your own is for no one else to start.
         if provider.name != "generic":
-            found = provider.plan([host.name], provider.machines())
+            try:
+                found = provider.plan([host.name], provider.machines())
+            except WorldError as error:  # it has stopped while the provider looked into it
+                return False, error.seen or error.what
             if down := [change for change in found if change.action is Action.START_MACHINE]:
                 provider.provision(down)
         try:
