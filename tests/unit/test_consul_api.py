@@ -13,7 +13,7 @@ from swarmbook.access.node import Endpoint
 from swarmbook.access.pki import Authority
 from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.base.secrets import Secret
-from swarmbook.phases.consul import gossip
+from swarmbook.phases.consul import acl, agents, gossip
 from swarmbook.phases.support.consul_api import ConsulApi, ConsulBusy, patiently, steadily
 from swarmbook.phases.support.consul_tokens import known_tokens
 
@@ -21,6 +21,9 @@ if TYPE_CHECKING:
     from swarmbook.book.book import Book
 
 BUSY = b"1 error occurred: lab1 (LAN) error: 6/7 nodes reported success"
+LEADER = (200, b'"10.0.0.1:8300"')
+#: In place of an answer: the agent closes the connection.
+HANGS_UP = (0, b"")
 
 
 def test_a_stranger_has_no_token(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -50,7 +53,9 @@ def answers(monkeypatch: pytest.MonkeyPatch, *said: tuple[int, bytes]) -> list[s
     def send(self: requests.Session, request: requests.PreparedRequest, **_: Any) -> requests.Response:
         asked.append(f"{request.method} {request.path_url.removeprefix('/v1/')}")
         answer = requests.Response()
-        answer.status_code, answer._content = next(left)
+        if (given := next(left)) is HANGS_UP:
+            raise requests.ConnectionError("Remote end closed connection without response")
+        answer.status_code, answer._content = given
         return answer
 
     monkeypatch.setattr(requests.Session, "send", send)
@@ -64,7 +69,7 @@ def consul(tmp_path: Path) -> ConsulApi:
 
 
 def book(wait_timeout: float = 20) -> Book:
-    return cast("Book", SimpleNamespace(params=SimpleNamespace(wait_timeout=wait_timeout)))
+    return cast("Book", SimpleNamespace(params=SimpleNamespace(wait_timeout=wait_timeout, nodes=["sw1"])))
 
 
 def test_what_consul_cannot_do_just_now_is_done_again_from_its_beginning(
@@ -101,7 +106,7 @@ def test_a_look_waits_where_there_is_a_leader_and_says_so_where_there_is_none(
     def look() -> frozenset[str]:
         return known_tokens(consul)
 
-    answers(monkeypatch, (200, b'"10.0.0.1:8300"'), (500, BUSY), (200, listed))
+    answers(monkeypatch, LEADER, (500, BUSY), (200, listed))
     assert steadily(book(), consul, "it lists them", look) == {"one"}
     answers(monkeypatch, (200, b'""'), (500, b"No cluster leader"))
     with pytest.raises(ConsulBusy):
@@ -117,3 +122,24 @@ def test_keys_are_unknown_where_not_all_agents_have_answered(
     assert gossip.known_keys(consul) == frozenset() and len(asked) == 1
     asked = answers(monkeypatch, (200, b'[{"Keys": {"one": 7}}]'))
     assert len(gossip.known_keys(consul)) == 1 and len(asked) == 1
+
+
+def test_an_agent_that_is_replaced_in_the_middle_of_a_poll_is_waited_for(
+    consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Seen when workers became managers: a client named the leader, and was gone at the next question."""
+    members, raft = b'[{"Name": "sw1", "Status": 1}]', b'{"Servers": [{"Node": "sw1", "Voter": true}]}'
+    whole = [LEADER, (200, members), (200, b"[]"), (200, raft), (200, b'[{"Node": "sw1"}]')]
+    asked = answers(monkeypatch, *whole[:2], HANGS_UP, *whole)
+    agents.wait_for_agents(book(), {"sw1": consul})
+    assert len(asked) == 8
+
+
+def test_access_control_waits_for_a_leader_that_hangs_up(consul: ConsulApi, monkeypatch: pytest.MonkeyPatch) -> None:
+    one: Any = book()
+    one.nodes, one.params.consul_management_token = [], "generate"
+    one.cluster = SimpleNamespace(secret=lambda *_: Secret("token", "a-token"))
+    monkeypatch.setattr(acl, "api", lambda *_: consul)
+    own = (200, b'{"AccessorID": "ours"}')
+    answers(monkeypatch, LEADER, HANGS_UP, LEADER, own, own, (200, b"[]"))
+    assert acl.begin(one, "sw1") == "sw1"

@@ -10,7 +10,7 @@ from swarmbook.base.secrets import Secret
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.phases.consul.config import STACK
-from swarmbook.phases.support.consul_api import ConsulApi, ConsulBusy, api
+from swarmbook.phases.support.consul_api import ConsulApi, ConsulBusy, ConsulSilent, api
 
 __all__ = ["begin", "let_in"]
 
@@ -46,8 +46,8 @@ def begin(book: Book, server: str) -> str:
     def begun() -> tuple[bool, str]:
         try:
             return attempt()
-        except ConsulBusy as busy:
-            return False, busy.seen or busy.what
+        except (ConsulBusy, ConsulSilent) as error:
+            return False, error.seen or error.what
 
     def attempt() -> tuple[bool, str]:
         nonlocal asked

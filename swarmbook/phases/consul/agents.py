@@ -17,7 +17,7 @@ from swarmbook.model.health import Role
 from swarmbook.model.material import Kind, found
 from swarmbook.phases.consul.config import STACK
 from swarmbook.phases.consul.probe import NodeState, on_node
-from swarmbook.phases.support.consul_api import ConsulApi, api, patiently
+from swarmbook.phases.support.consul_api import ConsulApi, ConsulSilent, api, patiently
 from swarmbook.phases.support.preconditions import require_consul, require_swarm
 from swarmbook.phases.support.updates import Updates
 
@@ -64,6 +64,12 @@ def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
     first = next(iter(servers.values()))
 
     def settled() -> tuple[bool, str]:
+        try:
+            return look_once()
+        except ConsulSilent as error:  # a client that becomes a server still answers for a moment, and then goes
+            return False, error.what
+
+    def look_once() -> tuple[bool, str]:
         leaders = fan_out(ConsulApi.leader, servers)
         if len(set(leaders.values())) != 1 or not all(leaders.values()):
             return False, "; ".join(f"{name}: {leader or 'no leader'}" for name, leader in leaders.items())

@@ -22,7 +22,7 @@ from swarmbook.base.secrets import Secret
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 
-__all__ = ["ConsulApi", "ConsulBusy", "api", "patiently", "steadily"]
+__all__ = ["ConsulApi", "ConsulBusy", "ConsulSilent", "api", "patiently", "steadily"]
 
 T = TypeVar("T")
 
@@ -31,6 +31,10 @@ _HEADER = "X-Consul-Token"
 
 class ConsulBusy(WorldError):
     """Consul cannot do just now what it was asked: it elects a leader, or one agent of all has not answered it yet."""
+
+
+class ConsulSilent(WorldError):
+    """An agent gave no answer: it is down, or the swarm is just replacing it."""
 
 
 class ConsulApi:
@@ -58,7 +62,7 @@ class ConsulApi:
         """Send a request; return its answer, whatever the status.
 
         Raises:
-            WorldError: No answer, or not over TLS with a certificate of our CA.
+            ConsulSilent: No answer, or not over TLS with a certificate of our CA.
         """
         return self._send(method, path, {}, body, query)
 
@@ -86,7 +90,7 @@ class ConsulApi:
         except Exception as error:
             if not foreign(error):
                 raise
-            raise WorldError(
+            raise ConsulSilent(
                 f"Consul on {self.name} does not answer",
                 where=self._base,
                 wanted="its HTTPS API",
