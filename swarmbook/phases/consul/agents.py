@@ -67,7 +67,7 @@ def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
         try:
             return look_once()
         except ConsulSilent as error:  # a client that becomes a server still answers for a moment, and then goes
-            return False, error.what
+            return False, f"{error.what}: {error.seen}"
 
     def look_once() -> tuple[bool, str]:
         leaders = fan_out(ConsulApi.leader, servers)
