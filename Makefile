@@ -6,14 +6,11 @@ MAKEFLAGS += --no-print-directory
 PYTHON ?= python3
 PARAMS ?= params/lab.yaml
 BIN := .venv/bin
-# Everything by its hash, nothing resolved, and nothing built: what a mirror or an index sends is what was locked, or is refused.
-PIP := -m pip install -q --disable-pip-version-check --no-deps
-LOCKED := $(PIP) --require-hashes --only-binary :all: --no-compile
 # The book itself has no hash; its build backend is among the locked.
-SELF := $(PIP) --no-build-isolation --no-index -e .
-# Where Python is to write no bytecode, each command would compile all that it imports again. pip would use one core, and compile the
-# packages' own tests, too. As pip does, this passes over files that are for another Python.
-COMPILED = -m compileall -qq -j 0 -x /tests/ swarmbook $(@D)/lib || true
+SELF := -m pip install -q --disable-pip-version-check --no-deps --no-build-isolation --no-index -e .
+# Where Python is to write no bytecode, each command would compile all that it imports again. pip would use one core, and compile what no
+# run imports: the packages' own tests, the debugger and the build backend. As pip does, this passes over files that are for another Python.
+COMPILED = -m compileall -qq -j 0 -x '/(tests|debugpy|setuptools)/' swarmbook $(@D)/lib || true
 READY := .venv/.ready
 DEV := .venv/.ready-dev
 # JupyterLab has an environment of its own: beside it, every kernel of a run would start more slowly.
@@ -183,7 +180,7 @@ $(READY): pyproject.toml requirements/run.txt
 	@$(PYTHON) -c 'import venv, ensurepip' 2>/dev/null || { echo "$(PYTHON) lacks venv: apt-get install python3-venv"; exit 2; }
 	@echo "setting up .venv"
 	@$(PYTHON) -m venv .venv
-	@$(BIN)/python $(LOCKED) -r requirements/run.txt
+	@tools/install.sh $(@D) requirements/run.txt
 	@$(BIN)/python $(SELF)
 	@$(BIN)/python $(COMPILED)
 	@touch $@
@@ -192,14 +189,14 @@ $(BOOK): pyproject.toml requirements/book.txt
 	@$(PYTHON) -c 'import venv, ensurepip' 2>/dev/null || { echo "$(PYTHON) lacks venv: apt-get install python3-venv"; exit 2; }
 	@echo "setting up .venv-book"
 	@$(PYTHON) -m venv .venv-book
-	@.venv-book/bin/python $(LOCKED) -r requirements/book.txt
+	@tools/install.sh $(@D) requirements/book.txt
 	@.venv-book/bin/python $(SELF)
 	@.venv-book/bin/python $(COMPILED)
 	@touch $@
 
 $(CRATE): tests/unit/ro-crate/requirements.txt
 	@$(PYTHON) -m venv .venv-crate
-	@.venv-crate/bin/python $(LOCKED) -r tests/unit/ro-crate/requirements.txt
+	@tools/install.sh $(@D) tests/unit/ro-crate/requirements.txt
 	@.venv-crate/bin/python $(COMPILED)
 	@touch $@
 
@@ -207,11 +204,12 @@ $(SITE): $(READY) requirements/docs.txt
 	@echo "setting up .venv-docs"
 	@$(BIN)/python -m venv .venv-docs
 	@.venv-docs/bin/python -c 'import sysconfig as s, pathlib; pathlib.Path(s.get_path("purelib"), "below.pth").write_text("import site; site.addsitedir(%r)\n" % s.get_path("purelib").replace(".venv-docs", ".venv"))'
-	@.venv-docs/bin/python $(LOCKED) -r requirements/docs.txt
+	@# uv would not see the packages of .venv, and install them again.
+	@tools/install.sh --pip $(@D) requirements/docs.txt
 	@.venv-docs/bin/python $(COMPILED)
 	@touch $@
 
 $(DEV): $(READY) requirements/dev.txt
-	@$(BIN)/python $(LOCKED) -r requirements/dev.txt
+	@tools/install.sh $(@D) requirements/dev.txt
 	@$(BIN)/python $(COMPILED)
 	@touch $@

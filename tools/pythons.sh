@@ -25,9 +25,9 @@ for version in ${*:-3.10 3.11 3.12 3.13 3.14}; do
     if [ ! -e "$environment/.ready" ] || [ pyproject.toml -nt "$environment/.ready" ] || [ requirements/dev.txt -nt "$environment/.ready" ]; then
         echo "Python $version: setting up $environment"
         "$python" -m venv --clear "$environment"
-        pip="$environment/bin/python -m pip install -q --disable-pip-version-check --no-deps"
-        $pip --require-hashes --only-binary :all: -r requirements/dev.txt
-        $pip --no-build-isolation --no-index -e .
+        tools/install.sh "$environment" requirements/dev.txt
+        "$environment/bin/python" -m compileall -qq -j 0 -x /tests/ "$environment/lib" || true
+        "$environment/bin/python" -m pip install -q --disable-pip-version-check --no-deps --no-build-isolation --no-index -e .
         touch "$environment/.ready"
     fi
     echo "Python $version: $("$environment/bin/python" --version 2>&1)"

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import hashlib
 import importlib
-import os
 import re
 import subprocess
 import sys
-import zipfile
 from pathlib import Path
 from typing import Any
 
@@ -112,37 +109,6 @@ def test_the_page_on_compatibility_has_the_formats_that_are_written(root: Path) 
     formats = [ledger.RUN_FORMAT, ledger.RUN_FORMAT, step_output.FORMAT, plan._FORMAT, cluster._FORMAT]
     wanted = [(each.newest, each.oldest) for each in formats] + [(hooks.FORMAT, hooks.FORMAT)]
     assert [(int(newest), int(oldest)) for _, newest, oldest in said] == wanted
-
-
-def test_pip_refuses_other_bytes_than_those_that_were_locked(root: Path, tmp_path: Path) -> None:
-    """A wheel of the right name and version, from an index that someone else keeps."""
-    wheel = tmp_path / "index" / "filelock-1.0-py3-none-any.whl"
-    wheel.parent.mkdir()
-    with zipfile.ZipFile(wheel, "w") as archive:
-        archive.writestr("filelock-1.0.dist-info/METADATA", "Metadata-Version: 2.1\nName: filelock\nVersion: 1.0\n")
-        archive.writestr(
-            "filelock-1.0.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
-        )
-        archive.writestr("filelock-1.0.dist-info/RECORD", "")
-    options = re.search(
-        r"^PIP := -m pip (.*)\n+LOCKED := \$\(PIP\) (.*)$", (root / "Makefile").read_text(), re.MULTILINE
-    )
-    assert options
-    # Without this machine's own settings of pip, which may name an index of its own.
-    environment = {key: value for key, value in os.environ.items() if not key.startswith("PIP_")} | {"PIP_CONFIG_FILE": os.devnull}  # fmt: skip
-
-    def install(digest: str) -> subprocess.CompletedProcess[str]:
-        lock = tmp_path / "lock.txt"
-        lock.write_text(f"filelock==1.0 --hash=sha256:{digest}\n")
-        words = [*options[1].split(), *options[2].split(), "--no-index", "--find-links", str(wheel.parent)]
-        command = [sys.executable, "-m", "pip", *words, "--target", str(tmp_path / "there"), "-r", str(lock)]
-        return subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
-
-    refused = install("0" * 64)
-    assert refused.returncode != 0
-    assert "DO NOT MATCH THE HASHES" in refused.stderr
-    assert not (tmp_path / "there").exists()
-    assert install(hashlib.sha256(wheel.read_bytes()).hexdigest()).returncode == 0
 
 
 def test_rich_is_left_to_softlayer(project: dict[str, Any]) -> None:

@@ -1,0 +1,31 @@
+#!/bin/sh
+# Installs what a lock names into an environment. Nothing is resolved or built, and a file with another hash is refused.
+# Usage: tools/install.sh [--pip] ENVIRONMENT LOCK
+# uv needs a quarter of pip's time, its own installation included. It does not read pip's settings, so pip does the work where they name an
+# index or a proxy, and wherever uv fails.
+set -eu
+installer=uv
+if [ "$1" = --pip ]; then
+    installer=pip
+    shift
+fi
+python=$1/bin/python lock=$2
+locked="-q --no-deps --require-hashes --only-binary :all:"
+
+by_pip() {
+    "$python" -m pip install --disable-pip-version-check --no-compile $locked -r "$1"
+}
+
+by_uv() {
+    pin=$(sed -n '/^uv==/,/[^\\]$/p' "$(dirname "$0")/../requirements/dev.txt")
+    version=$(echo "$pin" | sed -n 's/^uv==\([^ ]*\).*/\1/p')
+    "$1/bin/uv" --version 2> /dev/null | grep -qwF "$version" || echo "$pin" | by_pip /dev/stdin || return
+    # Copies, not links into uv's cache: a file that someone edits here must not change in every other environment.
+    "$1/bin/uv" pip install --python "$python" --system-certs --link-mode copy $locked -r "$lock"
+}
+
+if [ $installer = uv ] && ! "$python" -m pip config list | grep -qE "(index-url|no-index|proxy)='[^']"; then
+    by_uv "$1" && exit
+    echo "uv could not install $lock; trying pip" >&2
+fi
+by_pip "$lock"
