@@ -36,7 +36,7 @@ from swarmbook.phases.engine.settings import (
     settings_for,
 )
 from swarmbook.phases.engine.undo import MISTAKEN, TAKE_BACK, VALIDATE, keep_undo
-from swarmbook.phases.support.autolock import unlock_manager
+from swarmbook.phases.support.autolock import refuse_key_to_worker, unlock_manager
 from swarmbook.phases.support.engine_data import MOUNT_POINT
 from swarmbook.phases.support.passing import run_with_packages
 from swarmbook.phases.support.systems import install_engine
@@ -113,6 +113,8 @@ class Configure(Step[Mapping[str, Engine], Wanted]):
     @staticmethod
     def _target(params: Params, node: Node, engine: Engine, leaf: Leaf) -> Target:
         _refuse_swarm(node.name, engine)
+        if engine.swarm is SwarmState.LOCKED:
+            refuse_key_to_worker(params, node.name)
         refuse_driver(node.name, params.storage_driver, engine.version, engine.under)
         release = engine.release or {"ID": "debian", "VERSION_CODENAME": "stable"}
         return Target(

@@ -11,8 +11,9 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.words import typed
 from swarmbook.book.book import Book
 from swarmbook.model.health import SwarmState
+from swarmbook.params import Params
 
-__all__ = ["KEY", "keep_new_key", "key_is_kept", "lock", "unlock_manager"]
+__all__ = ["KEY", "keep_new_key", "key_is_kept", "lock", "refuse_key_to_worker", "unlock_manager"]
 
 #: What the key is called among the cluster's secrets.
 KEY = "swarm-unlock-key"
@@ -63,6 +64,26 @@ def keep_new_key(book: Book, manager: str) -> None:
     book.cluster.replace_secret(KEY, key.reveal, keep=True)
 
 
+def refuse_key_to_worker(params: Params, name: str) -> None:
+    """Refuse a node that asks for the unlock key and is no manager by the parameters: a stolen worker would only have to say so.
+
+    Args:
+        params: The parameters.
+        name: A node whose engine says that it is locked.
+
+    Raises:
+        WorldError: It is a worker.
+    """
+    if name not in params.managers():
+        raise WorldError(
+            f"{name} asks for the swarm's unlock key, and by the parameters is a worker; it was not given the key",
+            where=name,
+            wanted=f"a manager: {', '.join(params.managers())}",
+            seen="a worker whose engine says that it is locked",
+            next=f"if you changed nodes or swarm_managers, put them back, run, and only then scale; if you did not, treat {name} as stolen",
+        )
+
+
 def unlock_manager(book: Book, name: str) -> None:
     """Unlock a manager whose engine asks for the key; nothing where it does not.
 
@@ -76,14 +97,7 @@ def unlock_manager(book: Book, name: str) -> None:
     engine = book.engine(name)
     if engine.about().swarm is not SwarmState.LOCKED:
         return
-    if name not in book.params.managers():  # a stolen worker would only have to say so
-        raise WorldError(
-            f"{name} asks for the swarm's unlock key, and by the parameters is a worker; it was not given the key",
-            where=name,
-            wanted=f"a manager: {', '.join(book.params.managers())}",
-            seen="a worker whose engine says that it is locked",
-            next=f"if you changed nodes or swarm_managers, put them back, run, and only then scale; if you did not, treat {name} as stolen",
-        )
+    refuse_key_to_worker(book.params, name)
     kept = [book.cluster.secret(KEY), *book.cluster.earlier(KEY)] if _is_there(book) else []
     for key in kept:
         try:
