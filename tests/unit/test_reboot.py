@@ -2,25 +2,51 @@
 
 from __future__ import annotations
 
+from itertools import chain, repeat
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import Mock
 
 import pytest
 
-from swarmbook.base.errors import WorldError
+from swarmbook.base.errors import HostUnreachable, ProviderError, WaitTimeout, WorldError
 from swarmbook.model.change import Action, Change
 from swarmbook.phases.rolling import turn
 
+DOWN = HostUnreachable("sw1 does not answer", seen="connection refused")
+AWAY = ProviderError("the provider does not answer", seen="503")
 
-def test_a_machine_that_stops_while_its_provider_looks_into_it_is_started(monkeypatch: pytest.MonkeyPatch) -> None:
-    start = [Change("sw1", Action.START_MACHINE)]
-    provider, host = Mock(), Mock()
-    provider.machines.side_effect = [WorldError("docker exec failed", seen="is not running"), []]
-    provider.plan.return_value = start
-    host.ask.side_effect = ["this boot", "the next boot", True]
+
+@pytest.fixture
+def provider(monkeypatch: pytest.MonkeyPatch) -> Mock:
+    provider = Mock()
+    provider.plan.return_value = []
     monkeypatch.setattr(turn, "provider_for", lambda _: provider)
     monkeypatch.setattr(turn, "unlock_manager", Mock())
-    book: Any = SimpleNamespace(params=SimpleNamespace(wait_timeout=20))
-    turn._reboot(book, host)
+    return provider
+
+
+def reboot(answers: Any, timeout_s: float = 20) -> None:
+    book: Any = SimpleNamespace(params=SimpleNamespace(wait_timeout=timeout_s))
+    turn._reboot(book, Mock(ask=Mock(side_effect=answers)))
+
+
+def test_a_machine_that_stops_while_its_provider_looks_into_it_is_started(provider: Mock) -> None:
+    start = [Change("sw1", Action.START_MACHINE)]
+    provider.machines.side_effect = [WorldError("docker exec failed", seen="is not running"), []]
+    provider.plan.return_value = start
+    reboot(["this boot", DOWN, "the next boot", True])
     provider.provision.assert_called_once_with(start)
+
+
+def test_a_machine_that_comes_back_by_itself_needs_no_provider(provider: Mock) -> None:
+    provider.machines.side_effect = AWAY
+    reboot(["this boot", DOWN, "the next boot", True])
+    provider.provision.assert_not_called()
+
+
+def test_of_one_that_stays_down_the_error_says_what_both_said(provider: Mock) -> None:
+    provider.machines.side_effect = AWAY
+    with pytest.raises(WaitTimeout) as caught:
+        reboot(chain(["this boot"], repeat(DOWN)), timeout_s=0.1)
+    assert caught.value.seen == "connection refused; its provider: 503"

@@ -130,22 +130,27 @@ def _reboot(book: Book, host: Host) -> None:
         host.run(sh("systemctl reboot"), check=False)
     provider = provider_for(book)
 
+    def start() -> str:
+        """Start the machine if it stays down, as one that is a container does; return why the provider could not look."""
+        try:
+            found = provider.plan([host.name], provider.machines())
+        except (
+            WorldError
+        ) as error:  # the machine stops just now, or the provider is away: it may come back all the same
+            return f"; its provider: {error.seen or error.what}"
+        if down := [change for change in found if change.action is Action.START_MACHINE]:
+            provider.provision(down)
+        return ""
+
     def look() -> tuple[bool, str]:
         host.close()
-        # A machine that is a container stays down when its system asks for a reboot. A host of your own is for no one else to start.
-        if provider.name != "generic":
-            try:
-                found = provider.plan([host.name], provider.machines())
-            except WorldError as error:  # it has stopped while the provider looked into it
-                return False, error.seen or error.what
-            if down := [change for change in found if change.action is Action.START_MACHINE]:
-                provider.provision(down)
+        trouble = "" if provider.name == "generic" else start()  # a host of your own is for no one else to start
         try:
-            return host.ask(_BOOT, quiet=True) != before and host.ask(_UP, quiet=True), "its engine is not up"
+            return host.ask(_BOOT, quiet=True) != before and host.ask(_UP, quiet=True), f"its engine is not up{trouble}"
         except HostUnreachable as error:
-            return False, error.seen or error.what
+            return False, f"{error.seen or error.what}{trouble}"
         except WorldError as error:
-            return False, error.what
+            return False, f"{error.what}{trouble}"
 
     _wait(
         book,
