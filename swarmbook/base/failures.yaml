@@ -214,6 +214,8 @@ recovery-undecided:
   means: "`swarmbook recover` lets a member go on by itself only if no other one can have more: all of them answer, hold one history, and say how far they got. More than half of those that served last are enough, if one of their servers has run all the time. `seen` has each member's position, and what would be lost with each choice."
   fix: |
     Bring back what is missing, and give the command again. If it is gone for good, choose: `swarmbook recover PARAMS --member NODE`. It shows what is lost, and asks you to type LOSE and the number of transactions.
+
+    If a member's server cannot tell how far its data goes, a power cut may have damaged that data: `docker logs` on its node has the errors. It may hold commits that the others lack. Copy its data folder away before you choose another member, since it then gets a full copy in place of what it has.
   test: tests/live/test_recovery.py::test_who_goes_on_is_not_guessed
 
 drill-needs-lab:

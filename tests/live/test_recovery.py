@@ -247,6 +247,33 @@ def test_who_goes_on_is_not_guessed(lab: Lab) -> None:
 
 
 @pytest.mark.long
+def test_a_member_whose_data_does_not_open_says_why_and_gets_a_copy(lab: Lab) -> None:
+    """The power fails, and one disk has given Aria's log another page without writing it. That member may have had the most."""
+    lab.need()
+    before = rows(lab)
+    lab.machine("r3").sh(
+        f"docker exec {MEMBER} pkill -STOP mariadbd && truncate -s +8192 $(ls {DATA}/aria_log.0* | tail -n 1)"
+    )
+    power_cut(lab, NODES)
+    for node in NODES:
+        lab.machine(node).start()
+    until(
+        lambda: "Aria engine: log initialization failed" in lab.machine("r3").try_sh(f"docker logs {MEMBER} 2>&1")[1],
+        timeout=BACK_S,
+        pause=0.5,
+        why="its log does not name the cause",
+    )
+    lab.book("recover").refused(3, "no one can tell how far r3 got", "its log says why", "--member NODE")
+    asked = lab.book("recover", "--member", "r1", "--yes").refused(2, "LOSE UNKNOWN typed on a terminal")
+    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", asked.said)
+    assert digest, asked
+    lab.book("recover", "--member", "r1", "--approve", digest[1]).expect(0)
+    all_serve(lab)
+    assert rows(lab) == before
+    lab.book("verify").expect(0)
+
+
+@pytest.mark.long
 def test_a_member_whose_container_does_not_start_is_asked_all_the_same(lab: Lab) -> None:
     """On r3, another program takes the member's port at each start, before the engine is there."""
     lab.need()

@@ -58,7 +58,12 @@ def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S) -> dict[s
         seen.update(book.fleet.each(one, [name for name in params.members() if name in book.fleet.hosts]))
         # They are asked no more in this run, and no one waits for them to hold the cluster's lease.
         book.fleet.leave_out([name for name, each in seen.items() if not each.reached])
-        silent = [name for name, each in seen.items() if each.data and not each.broken_off and each.position is None]
+        unreadable = [name for name, each in seen.items() if each.unreadable]
+        silent = [
+            name
+            for name, each in seen.items()
+            if each.data and each.position is None and not (each.broken_off or each.unreadable)
+        ]
         stay_away = [name for name in silent if name in asked]
         for name in stay_away:
             seen[name] = replace(seen[name], position=asked[name])
@@ -73,7 +78,7 @@ def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S) -> dict[s
         # One with a view and no data was being sent it, and counts among them.
         holding = sum(each.view > 0 or (each.data and not each.broken_off) for each in seen.values())
         alone = max((each.view for each in seen.values()), default=0)
-        given = bool(stay_away) or time.monotonic() - began >= by_themselves_s
+        given = bool(stay_away or unreadable) or time.monotonic() - began >= by_themselves_s
         return given or not 0 < alone <= holding, "all of the last view are there, and find each other"
 
     with contextlib.suppress(WaitTimeout):  # what is not known by then is a reason to refuse, and says so

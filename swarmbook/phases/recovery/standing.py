@@ -83,6 +83,8 @@ def read_standing(facts: Facts) -> Standing:
         clean=clean,
         safe=state.get("safe_to_bootstrap") == "1" and clean,
         broken_off=broken_off,
+        # The entrypoint has noted how it asked, and no position before that.
+        unreadable=not (clean or broken_off) and "".join(facts.get("position", ())).strip() == "recovered",
         view=view,
         view_id=view_id,
         gtid="" if clean or broken_off else _gtid(facts.get("position", ())),

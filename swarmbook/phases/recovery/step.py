@@ -51,6 +51,8 @@ def in_words(member: Standing) -> str:
         return "a state transfer into it has not ended"
     if not member.data:
         return "holds no data"
+    if member.unreadable:
+        return "its server cannot tell how far its data goes; its log says why"
     how = (
         "its server runs, not Primary"
         if member.survives

@@ -46,6 +46,7 @@ class Standing:
         clean: It stopped cleanly.
         safe: ``safe_to_bootstrap: 1``: it was the last to stop cleanly.
         broken_off: A state transfer into it has not ended: what it holds is neither the old data nor the new.
+        unreadable: Its server was asked how far the data goes, and could not tell: asking again is of no use.
         serves: It is in a primary component.
         survives: Its server runs, and is in none.
         view: Members that the last primary component had, as Galera keeps it until a clean stop; 0 where it keeps none.
@@ -61,6 +62,7 @@ class Standing:
     clean: bool = False
     safe: bool = False
     broken_off: bool = False
+    unreadable: bool = False
     serves: bool = False
     survives: bool = False
     view: int = 0

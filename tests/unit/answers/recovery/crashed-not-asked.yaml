@@ -14,4 +14,4 @@ answer: |-
    3
   view_id
    3 3cf83ad3-fda9-11f1-b1cb-6a44b87e2308 3
-gives: {data: true, position: null, clean: false, view: 3}
+gives: {data: true, position: null, clean: false, unreadable: false, view: 3}

@@ -19,4 +19,4 @@ answer: |-
   position
    11111111-2222-3333-4444-555555555555:57 recovered
   wsrep
-gives: {data: true, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 57}, clean: false, safe: false, view: 3}
+gives: {data: true, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 57}, clean: false, unreadable: false, safe: false, view: 3}
