@@ -134,9 +134,8 @@ def _reboot(book: Book, host: Host) -> None:
         """Start the machine if it stays down, as one that is a container does; return why the provider could not look."""
         try:
             found = provider.plan([host.name], provider.machines())
-        except (
-            WorldError
-        ) as error:  # the machine stops just now, or the provider is away: it may come back all the same
+        except WorldError as error:
+            # The machine stops just now, or the provider is away: it may come back all the same.
             return f"; its provider: {error.seen or error.what}"
         if down := [change for change in found if change.action is Action.START_MACHINE]:
             provider.provision(down)
