@@ -215,7 +215,7 @@ recovery-undecided:
   fix: |
     Bring back what is missing, and give the command again. If it is gone for good, choose: `swarmbook recover PARAMS --member NODE`. It shows what is lost, and asks you to type LOSE and the number of transactions.
 
-    If a member's server cannot tell how far its data goes, a power cut may have damaged that data: `docker logs` on its node has the errors. It may hold commits that the others lack. Copy its data folder away before you choose another member, since it then gets a full copy in place of what it has.
+    If a member's server cannot tell how far its data goes, a power cut may have damaged that data: `docker logs` on its node has the errors. If their cause has passed (no memory, say), kill its container: the next one asks again. It may hold commits that the others lack. Copy its data folder away before you choose another member, since it then gets a full copy in place of what it has.
   test: tests/live/test_recovery.py::test_who_goes_on_is_not_guessed
 
 drill-needs-lab:

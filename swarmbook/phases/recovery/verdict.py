@@ -46,7 +46,7 @@ class Standing:
         clean: It stopped cleanly.
         safe: ``safe_to_bootstrap: 1``: it was the last to stop cleanly.
         broken_off: A state transfer into it has not ended: what it holds is neither the old data nor the new.
-        unreadable: Its server was asked how far the data goes, and could not tell: asking again is of no use.
+        unreadable: Its server was asked how far the data goes, and could not tell. Only its next container asks again.
         serves: It is in a primary component.
         survives: Its server runs, and is in none.
         view: Members that the last primary component had, as Galera keeps it until a clean stop; 0 where it keeps none.
