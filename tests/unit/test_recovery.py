@@ -400,6 +400,14 @@ def test_what_a_choice_costs_is_counted() -> None:
     assert loss_of(behind, {"sw2": Position(B, 2)}, "sw1").transactions is None
 
 
+@pytest.mark.parametrize("other", [UNSURE, UNREACHED])
+@pytest.mark.parametrize("recorded", [30, 44])
+def test_what_was_recorded_of_a_member_is_only_the_least_that_it_holds(other: Standing, recorded: int) -> None:
+    loss = loss_of({"sw1": crashed(40), "sw2": other}, {"sw2": Position(A, recorded)}, "sw1")
+    assert loss.transactions is None
+    assert "sw2 may have gone on from there" in loss.why
+
+
 @given(
     st.lists(st.sampled_from(list(every_member())), min_size=1, max_size=4), st.sampled_from(KNOWN), st.integers(0, 3)
 )

@@ -192,7 +192,8 @@ def loss_of(members: Mapping[str, Standing], known: Mapping[str, Position], name
         elif place.seqno > own.seqno:
             counted = max(counted, place.seqno - own.seqno)
             parts.append(f"{other} got to {place.seqno}, {name} to {own.seqno}")
-        if not member.reached and place is not None:
+        # What was recorded is the least that it holds.
+        if place is not None and (not member.reached or (member.data and member.position is None)):
             uncounted = True
             parts.append(f"{other} may have gone on from there")
     # What was recorded counts, also of one that is behind it by now, or holds nothing any more.
