@@ -80,7 +80,8 @@ def refuse_key_to_worker(params: Params, name: str) -> None:
             where=name,
             wanted=f"a manager: {', '.join(params.managers())}",
             seen="a worker whose engine says that it is locked",
-            next=f"if you changed nodes or swarm_managers, put them back, run, and only then scale; if you did not, treat {name} as stolen",
+            next=f"if you changed nodes or swarm_managers, put them back, run, and only then scale; if you did not, treat {name} as stolen, "
+            f"and go on without it: swarmbook run PARAMS --without {name}",
         )
 
 
