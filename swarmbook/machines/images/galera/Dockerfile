@@ -63,6 +63,15 @@ RUN set -eu; \
     bash -n "$script"; \
     grep -n 'GALERA_STAY_S' "$script" || echo "note: the end of $script was not found: a joiner that lost its donor leaves at once"
 
+# The joiner's script syncs nothing, and the server only InnoDB's files: a power cut before the kernel wrote the others left system tables
+# and every table's definition empty (seen). Until the script ends, Galera's own file says that the data is worth nothing. Without this line
+# a member would be wrong, not slow, so a script that does not read as expected fails the build.
+RUN set -eu; \
+    script=/usr/bin/wsrep_sst_mariabackup; \
+    sed -i 's/^\( *\)DATA="$TDATA"$/&; sync -f "$DATA" || exit 22/' "$script"; \
+    bash -n "$script"; \
+    grep -n 'sync -f' "$script" || { echo "the end of the joiner's move was not found in $script" >&2; exit 1; }
+
 # What asks a member from within its container comes by the server's socket. Since 11.4 the client wants TLS there as well, and holds the
 # server's certificate to it: one that has ended would keep out root, the agent and the health check, by which the swarm would end the member.
 RUN printf '[client]\nloose_skip_ssl\n' > /etc/mysql/conf.d/swarmbook.cnf && mariadb --print-defaults | grep skip_ssl
