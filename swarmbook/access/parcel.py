@@ -16,24 +16,29 @@ __all__ = ["put_all", "taking"]
 
 # A connection that breaks is an end of file over there: no file takes the old one's place before all have arrived whole.
 _TAKE = """(umask 022; mkdir -p @{folder}) && umask 077 && rm -f @{new} && head -c @{size} > @{new} || exit 1
-[ "$(stat -c %s @{new})" = @{size} ] || { rm -f @{new}; echo 'it did not arrive whole' >&2; exit 1; }"""
+[ "$(stat -c %s @{new})" = @{size} ] || { rm -f @{new}; echo 'it did not arrive whole' >&2; exit 1; }
+chmod @{mode} @{new} || exit 1"""
 
 
 def taking(files: Mapping[str, tuple[int, int]]) -> Script:
     """Build the command that takes files from its standard input, one behind the other: written aside, given their modes, renamed.
 
+    They are synced before they are renamed, so that a power cut leaves the old file or the new one, and never an empty one.
+
     Args:
         files: Size in bytes, and permissions, by absolute path.
     """
+    folders = {path: str(PurePosixPath(path).parent) for path in files}
     arrive = [
-        sh(_TAKE, folder=str(PurePosixPath(path).parent), new=f"{path}.new", size=size)
-        for path, (size, _) in files.items()
+        sh(_TAKE, folder=folders[path], new=f"{path}.new", size=size, mode=f"{mode:04o}")
+        for path, (size, mode) in files.items()
     ]
-    settle = [
-        sh("chmod @{mode} @{new} && mv -f @{new} @{path} || exit 1", mode=f"{mode:04o}", new=f"{path}.new", path=path)
-        for path, (_, mode) in files.items()
-    ]
-    return lines(*arrive, *settle)
+    return lines(
+        *arrive,
+        sh("sync @{new} || exit 1", new=[f"{path}.new" for path in files]),
+        *(sh("mv -f @{new} @{path} || exit 1", new=f"{path}.new", path=path) for path in files),
+        sh("sync @{folders}", folders=sorted(set(folders.values()))),
+    )
 
 
 def put_all(host: Host, files: Mapping[str, tuple[bytes, int]]) -> None:

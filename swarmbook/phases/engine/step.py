@@ -293,8 +293,8 @@ def _keep_record(engine: Engine) -> Script:
 held() { { find @{data}/containers @{data}/volumes -mindepth 1 -maxdepth 1 -type d; find @{data}/image -path '*/content/sha256/*'; } 2>/dev/null | head -n 1; }
 was=@{was}
 [ "$was" != @{stopped} ] || [ -z "$(held)" ] || was=@{kept}
-[ -e @{record} ] || echo "$was" > @{record}
-[ ! -e @{settings} ] || cp -n @{settings} @{before}""",
+[ -e @{record} ] || { echo "$was" > @{record} && sync @{record}; }
+[ ! -e @{settings} ] || { cp -n @{settings} @{before} && sync @{before}; }""",
         folder=_RECORD.rpartition("/")[0],
         data=MOUNT_POINT,
         was=EngineBefore.RUNNING if engine.active else was,

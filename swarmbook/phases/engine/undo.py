@@ -25,7 +25,7 @@ def keep_undo(folder: str = UNDO, settings: str = SETTINGS, drop_in: str = DROP_
 rm -rf @{new} && mkdir -p -m 700 @{new} || exit 1
 [ ! -e @{settings} ] || cp -p @{settings} @{new}/settings || exit 1
 [ ! -e @{drop_in} ] || cp -p @{drop_in} @{new}/drop-in || exit 1
-mv @{new} @{folder}""",
+find @{new} -exec sync {} + && mv @{new} @{folder}""",
         folder=folder,
         new=f"{folder}.new",
         settings=settings,
@@ -37,7 +37,7 @@ def take_back(folder: str = UNDO, settings: str = SETTINGS, drop_in: str = DROP_
     """Return what puts both files back, and says so; nothing where nothing is kept."""
     return sh(
         """[ -e @{folder} ] || exit 0
-back() { if [ -e "$1" ]; then cp -p "$1" "$2.new" && mv -f "$2.new" "$2"; else rm -f "$2"; fi; }
+back() { if [ -e "$1" ]; then cp -p "$1" "$2.new" && sync "$2.new" && mv -f "$2.new" "$2"; else rm -f "$2"; fi; }
 back @{folder}/settings @{settings} && back @{folder}/drop-in @{drop_in} && rm -rf @{folder} && echo taken back""",
         folder=folder,
         settings=settings,

@@ -147,7 +147,7 @@ class Work:
         # The cluster begins on this node, as if it had been founded there.
         host.run(
             sh(
-                "cd @{folder} && { [ -e bootstrapped ] || date -u +%FT%TZ > bootstrapped; } && mv -T @{mark} @{used}",
+                "cd @{folder} && { [ -e bootstrapped ] || date -u +%FT%TZ > bootstrapped; } && mv -T @{mark} @{used} && sync .",
                 folder=folder,
                 mark=RESTORED,
                 used=f"{RESTORED}.used",

@@ -175,7 +175,7 @@ _MAKE_XFS = """device=@!{device}; made() { [ "$(blkid -p -o value -s TYPE "$devi
 if made && [ "$(od -An -tu1 -j126 -N1 "$device" | tr -d " ")" = 1 ]; then mkfs.xfs -q -K -f -L docker "$device"; else made || mkfs.xfs -q -K -L docker "$device"; fi"""
 # The last part grows the pool while the group has room, as Docker's manual wants it.
 _MAKE_POOL = """mkdir -p @{folder}
-printf 'activation {\\n  thin_pool_autoextend_threshold=80\\n  thin_pool_autoextend_percent=20\\n}\\n' > @{profile}
+printf 'activation {\\n  thin_pool_autoextend_threshold=80\\n  thin_pool_autoextend_percent=20\\n}\\n' > @{profile} && sync @{profile}
 case $(lvs --noheadings -o segtype docker/thinpool 2>/dev/null | tr -d ' ') in
   thin-pool) lvchange -q -ay docker/thinpool ;;
   ?*) lvremove -q -y docker/thinpool ;;
@@ -241,6 +241,7 @@ sed -i -e @{marked} -e "\\|^UUID=$uuid[[:space:]]*"@{at}"[[:space:]]|d" /etc/fst
 echo "UUID=$uuid "@{entry} >> /etc/fstab
 mkdir -p @{at} @{folder}
 printf %s @{guard} > @{file}
+sync /etc/fstab @{file} /etc @{folder}
 systemctl daemon-reload""",
             device=where(layout, disk, bare),
             marked=_MARKED,
