@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from swarmbook.access.parcel import taking
 from swarmbook.base.errors import ConfirmationMissing, ForeignData, WorldError
 from swarmbook.book.result import StepResult
 from swarmbook.model.change import Action
@@ -225,6 +226,19 @@ def test_the_plug_is_pulled(machine: uml.Machine, tmp_path: Path) -> None:
     machine.before = lambda command: None
     machine.boot()
     assert reported(disks(machine, tmp_path, "lvm-btrfs"))[-1] == "mounted at /var/lib/docker"
+    assert reported(disks(machine, tmp_path, "lvm-btrfs")) == []
+
+
+@pytest.mark.long
+def test_what_was_reported_as_done_outlasts_a_pulled_plug(machine: uml.Machine, tmp_path: Path) -> None:
+    """The line in fstab, and files that were put there, such as an engine's key: one that takes another's place, and a new one."""
+    undone(machine, tmp_path)
+    machine.sh("echo old > /root/renewed; sync")
+    disks(machine, tmp_path, "lvm-btrfs")
+    machine.sh(f"printf onetwo | {{ {taking({'/root/renewed': (3, 0o600), '/root/folder/new': (3, 0o600)})}; }}")
+    machine.pull_the_plug()
+    machine.boot()
+    assert machine.sh("cat /root/renewed /root/folder/new; rm -r /root/renewed /root/folder") == "onetwo"
     assert reported(disks(machine, tmp_path, "lvm-btrfs")) == []
 
 

@@ -13,6 +13,7 @@ from collections.abc import Callable
 import pytest
 
 from .conftest import Lab, until
+from .test_recovery import DATA, states
 from .test_use import works, writer
 from .writer import ask
 
@@ -35,8 +36,10 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     )
 
 
-def build(lab: Lab) -> None:
-    """A cluster whose engines and databases lie on ext4, which can be made to forget; btrfs cannot."""
+def machines(lab: Lab) -> None:
+    """Machines whose engines and databases lie on ext4, which can be made to forget; btrfs cannot."""
+    if lab.folder.exists():
+        return
     lab.book("run", "--only", "01").expect(0)
     for node in NODES:
         machine = lab.machine(node)
@@ -50,6 +53,10 @@ echo "UUID=$(blkid -p -s UUID -o value {disk}) {DISK} ext4 defaults 0 2" >> /etc
 systemctl stop docker.socket docker 2>/dev/null || true
 mount {DISK}"""
         )
+
+
+def build(lab: Lab) -> None:
+    machines(lab)
     lab.need()
 
 
@@ -71,15 +78,44 @@ def size(lab: Lab) -> int:
     return int(ask(lab, NODES[0], "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1])
 
 
-def renew_the_view(lab: Lab) -> None:
+def renew_the_view(lab: Lab, meanwhile: str = "true") -> None:
     """Kill a member and wait until it is back: all three keep another view from then on, in a file that Galera does not sync."""
-    lab.machine(NODES[2]).sh("docker kill $(docker ps -q --filter name=galera_)")
+    lab.machine(NODES[2]).sh(f"docker kill $(docker ps -q --filter name=galera_) && {meanwhile}")
     until(lambda: size(lab) == 2)
     until(lambda: size(lab) == 3)
     # It counts from when it asks for its data.
     synced = "docker exec $(docker ps -q --filter name=galera_) mariadb -N -e \"SHOW STATUS LIKE 'wsrep_local_state_comment'\""
     until(lambda: "Synced" in lab.machine(NODES[2]).try_sh(synced)[1])
     time.sleep(1)  # what docs/limits.md grants
+
+
+def outlast_a_cut(lab: Lab, node: str, files: str) -> None:
+    """Cut the power, and find the same in files of a node's disk as before; ``files`` are arguments of ``find``."""
+    machine, sums = lab.machine(node), f"find {files} -type f -exec md5sum {{}} + | sort"
+    before = machine.sh(sums).splitlines()
+    assert before, f"no such files: {files}"
+    power_cut(lab)
+    until(lambda: machine.try_sh(f"mountpoint {DISK}")[0] == 0)
+    lost = set(before) - set(machine.sh(sums).splitlines())
+    assert not lost, f"{len(lost)} of {len(before)} files are not as they were, such as {min(lost)}"
+
+
+def test_images_that_were_sent_just_now_stay(lab: Lab) -> None:
+    """The engine syncs its list of layers, and not the files in them."""
+    machines(lab)
+    lab.book("run", "--to", "03").expect(0)
+    # Those that a lab's machine comes with do not lie on this disk.
+    lab.machine(NODES[2]).sh("docker rmi $(docker images -q)")
+    lab.book("run", "--only", "03").expect(0)
+    outlast_a_cut(lab, NODES[2], f"{DISK}/overlay2")
+
+
+def test_agents_that_began_just_now_go_on(lab: Lab) -> None:
+    """Consul does not sync the id that it gives itself, and never starts again on an empty one."""
+    machines(lab)
+    lab.book("run", "--to", "04").expect(0)
+    outlast_a_cut(lab, NODES[2], f"{DISK}/volumes -name node-id")
+    lab.book("run", "--to", "05").expect(0)
 
 
 def test_disks_that_forget_lose_nothing_that_was_acknowledged(lab: Lab) -> None:
@@ -93,11 +129,17 @@ def test_disks_that_forget_lose_nothing_that_was_acknowledged(lab: Lab) -> None:
     assert found["holds"] and found["acknowledged"] > 300, done
 
 
+def test_a_member_that_was_sent_its_data_just_now_keeps_it(lab: Lab) -> None:
+    """The server syncs InnoDB's files, and no others that a state transfer brought: system tables, and each table's definition."""
+    build(lab)
+    renew_the_view(lab, meanwhile=f"rm -rf {DATA}/*")
+    outlast_a_cut(lab, NODES[2], f"{DATA} -name '*.frm'")
+    until(lambda: all(state.startswith("Synced, Primary") for state in states(lab).values()))
+
+
 def test_with_less_than_that_the_loss_is_found(lab: Lab) -> None:
     """The same cut, while servers write their log to the disk once a minute: the application misses what it was promised, and says so."""
-    if not lab.folder.exists():
-        build(lab)
-    lab.need()
+    build(lab)
     until(lambda: size(lab) == 3)
     running = lab.start("use", "--seconds", "120", "--json")
     works(lab, running, 100)
