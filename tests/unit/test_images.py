@@ -109,7 +109,15 @@ def test_a_cluster_keeps_its_image_until_the_recipe_changes(tmp_path: Path) -> N
 
 
 @pytest.fixture
-def sent(monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, tuple[str, ...], list[str]]]:
+def synced(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The nodes that were told to bring their images to the disk."""
+    nodes: list[str] = []
+    monkeypatch.setattr(delivery, "_sync", lambda _, names: nodes.extend(names))
+    return nodes
+
+
+@pytest.fixture
+def sent(monkeypatch: pytest.MonkeyPatch, synced: list[str]) -> list[tuple[str, tuple[str, ...], list[str]]]:
     """What was sent from where to whom; it arrives there."""
     calls: list[tuple[str, tuple[str, ...], list[str]]] = []
 
@@ -180,6 +188,7 @@ def test_an_image_that_nobody_has_any_more_is_built_and_named_as_the_clusters(
 def test_an_image_leaves_this_computer_once_at_most(
     monkeypatch: pytest.MonkeyPatch,
     sent: list[Any],
+    synced: list[str],
     has_it: bool,
     lacking: list[str],
     sent_to: list[str],
@@ -200,6 +209,7 @@ def test_an_image_leaves_this_computer_once_at_most(
     monkeypatch.setattr(delivery, "relay", passed_on)
     ensure_images(book, {name: ["galera"] for name in lacking})
     assert [node for _, _, nodes in sent for node in nodes] == sent_to
+    assert synced == lacking, "those that the manager passed it on to as well"
 
 
 def test_managers_keep_the_image_of_members_that_run_elsewhere() -> None:
@@ -236,6 +246,7 @@ def test_an_image_that_the_manager_lacks_does_not_hold_back_the_others(monkeypat
     assert left == {"sw3": (common, rare)} and common in engines["sw2"].content
 
 
+@pytest.mark.usefixtures("synced")
 def test_a_node_that_shows_other_bytes_under_the_tag_is_named(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -39,8 +39,6 @@ _FREE_MIB: Probe[int] = Probe(
     sh("df --output=avail -B1M @{at} | tail -n 1 | as free", at=MOUNT_POINT),
     lambda facts: number("".join(facts["free"]).strip()),
 )
-#: An engine syncs its list of layers, and not their files: after a power cut it would run images whose files are empty, and be sent no others.
-_TO_DISK = sh('sync -f "$(docker info -f {{.DockerRootDir}})"')
 
 
 def image_of(book: Book, name: str) -> str:
@@ -166,9 +164,7 @@ def ensure_images(book: Book, wanted: Mapping[str, Iterable[str]]) -> None:
             left = _through_manager(book, source, left, engines)
         for archive, nodes in _alike(left).items():
             _sent(book, source, archive, nodes, engines, packed=not here)
-    book.fleet.each(
-        lambda host: host.run(_TO_DISK, timeout_s=book.params.wait_timeout), [n for n in lacking if lacking[n]]
-    )
+    _sync(book, [node for node, tags in lacking.items() if tags])
     still = {node: tags for node, tags in missing_images(engines, lacking).items() if tags}
     if still:
         seen = "; ".join(f"{node}: {' '.join(tags)}" for node, tags in still.items())
@@ -178,6 +174,15 @@ def ensure_images(book: Book, wanted: Mapping[str, Iterable[str]]) -> None:
             seen=seen,
             next=f"look at the space: swarmbook ssh {min(still)} df -h /var/lib/docker",
         )
+
+
+def _sync(book: Book, nodes: Sequence[str]) -> None:
+    """Bring what engines have loaded to their disks.
+
+    An engine syncs its list of layers, and not their files: after a power cut it would list images whose files are empty.
+    """
+    sync = sh('sync -f "$(docker info -f {{.DockerRootDir}})"')
+    book.fleet.each(lambda host: host.run(sync, timeout_s=book.params.wait_timeout), nodes)
 
 
 def _only_on_worker(tag: str, worker: str, takers: Sequence[str]) -> WorldError:
