@@ -110,7 +110,7 @@ def test_a_cluster_keeps_its_image_until_the_recipe_changes(tmp_path: Path) -> N
 
 @pytest.fixture
 def synced(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """The nodes that were told to bring their images to the disk."""
+    """The nodes that were asked to sync their images."""
     nodes: list[str] = []
     monkeypatch.setattr(delivery, "_sync", lambda _, names: nodes.extend(names))
     return nodes
