@@ -42,8 +42,18 @@ def status(lab: Lab, node: str) -> dict[str, Any]:
     return found
 
 
+def missing_edits(lab: Lab) -> list[str]:
+    """Return which of the Dockerfile's edits a member's transfer script lacks. If Debian rewords it, the build only prints a note."""
+    script = lab.machine("u1").sh(
+        "docker exec $(docker ps -q --filter name=galera_u1) cat /usr/bin/wsrep_sst_mariabackup"
+    )
+    edits = ("*retry=*", "GALERA_STAY_S", "socat -b 65536 -u openssl-listen", "socat -b 65536 -u stdio openssl-connect")
+    return [edit for edit in edits if edit not in script]
+
+
 def test_the_earlier_series_is_built(lab: Lab) -> None:
     built(lab)
+    assert not missing_edits(lab)
     for node in NODES:
         assert status(lab, node)["version"].startswith("10.11."), node
     assert sum(status(lab, node)["writer"] for node in NODES) == 1
@@ -84,6 +94,7 @@ def test_members_are_upgraded_one_after_the_other_and_nothing_is_lost(lab: Lab) 
     found = json.loads(done.out[done.out.index("{\n") :])
     assert found["holds"] and not found["wrong"] and not found["undone"], done
     assert len(found["writers"]) == 2, "the writer went last, and handed over once"
+    assert not missing_edits(lab)
     lab.book("run").expect(0)
     lab.book("plan", "--check").expect(0, "nothing to change")
 

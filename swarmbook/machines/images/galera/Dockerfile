@@ -54,6 +54,13 @@ RUN set -eu; \
     bash -n "$script"; \
     grep -n 'retry=' "$script" || echo "note: the sleep in $script was not found: transfers take ten seconds more"
 
+# socat copies 8 KiB at a time, half a TLS record, and `[sst]` has no setting for that. With what a pipe holds, 2 GB take 25 s instead of
+# 36 (measured on two cores; a MiB gains little more).
+RUN set -eu; \
+    script=/usr/bin/wsrep_sst_mariabackup; \
+    sed -i 's/tcmd="socat -u /tcmd="socat -b 65536 -u /' "$script"; \
+    grep -n 'socat -b' "$script" || echo "note: socat was not found in $script: transfers are slower"
+
 # A joiner whose transfer breaks off leaves the group at once. If its donor was killed, both go within the seconds in which the group finds out
 # about the donor: of three members one is left, which is no majority, and the database stops for good (a drill has shown it). So the
 # joiner stays until the group has let go of the donor, GALERA_STAY_S seconds; an ordinary stop (status 3) is not held up.
