@@ -125,6 +125,11 @@ def test_a_fault_that_could_not_be_done_fails_though_the_cluster_is_whole() -> N
     assert [(row.name, row.seen) for row in bad] == [("the fault was done", "no iptables: sh: not found")]
 
 
+def test_a_drill_fails_where_members_serve_and_consul_lacks_a_server() -> None:
+    bad = [row for row in result_checks(replace(RESULT, unhealed="voters: sw2, sw3")) if not row.ok]
+    assert [row.seen for row in bad] == ["voters: sw2, sw3"]
+
+
 def test_only_labs_are_broken() -> None:
     book: Any = SimpleNamespace(
         params=SimpleNamespace(provider="softlayer", cluster="shop"), cluster=SimpleNamespace(name="shop")
@@ -141,4 +146,5 @@ def test_the_page_is_what_its_figures_make() -> None:
     assert {one.fault for one in results} <= set(FAULTS) and all(one.kept for one in results)
     late = {fault.what for name, fault in FAULTS.items() if name not in {one.fault for one in results}}
     assert all(f"- {what}. Not yet" in page(results, data["machine"], data["date"]) for what in late)
-    assert asdict(results[0]) == {**data["drills"][0], "wrong": tuple(data["drills"][0]["wrong"])}
+    # These drills were done before one looked at the swarm and Consul.
+    assert asdict(results[0]) == {"unhealed": "", **data["drills"][0], "wrong": tuple(data["drills"][0]["wrong"])}

@@ -107,12 +107,15 @@ def main(arguments: Sequence[str]) -> int:
         return 130
     print(columns(rows(results)))
     for one in results:
-        for wrong in filter(None, [*one.wrong, one.not_done]):
+        for wrong in filter(None, [*one.wrong, one.not_done, one.unhealed]):
             print(f"{one.fault}, seed {one.seed}: {wrong}", file=sys.stderr)
     return (
         0
         if all(
-            one.kept and one.whole_s is not None and not one.double_s and not one.wrong and not one.not_done
+            one.kept
+            and one.whole_s is not None
+            and not one.double_s
+            and not (one.wrong or one.not_done or one.unhealed)
             for one in results
         )
         else 1

@@ -20,6 +20,7 @@ from swarmbook.model.checks import CheckTable
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.moments import Look, detected, overlap, whole
 from swarmbook.phases.drill.stage import Stage
+from swarmbook.phases.rolling.gate import wait_until_whole
 from swarmbook.phases.use.doors import ThroughSsh, of_members
 from swarmbook.phases.use.folder import claimed
 from swarmbook.phases.use.step import Ran, clean, held, run_it
@@ -62,6 +63,7 @@ class Result:
         kept: Whether every acknowledged commit is there once, on every member, and the total holds.
         wrong: What did not hold, in words.
         not_done: Why the fault could not be done, or not as it should; empty where it was.
+        unhealed: What the swarm, its services or Consul still lack; empty where they are whole again.
     """
 
     fault: str
@@ -81,6 +83,7 @@ class Result:
     kept: bool
     wrong: tuple[str, ...] = ()
     not_done: str = ""
+    unhealed: str = ""
 
 
 class _Looking:
@@ -125,6 +128,18 @@ def _settle(book: Book) -> None:
 
     with contextlib.suppress(WaitTimeout):
         wait_for("the members are quick", asked, timeout_s=_QUICK_S, first_s=1.0)
+
+
+def _unhealed(book: Book) -> str:
+    """Wait for the rest of the cluster, and say what does not come back.
+
+    Members serve long before that: Consul has taken a server back only half a minute after its cable was plugged in again (seen).
+    """
+    try:
+        wait_until_whole(book, f"cluster {book.cluster.name}")
+    except SwarmbookError as error:  # the drill's figures count all the same
+        return f"{error.what}: {error.seen}"
+    return ""
 
 
 def _look(session: Session) -> Look:
@@ -228,13 +243,15 @@ def hold(book: Book, name: str, seed: int, heard: Callable[[Seen], None]) -> Cou
         if not checks.failed:
             clean(book)
         seen = looks()
+        unhealed = "not looked at, since not all members serve"
         if whole(seen, moment[0]) is not None:
             stage.forget_aside()
+            unhealed = _unhealed(book)
     wrong += [f"{one.host}, {one.name}: wanted {one.wanted}, seen {one.seen}" for one in checks.failed]
     figures = ran.figures
     result = Result(
         name, seed, stage.writer, detected(seen, hit, moment[0]), figures.gap_s, figures.slowest_s, whole(seen, moment[0]), figures.acknowledged,
-        figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, overlap(ran.seen.commits), not checks.failed, tuple(wrong), "; ".join(f"{error.what}: {error.seen}" for error in failed),
+        figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, overlap(ran.seen.commits), not checks.failed, tuple(wrong), "; ".join(f"{error.what}: {error.seen}" for error in failed), unhealed,
     )  # fmt: skip
     return Course(result, ran, checks)
 

@@ -99,6 +99,7 @@ def result_checks(result: Result) -> list[Check]:
         Check("application", "reads that missed an acknowledged commit", "-", f"{result.stale} of {many(result.reads, 'read')}", True),
         Check("cluster", "two members took commits at once", "never", f"for {result.double_s:.3f} s" if result.double_s else "never", not result.double_s),
         Check("cluster", "all members serve again, by themselves", "yes", _seconds(result.whole_s, "no: " + "; ".join(result.wrong)), result.whole_s is not None),
+        Check("cluster", "the swarm, its services and Consul are whole again", "yes", result.unhealed or "yes", not result.unhealed),
     ]  # fmt: skip
 
 

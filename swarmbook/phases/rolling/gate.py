@@ -18,7 +18,7 @@ from swarmbook.phases.support.consul_api import api
 from swarmbook.phases.support.preconditions import require_swarm
 from swarmbook.phases.swarm.state import late, observe
 
-__all__ = ["pass_gate", "swarm_manager"]
+__all__ = ["pass_gate", "swarm_manager", "wait_until_whole"]
 
 
 def _short(cluster: str) -> Probe[list[str]]:
@@ -38,15 +38,15 @@ echo "$found" | as services""",
     return Probe(script, read)
 
 
-def pass_gate(book: Book, before: str) -> None:
+def wait_until_whole(book: Book, where: str) -> None:
     """Wait until every node of the swarm is ready, every service whole, all members Synced and at ease, and raft whole, Consul's too.
 
     Args:
         book: The open book.
-        before: Whose turn it is, for the message.
+        where: For the message.
 
     Raises:
-        WaitTimeout: It does not open in time; carries the last thing seen.
+        WaitTimeout: It takes too long; carries the last thing seen.
     """
     manager = require_swarm(book)
     members = book.params.members()
@@ -66,16 +66,29 @@ def pass_gate(book: Book, before: str) -> None:
         short = book.fleet[manager].ask(_short(book.cluster.name), quiet=True)
         return (False, "; ".join(short)) if short else at_ease(book, members, len(members))
 
+    wait_for(
+        "nodes ready, members Synced and at ease",
+        look,
+        timeout_s=book.params.wait_timeout,
+        where=where,
+        next="swarmbook status PARAMS",
+        first_s=0.2,
+    )
+    wait_for_agents(book, {name: api(book, name) for name in book.params.nodes if name in managers})
+
+
+def pass_gate(book: Book, before: str) -> None:
+    """Hold a node's turn back until the cluster is whole.
+
+    Args:
+        book: The open book.
+        before: Whose turn it is, for the message.
+
+    Raises:
+        WaitTimeout: The gate does not open in time; carries the last thing seen.
+    """
     try:
-        wait_for(
-            "nodes ready, members Synced and at ease",
-            look,
-            timeout_s=book.params.wait_timeout,
-            where=before,
-            next="swarmbook status PARAMS",
-            first_s=0.2,
-        )
-        wait_for_agents(book, {name: api(book, name) for name in book.params.nodes if name in managers})
+        wait_until_whole(book, before)
     except WaitTimeout as error:
         raise WaitTimeout(
             f"the gate before {before} does not open: {error.what}",
