@@ -24,7 +24,8 @@ by_uv() {
     "$1/bin/uv" pip install --python "$python" --system-certs --link-mode copy $locked -r "$lock"
 }
 
-if [ $installer = uv ] && ! "$python" -m pip config list | grep -qE "(index-url|no-index|proxy)='[^']"; then
+# Not grep -q: newer pips print an error when their reader goes early.
+if [ $installer = uv ] && ! "$python" -m pip config list | grep -E "(index-url|no-index|proxy)='[^']" > /dev/null; then
     by_uv "$1" && exit
     echo "uv could not install $lock; trying pip" >&2
 fi
