@@ -174,6 +174,35 @@ def test_an_engine_that_is_silent_for_half_a_minute_keeps_its_containers(lab: La
 
 
 @pytest.mark.long
+def test_a_member_that_failed_just_before_the_others_is_taken_out_of_their_way(lab: Lab) -> None:
+    """r1 keeps a view of three and the others one of two; in a group of all three, Galera restores neither."""
+    lab.need()
+    before = rows(lab)
+    power_cut(lab, ["r1"])
+    view = f"grep -c ^member: {DATA}/gvwstate.dat"
+    until(lambda: all(lab.machine(node).sh(view) == "2" for node in ("r2", "r3")))
+    power_cut(lab, ["r2", "r3"])
+    # r2 and r3 would go on if they met first, so r2 is held until r1 and r3 have met.
+    server = f"docker exec {MEMBER} pgrep -f 'mariadbd --defaults-file=[^ ]*$'"
+    for node in ("r1", "r2"):
+        lab.machine(node).start()
+    until(lambda: lab.machine("r2").try_sh(server)[0] == 0, timeout=BACK_S)
+    lab.machine("r2").sh(f"docker exec {MEMBER} pkill -STOP -x mariadbd")
+    lab.machine("r3").start()
+    until(lambda: all(lab.machine(node).try_sh(server)[0] == 0 for node in NODES), timeout=BACK_S)
+    joined = f"docker logs {MEMBER} 2>&1 | grep -q 'memb_num = 2'"
+    until(lambda: lab.machine("r1").try_sh(joined)[0] == 0, timeout=BACK_S)
+    lab.machine("r2").sh(f"docker exec {MEMBER} pkill -CONT -x mariadbd")
+    lab.book("recover").expect(0, "Decide, and go on")
+    all_serve(lab)
+    assert rows(lab) == before
+    assert lab.machine("r1").sh("docker ps -aq -f name=galera_r1 -f exited=137"), "it was killed"
+    assert not [
+        node for node in NODES if lab.machine(node).try_sh(f"docker logs {MEMBER} 2>&1 | grep 'has decided'")[1]
+    ]
+
+
+@pytest.mark.long
 def test_all_stopped_cleanly(lab: Lab) -> None:
     """No one keeps a view after a clean stop; it is decided, and nothing has to be typed, since nothing can be lost.
 
