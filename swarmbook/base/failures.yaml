@@ -203,7 +203,7 @@ gate-closed:
 nobody-serves:
   title: All members are down, and hold data
   codes: [nobody-serves]
-  means: After an outage of all members none may be started as the first one on a guess. After a power cut they find each other by themselves, once all members of the last primary component are back. After clean stops of all, or where one does not come back, it has to be decided who goes on.
+  means: After an outage of all members none may be started as the first one on a guess. After a power cut they find each other by themselves, once all members of the last primary component are back. After clean stops of all, where one does not come back, or where one that failed before the others has more than they, it has to be decided who goes on.
   fix: |
     Bring all machines back (`swarmbook run PARAMS --only 01` starts those of the lab). Then `swarmbook recover PARAMS`: it asks every member how far it got, lets the one go on that has everything, and the others join it.
   test: tests/live/test_recovery.py::test_all_stopped_cleanly

@@ -224,7 +224,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.FOLLOW: lambda change: "all members fenced, and {} followed at {}".format(*change.things),
     Action.FENCE_SOURCE: _with("{} fenced: it takes no more writes"),
     Action.TAKE_OVER: _taken_over,
-    Action.RESTART_MEMBER: _why("member restarted"),
+    Action.RESTART_MEMBER: _with("member restarted"),
     Action.RENEW_SYSTEM: _with("drained, its packages brought up to date, rebooted, and taken back"),
     Action.UNLIST: _with("struck off the inventory"),
     Action.REMOVE_SERVICES: _with("services {}"),

@@ -173,33 +173,78 @@ def test_an_engine_that_is_silent_for_half_a_minute_keeps_its_containers(lab: La
     assert machine.sh("docker ps -q --no-trunc") == before
 
 
-@pytest.mark.long
-def test_a_member_that_failed_just_before_the_others_is_taken_out_of_their_way(lab: Lab) -> None:
-    """r1 keeps a view of three and the others one of two; in a group of all three, Galera restores neither."""
-    lab.need()
-    before = rows(lab)
+def says(lab: Lab, node: str, words: str) -> None:
+    """Wait until the log of a node's member has these words."""
+    log = f"docker logs {MEMBER} 2>&1"
+    until(
+        lambda: words in lab.machine(node).try_sh(log)[1],
+        timeout=BACK_S,
+        pause=0.5,
+        why=lambda: lab.machine(node).try_sh(f"{log} | tail")[1],
+    )
+
+
+def r1_fails_before_the_others(lab: Lab) -> None:
+    """Leave r1 with a view of three, and the others with one of two; bring r1 and r2 back, and let them meet."""
     power_cut(lab, ["r1"])
     view = f"grep -c ^member: {DATA}/gvwstate.dat"
     until(lambda: all(lab.machine(node).sh(view) == "2" for node in ("r2", "r3")))
     power_cut(lab, ["r2", "r3"])
-    # r2 and r3 would go on if they met first, so r2 is held until r1 and r3 have met.
-    server = f"docker exec {MEMBER} pgrep -f 'mariadbd --defaults-file=[^ ]*$'"
     for node in ("r1", "r2"):
         lab.machine(node).start()
-    until(lambda: lab.machine("r2").try_sh(server)[0] == 0, timeout=BACK_S)
-    lab.machine("r2").sh(f"docker exec {MEMBER} pkill -STOP -x mariadbd")
+    says(lab, "r1", "the others went on without this member")
+    says(lab, "r2", "1 wait as well, the last view had 2 members (0 of 1 are there)")
+
+
+@pytest.mark.long
+def test_a_member_that_failed_just_before_the_others_stays_out_of_their_way(lab: Lab) -> None:
+    """In a group of all three, Galera would restore neither view."""
+    lab.need()
+    before = rows(lab)
+    r1_fails_before_the_others(lab)
     lab.machine("r3").start()
-    until(lambda: all(lab.machine(node).try_sh(server)[0] == 0 for node in NODES), timeout=BACK_S)
-    joined = f"docker logs {MEMBER} 2>&1 | grep -q 'memb_num = 2'"
-    until(lambda: lab.machine("r1").try_sh(joined)[0] == 0, timeout=BACK_S)
-    lab.machine("r2").sh(f"docker exec {MEMBER} pkill -CONT -x mariadbd")
+    all_serve(lab)
+    assert rows(lab) == before
+    lab.book("verify").expect(0)
+
+
+@pytest.mark.long
+def test_the_others_do_not_go_on_without_a_commit_that_only_the_first_to_fail_has(lab: Lab) -> None:
+    """They had received it, and not applied it yet."""
+    lab.need()
+    as_root(lab, "r1", "CREATE OR REPLACE TABLE app.early (id INT PRIMARY KEY)")
+    until(lambda: all(ask(lab, node, "SHOW TABLES LIKE 'early'") for node in NODES))
+    for node in ("r2", "r3"):
+        lab.machine(node).sh(f"docker exec -d {MEMBER} mariadb -e 'FLUSH TABLES WITH READ LOCK; DO SLEEP(600)'")
+        until(lambda node=node: "DO SLEEP" in as_root(lab, node, "SHOW PROCESSLIST"))
+    many = "; ".join(f"INSERT INTO app.early VALUES ({each})" for each in range(10))
+    assert not as_root(lab, "r1", many)
+    r1_fails_before_the_others(lab)
+    lab.machine("r3").start()
+    says(lab, "r2", "the last view is given up, since a member that failed before them has data up to")
+    lab.book("recover").expect(0, "Decide, and go on")
+    all_serve(lab)
+    assert [ask(lab, node, "SELECT COUNT(*) FROM app.early")[0][0] for node in NODES] == [10, 10, 10]
+    lab.book("verify").expect(0)
+
+
+@pytest.mark.long
+def test_recover_reaches_servers_that_wait_for_a_view_which_galera_does_not_restore(lab: Lab) -> None:
+    """The view on r3's disk was formed by another member than theirs, as if its last one had not been written."""
+    lab.need()
+    before = rows(lab)
+    other = "sed -i 's/^view_id: 3 ......../view_id: 3 00000000/' /var/lib/galera/data/gvwstate.dat"
+    for node in NODES:  # so that none of them notes a later view
+        lab.machine(node).sh(f"docker exec {MEMBER} pkill -STOP -x mariadbd")
+    lab.machine("r3").sh(f"docker exec -u mysql {MEMBER} {other}")
+    power_cut(lab, NODES)
+    for node in NODES:
+        lab.machine(node).start()
+    says(lab, "r1", "is inconsistent to restored view")
     lab.book("recover").expect(0, "Decide, and go on")
     all_serve(lab)
     assert rows(lab) == before
-    assert lab.machine("r1").sh("docker ps -aq -f name=galera_r1 -f exited=137"), "it was killed"
-    assert not [
-        node for node in NODES if lab.machine(node).try_sh(f"docker logs {MEMBER} 2>&1 | grep 'has decided'")[1]
-    ]
+    lab.book("verify").expect(0)
 
 
 @pytest.mark.long

@@ -12,6 +12,8 @@ from types import ModuleType
 from typing import Any
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 FOLDER = Path(__file__).parents[2] / "swarmbook" / "machines" / "images" / "galera"
 
@@ -75,6 +77,69 @@ def test_what_an_agent_says_is_one_of_five_words(answer: bytes, word: str) -> No
 def test_a_member_that_could_be_the_donor_is_named_unless_it_is_the_writer(more: dict[str, object], word: str) -> None:
     said = {"member": "galera-sw1", "primary": True, "fresh": True, **more}
     assert PEERS.word(b"HTTP/1.0 200 -\r\n\r\n" + json.dumps(said).encode()) == word
+
+
+def view(own: str, number: int, members: str, seqno: int | None = 7) -> Any:
+    """A member's last view; each member is one letter."""
+    return PEERS.View(own, number, frozenset(members), seqno)
+
+
+def outlooks(*waiting: Any) -> str:
+    """Return the word that each of those who name a view comes to."""
+    named = [each for each in waiting if isinstance(each, PEERS.View)]
+    return " ".join(PEERS.outlook(own, [each for each in waiting if each is not own]).split()[0] for own in named)
+
+
+@pytest.mark.parametrize(
+    ("waiting", "words"),
+    [
+        pytest.param([view(own, 18, "abc") for own in "abc"], "complete complete complete", id="all failed at once"),
+        pytest.param([view("a", 18, "abc"), view("b", 18, "abc"), None], "short short", id="one has lost its view"),
+        pytest.param([view("a", 18, "abc"), view("b", 19, "bc"), view("c", 19, "bc")], "outdated complete complete", id="a failed first"),
+        pytest.param([view("a", 18, "abc"), view("b", 19, "bc")], "outdated short", id="a does not stand in for c"),
+        pytest.param([view("a", 18, "abc"), view("b", 19, "bc"), view("c", 18, "abc")], "outdated complete complete", id="c's file is late"),
+        pytest.param([view("a", 18, "abc", 9), view("b", 19, "bc"), view("c", 19, "bc", 8)], "outdated behind behind", id="a has more"),
+        pytest.param([view("a", 18, "abc", 9), view("b", 19, "bd"), view("d", 19, "bd", -1)], "outdated behind behind", id="beside a joiner, too"),
+        pytest.param([view("a", 18, "abc", 9), view("b", 19, "bc"), view("c", 19, "bc", None)], "complete complete complete", id="c has run ever since"),
+        pytest.param([view("a", 18, "abc"), view("c", 19, "bc", None)], "outdated short", id="and still waits for b"),
+        pytest.param([view("a", 18, "abc", 99), view("x", 2, "xy"), view("y", 2, "xy")], "short complete complete", id="a was given up by hand"),
+        pytest.param([view("a", 18, "abc"), view("b", 18, "abc"), PEERS.UNSAID], "assumed assumed", id="one has an earlier image"),
+        pytest.param([view("a", 18, "abc"), PEERS.UNSAID], "short", id="and another one is missing"),
+    ],
+)  # fmt: skip
+def test_who_starts_its_server_after_an_outage(waiting: list[Any], words: str) -> None:
+    assert outlooks(*waiting) == words
+
+
+@given(st.data())
+def test_those_who_start_are_all_of_the_last_view_or_no_one(data: st.DataObject) -> None:
+    """Seven members fail and come back as they like, for as long as a majority goes on; then all fail, and some return."""
+    everyone = last = frozenset("abcdefg")
+    kept = {own: view(own, 1, "".join(last)) for own in last}
+    for number in range(2, data.draw(st.integers(2, 8))):
+        stay = data.draw(st.frozensets(st.sampled_from(sorted(last)), min_size=len(last) // 2 + 1))
+        last = stay | data.draw(st.frozensets(st.sampled_from(sorted(everyone)), max_size=1))
+        kept |= {own: view(own, number, "".join(last)) for own in last}
+    back = sorted(everyone - data.draw(st.frozensets(st.sampled_from(sorted(everyone)), max_size=2)))
+    words = outlooks(*(kept[own] for own in back)).split()
+    start = {own for own, word in zip(back, words, strict=True) if word == "complete"}
+    assert start == (last if last <= set(back) else set())
+
+
+@pytest.mark.parametrize(
+    ("said", "found"),
+    [
+        ('{"view": {"own": "a", "number": 3, "members": ["a", "b"], "seqno": 7}}', view("a", 3, "ab")),
+        ('{"primary": false}', PEERS.UNSAID),
+        ('{"view": null}', None),
+        ('{"view": {"own": "a", "number": 1e999, "members": [], "seqno": 7}}', None),
+        ('{"view": {"own": "a", "number": 3, "members": 2, "seqno": 7}}', None),
+        ("[]", None),
+        ("", None),
+    ],
+)
+def test_a_view_is_taken_only_whole(said: str, found: object) -> None:
+    assert PEERS.view_in(b"HTTP/1.0 200 -\r\n\r\n" + said.encode()) == found
 
 
 @pytest.fixture

@@ -34,34 +34,6 @@ BROKEN_OFF = Standing(data=True, broken_off=True)
 UNSURE = Standing(data=True, view=3)
 
 
-def gathering(seqno: int, view: int, number: int) -> Standing:
-    return replace(crashed(seqno), gathers=True, view=view, view_id=f"3 {B} {number}")
-
-
-#: As seen in a drill: sw1 was killed a second before the others, who had formed a view of two by then.
-STAGGERED = {"sw1": gathering(7076, 3, 18), "sw2": gathering(7079, 2, 19), "sw3": gathering(7084, 2, 19)}
-
-
-def test_a_member_with_an_earlier_view_is_restarted_and_no_one_is_bootstrapped() -> None:
-    changes = Recover().plan(decide(STAGGERED, {}), Outage(STAGGERED))
-    assert [change.host for change in changes if change.action is Action.RESTART_MEMBER] == ["sw1"]
-    assert {change.action for change in changes} == {Action.RESTART_MEMBER, Action.AWAIT_MEMBER}
-
-
-@pytest.mark.parametrize(
-    "other",
-    [
-        pytest.param({"sw1": gathering(7090, 3, 18)}, id="it has more than the others"),
-        pytest.param({"sw1": replace(STAGGERED["sw1"], gathers=False)}, id="its server has not started"),
-        pytest.param({"sw3": replace(STAGGERED["sw3"], gathers=False)}, id="the last view lacks a server"),
-        pytest.param({"sw3": UNREACHED}, id="the last view lacks a node"),
-        pytest.param({"sw3": replace(STAGGERED["sw3"], view_id=f"3 {A} 19")}, id="two views have that number"),
-    ],
-)
-def test_no_one_is_restarted_where_that_does_not_help_or_loses_commits(other: dict[str, Standing]) -> None:
-    assert not decide(STAGGERED | other, {}).outdated
-
-
 # -- every state ------------------------------------------------------------------------------------------------------
 
 

@@ -201,7 +201,7 @@ FAULTS: Mapping[str, Fault] = {
         "All members are killed", _all, 80,
         "No database, until all are back.",
         "They wait for each other by name, and go on from the last view that they had together.",
-        "Nothing. If one cannot come back, or failed before the others and they stay down: `swarmbook recover`.",
+        "Nothing. If one cannot come back: `swarmbook recover`.",
     ),
     "machine": Fault(
         "The writer's machine loses its power for 20 s", _machine, 80,
@@ -213,7 +213,7 @@ FAULTS: Mapping[str, Fault] = {
         "All machines lose their power, and come back in any order", _power, 140,
         "Nothing answers until the machines are back.",
         "Engines, swarm and Consul start; the members wait for each other by name, and go on from their last view.",
-        "Nothing. If a machine stays away, or failed before the others and they stay down: `swarmbook recover`.",
+        "Nothing. If a machine stays away: `swarmbook recover`.",
     ),
     "cut": Fault(
         "The writer's machine is cut off for 15 s", _cut, 110,

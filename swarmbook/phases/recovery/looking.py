@@ -12,7 +12,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.phases.recovery.innodb import position_in
 from swarmbook.phases.recovery.standing import standing_on
-from swarmbook.phases.recovery.verdict import Position, Standing, outdated
+from swarmbook.phases.recovery.verdict import Position, Standing
 from swarmbook.phases.support.images import image_there
 
 __all__ = ["look_around"]
@@ -73,7 +73,7 @@ def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S) -> dict[s
             asked.update({name: position for name, position in found.items() if position is not None})
         if late:
             return False, f"not known yet: {', '.join(late)}"
-        if any(each.serves for each in seen.values()) or outdated(seen):
+        if any(each.serves for each in seen.values()):
             return True, ""
         # One with a view and no data was being sent it, and counts among them.
         holding = sum(each.view > 0 or (each.data and not each.broken_off) for each in seen.values())

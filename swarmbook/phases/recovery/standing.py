@@ -35,7 +35,6 @@ c=$(@!{running} -q | head -n 1)
 echo "$c" | as running
 docker exec "$c" cat /run/galera/position 2>/dev/null | as position
 docker exec "$c" galera-status 2>/dev/null | as wsrep
-docker exec "$c" pgrep -x mariadbd | as server
 docker exec "$c" sh -c '[ /var/lib/galera/data/gvwstate.dat -nt /run/galera/my.cnf ] && echo since' | as since
 """
 
@@ -86,7 +85,6 @@ def read_standing(facts: Facts) -> Standing:
         broken_off=broken_off,
         # The entrypoint has noted how it asked, and no position before that.
         unreadable=not (clean or broken_off) and "".join(facts.get("position", ())).strip() == "recovered",
-        gathers=position is not None and any(facts.get("server", ())),
         view=view,
         view_id=view_id,
         gtid="" if clean or broken_off else _gtid(facts.get("position", ())),

@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from swarmbook.access.commands import sh
-from swarmbook.access.hosts import Host
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError, WaitTimeout, WorldError
 from swarmbook.base.wait import wait_for
@@ -114,9 +113,6 @@ class Recover(Step[Outage, Verdict]):
     def plan(self, wanted: Verdict, seen: Outage) -> list[Change]:
         if wanted.refused:
             raise _refusal(wanted, seen)
-        if wanted.outdated:
-            restarts = [Change(name, Action.RESTART_MEMBER, (), None, wanted.why) for name in wanted.outdated]
-            return [*restarts, *(Change(name, Action.AWAIT_MEMBER) for name, one in seen.members.items() if one.data)]
         if not wanted.chosen:
             if not any(member.serves for member in seen.members.values()):
                 return []
@@ -148,7 +144,6 @@ class Recover(Step[Outage, Verdict]):
 
     def apply(self, book: Book, wanted: Verdict, seen: Outage, changes: list[Change]) -> None:
         with Todo(changes) as todo:
-            _kill(book, [change.host for change in todo.take(Action.RESTART_MEMBER)])
             for change in todo.take(Action.RECOVER):
                 if change.things[1] == "living":
                     _tell_primary(book, change.host)
@@ -190,15 +185,6 @@ def _refusal(wanted: Verdict, seen: Outage) -> WorldError:
         "with it: swarmbook recover PARAMS --member NODE",
         code=Code.RECOVERY_UNDECIDED,
     )
-
-
-def _kill(book: Book, names: list[str]) -> None:
-    """End these members at once; the swarm starts them again. A clean stop would take their views away."""
-
-    def kill(host: Host) -> None:
-        host.run(sh("@!{running} -q | xargs -r docker kill", running=of_service(service_name(book.params, host.name))))
-
-    book.fleet.each(kill, names)
 
 
 def _tell_primary(book: Book, name: str) -> None:

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 
 from swarmbook.base.words import many, subject
 
-__all__ = ["Loss", "Position", "Standing", "Verdict", "decide", "loss_of", "outdated", "overrule"]
+__all__ = ["Loss", "Position", "Standing", "Verdict", "decide", "loss_of", "overrule"]
 
 
 @dataclass(frozen=True)
@@ -49,7 +49,6 @@ class Standing:
         unreadable: Its server was asked how far the data goes, and could not tell. Only its next container asks again.
         serves: It is in a primary component.
         survives: Its server runs, and is in none.
-        gathers: Its server has started, and answers no one until Galera restores a primary component.
         view: Members that the last primary component had, as Galera keeps it until a clean stop; 0 where it keeps none.
         view_id: Which one that was; each has another.
         since: Its server was in that one itself, and has run ever since.
@@ -66,7 +65,6 @@ class Standing:
     unreadable: bool = False
     serves: bool = False
     survives: bool = False
-    gathers: bool = False
     view: int = 0
     view_id: str = ""
     since: bool = False
@@ -103,7 +101,6 @@ class Verdict:
         behind: For each other member the transactions that it lacks; None for all of them: it gets a whole copy.
         stuck: Members whose server runs in no component and does not come along: they start again.
         loss: What is lost; nothing unless a person has overruled.
-        outdated: Members that keep Galera from restoring the last view: they start again, and no one is chosen.
     """
 
     chosen: str = ""
@@ -113,7 +110,6 @@ class Verdict:
     behind: Mapping[str, int | None] = field(default_factory=dict)
     stuck: tuple[str, ...] = ()
     loss: Loss | None = None
-    outdated: tuple[str, ...] = ()
 
 
 def decide(members: Mapping[str, Standing], known: Mapping[str, Position]) -> Verdict:
@@ -137,8 +133,6 @@ def decide(members: Mapping[str, Standing], known: Mapping[str, Position]) -> Ve
     refused = _doubts(members, holders, known)
     if refused:
         return Verdict(refused=refused)
-    if in_the_way := outdated(members):
-        return Verdict(why="it failed before the others, who cannot go on beside it", outdated=in_the_way)
     quorum, chosen = _quorum(members)
     if quorum:
         size = members[chosen].view
@@ -150,32 +144,6 @@ def decide(members: Mapping[str, Standing], known: Mapping[str, Position]) -> Ve
     best = [name for name, place in places.items() if place.seqno == most]
     chosen = min(best, key=lambda name: (not members[name].survives, not members[name].safe, best.index(name)))
     return _goes_on(members, chosen, f"no other member has more than its {places[chosen]}")
-
-
-def outdated(members: Mapping[str, Standing]) -> tuple[str, ...]:
-    """Name the members that failed before the last view was formed, and now keep its members from going on.
-
-    Galera restores a view only in a group of exactly its members (seen with 4.23). A member that has more than they do is not named:
-    they must not go on without it.
-
-    Args:
-        members: By node, all of them.
-    """
-    gathered = {name: each for name, each in members.items() if each.gathers and _view_number(each)}
-    latest = max(map(_view_number, members.values()), default=0)
-    last = [each for each in gathered.values() if _view_number(each) == latest]
-    if len({each.view_id for each in last}) != 1 or len(last) != last[0].view:
-        return ()
-    most = max(each.position.seqno for each in last if each.position)
-    if any(each.position and each.position.seqno > most for each in members.values()):
-        return ()
-    return tuple(name for name, each in gathered.items() if _view_number(each) < latest)
-
-
-def _view_number(member: Standing) -> int:
-    """Return the last word of ``view_id: TYPE UUID NUMBER``, which grows with each view; 0 where there is none."""
-    word = member.view_id.rpartition(" ")[2]
-    return int(word) if word.isdecimal() else 0
 
 
 def overrule(members: Mapping[str, Standing], known: Mapping[str, Position], name: str) -> Verdict:

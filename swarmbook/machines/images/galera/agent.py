@@ -35,7 +35,7 @@ from swarmbook.machines.images.galera.listener import Heard, serve
 from swarmbook.machines.images.galera.outcast import Outcast, end
 from swarmbook.machines.images.galera.pace import FRESH_S, Pace
 from swarmbook.machines.images.galera.patience import LARGE, PATIENT, Patience, as_options, statements
-from swarmbook.machines.images.galera.view import Keeper
+from swarmbook.machines.images.galera.view import Keeper, last_view
 from swarmbook.machines.images.galera.word import Word, metrics
 from swarmbook.machines.images.galera.writer import Action, Decision, Memory, Place, Row, Seen, decide
 
@@ -327,6 +327,7 @@ class Agent:
                 "member": self._name, "writer": writer == 200, "reader": reader == 200, "leaving": writer == 404, "read_only": word.read_only,
                 "state": word.state, "primary": word.primary, "members": word.members, "term": word.term, "writer_is": word.who, "asked": word.asked, "fresh": fresh, "why": word.why,
                 "changing": word.changing, "gathering": os.path.exists(_GATHERING), "standby": word.standby() if word.follows else None,
+                "view": None if word.primary and fresh else last_view(),
             }  # fmt: skip
             return 200, json.dumps(said)
         if path == "/metrics":

@@ -1,4 +1,4 @@
-"""The file in which Galera keeps a member's last view, brought to the disk.
+"""The file in which Galera keeps a member's last view: brought to the disk, and read for the other members.
 
 After a power cut of all machines the members find out from it that they are complete again. Galera writes the file at each change of
 the view and leaves it to the system when that reaches the disk, which can be seconds later (``ViewState::write_file`` in galera's
@@ -9,15 +9,55 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import threading
 import time
 from pathlib import Path
 
-__all__ = ["KEPT", "Keeper"]
+__all__ = ["KEPT", "Keeper", "last_view"]
 
 KEPT = Path("/var/lib/galera/data/gvwstate.dat")
 #: Seconds from one look at the file to the next.
 _EVERY_S = 0.2
+#: How far the data goes, -1 for none. The entrypoint keeps it there until the server is in a primary component.
+_SEQNO = Path("/run/galera/seqno")
+
+
+def last_view(file: Path = KEPT, seqno: Path = _SEQNO) -> dict[str, object] | None:
+    """Read the last view, by which ``galera-peers`` tells which members go on together.
+
+    Args:
+        file: Galera's ``gvwstate.dat``.
+        seqno: The entrypoint's note of how far the data goes.
+
+    Returns:
+        This member's id as ``own``, the view's ``number`` and the ids of its ``members``, and ``seqno``, which is None where the
+        server may have gone on since. None where no view is kept.
+    """
+    text, noted = _read(file), _read(seqno).strip()
+    own = re.search(r"^my_uuid: (\S+)", text, re.MULTILINE)
+    number = re.search(r"^view_id: \d \S+ (\d+)$", text, re.MULTILINE)
+    if not own or not number:
+        return None
+    return {
+        "own": _lasting(own[1]),
+        "number": int(number[1]),
+        "members": [_lasting(each) for each in re.findall(r"^member: (\S+)", text, re.MULTILINE)],
+        "seqno": int(noted) if re.fullmatch(r"-?\d+", noted) else None,
+    }
+
+
+def _read(file: Path) -> str:
+    try:
+        return file.read_text(encoding="ascii", errors="replace")
+    except OSError:
+        return ""
+
+
+def _lasting(uuid: str) -> str:
+    """Return a member's id without its fourth group, in which Galera counts the member's starts."""
+    groups = uuid.split("-")
+    return "-".join(groups[:3] + groups[4:])
 
 
 class Keeper:
