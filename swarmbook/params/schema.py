@@ -215,7 +215,7 @@ class Params(BaseModel):
         "networks whose hosts the wall lets into mariadb_port, besides the nodes; default: all private ones",
     )
     mariadb_data_path: HostFolder = _p(
-        "", "03 07 21 22 23 25 26 27 28 30 90", "folder for the data on the node; empty: a named volume"
+        "", "03 07 08 21 22 23 25 26 27 28 30 90", "folder for the data on the node; empty: a named volume"
     )
     mariadb_init_scripts: LocalPath = _p(
         "",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import signal
 from collections.abc import Callable, Sequence
@@ -185,15 +186,45 @@ def says(lab: Lab, node: str, words: str) -> None:
 
 
 def r1_fails_before_the_others(lab: Lab) -> None:
-    """Leave r1 with a view of three, and the others with one of two; bring r1 and r2 back, and let them meet."""
+    """Leave r1 with a view of three, and the others with one of two."""
     power_cut(lab, ["r1"])
     view = f"grep -c ^member: {DATA}/gvwstate.dat"
     until(lambda: all(lab.machine(node).sh(view) == "2" for node in ("r2", "r3")))
     power_cut(lab, ["r2", "r3"])
+
+
+def r3_comes_back_last(lab: Lab) -> None:
     for node in ("r1", "r2"):
         lab.machine(node).start()
     says(lab, "r1", "the others went on without this member")
     says(lab, "r2", "1 wait as well, the last view had 2 members (0 of 1 are there)")
+    lab.machine("r3").start()
+
+
+def insert(lab: Lab, node: str, ids: range) -> None:
+    """Commit one row after the other."""
+    assert not as_root(lab, node, "; ".join(f"INSERT INTO app.early VALUES ({each})" for each in ids))
+
+
+def only_r1_applies(lab: Lab, ids: range) -> None:
+    """Commit rows that r2 and r3 receive, and do not apply."""
+    as_root(lab, "r1", "CREATE OR REPLACE TABLE app.early (id INT PRIMARY KEY)")
+    until(lambda: all(ask(lab, node, "SHOW TABLES LIKE 'early'") for node in NODES))
+    for node in ("r2", "r3"):
+        lab.machine(node).sh(f"docker exec -d {MEMBER} mariadb -e 'FLUSH TABLES WITH READ LOCK; DO SLEEP(600)'")
+        until(lambda node=node: "DO SLEEP" in as_root(lab, node, "SHOW PROCESSLIST"))
+    insert(lab, "r1", ids)
+
+
+def all_have(lab: Lab, ids: range) -> None:
+    for node in NODES:
+        assert [row[0] for row in ask(lab, node, "SELECT id FROM app.early ORDER BY id")] == list(ids), node
+
+
+def forked(lab: Lab) -> list[str]:
+    """Remove the datadirs that members have set aside; return their nodes."""
+    aside = f"{DATA.removesuffix('data')}forked-*"
+    return [node for node in NODES if lab.machine(node).try_sh(f"test -d {aside}/mysql && rm -r {aside}")[0] == 0]
 
 
 @pytest.mark.long
@@ -202,9 +233,10 @@ def test_a_member_that_failed_just_before_the_others_stays_out_of_their_way(lab:
     lab.need()
     before = rows(lab)
     r1_fails_before_the_others(lab)
-    lab.machine("r3").start()
+    r3_comes_back_last(lab)
     all_serve(lab)
     assert rows(lab) == before
+    assert not forked(lab)
     lab.book("verify").expect(0)
 
 
@@ -212,20 +244,58 @@ def test_a_member_that_failed_just_before_the_others_stays_out_of_their_way(lab:
 def test_the_others_do_not_go_on_without_a_commit_that_only_the_first_to_fail_has(lab: Lab) -> None:
     """They had received it, and not applied it yet."""
     lab.need()
-    as_root(lab, "r1", "CREATE OR REPLACE TABLE app.early (id INT PRIMARY KEY)")
-    until(lambda: all(ask(lab, node, "SHOW TABLES LIKE 'early'") for node in NODES))
-    for node in ("r2", "r3"):
-        lab.machine(node).sh(f"docker exec -d {MEMBER} mariadb -e 'FLUSH TABLES WITH READ LOCK; DO SLEEP(600)'")
-        until(lambda node=node: "DO SLEEP" in as_root(lab, node, "SHOW PROCESSLIST"))
-    many = "; ".join(f"INSERT INTO app.early VALUES ({each})" for each in range(10))
-    assert not as_root(lab, "r1", many)
+    only_r1_applies(lab, range(10))
     r1_fails_before_the_others(lab)
-    lab.machine("r3").start()
+    r3_comes_back_last(lab)
     says(lab, "r2", "the last view is given up, since a member that failed before them has data up to")
     lab.book("recover").expect(0, "Decide, and go on")
     all_serve(lab)
-    assert [ask(lab, node, "SELECT COUNT(*) FROM app.early")[0][0] for node in NODES] == [10, 10, 10]
+    all_have(lab, range(10))
+    assert not forked(lab)
     lab.book("verify").expect(0)
+
+
+@pytest.mark.long
+def test_a_member_that_comes_back_with_commits_that_the_others_went_on_without_takes_a_whole_copy(lab: Lab) -> None:
+    """They have passed its position by then. Galera would send it the rest by IST, and it would serve other data than they."""
+    lab.need()
+    only_r1_applies(lab, range(10))
+    r1_fails_before_the_others(lab)
+    for node in ("r2", "r3"):
+        lab.machine(node).start()
+    until(lambda: states(lab)["r2"] == states(lab)["r3"] == "Synced, Primary", timeout=BACK_S)
+    insert(lab, "r2", range(100, 130))
+    lab.machine("r1").start()
+    all_serve(lab)
+    all_have(lab, range(100, 130))
+    lab.book("verify").expect(0)
+    assert "commits that the cluster lacks" in json.dumps(lab.summary())
+    assert forked(lab) == ["r1"]
+
+
+@pytest.mark.long
+def test_members_whose_commits_a_person_gave_up_take_a_whole_copy(lab: Lab) -> None:
+    """r1 is cut off and lives on, the others take commits and fail, and r1 is chosen by hand."""
+    lab.need()
+    as_root(lab, "r1", "CREATE OR REPLACE TABLE app.early (id INT PRIMARY KEY)")
+    until(lambda: all(ask(lab, node, "SHOW TABLES LIKE 'early'") for node in NODES))
+    lab.machine("r1").sh(f"docker exec {MEMBER} pkill -STOP -x mariadbd")
+    until(lambda: ask(lab, "r2", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "2")
+    insert(lab, "r2", range(10))
+    until(lambda: as_root(lab, "r3", "SELECT COUNT(*) FROM app.early") == "10")
+    power_cut(lab, ["r2", "r3"])
+    lab.machine("r1").sh(f"docker exec {MEMBER} pkill -CONT -x mariadbd")
+    until(lambda: "non-Primary" in states(lab)["r1"], timeout=BACK_S)
+    asked = lab.book("recover", "--member", "r1").refused(2, "LOSE UNKNOWN")
+    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", asked.said)
+    assert digest, asked
+    lab.book("recover", "--member", "r1", "--approve", digest[1]).expect(0)
+    insert(lab, "r1", range(100, 130))
+    for node in ("r2", "r3"):
+        lab.machine(node).start()
+        until(lambda node=node: states(lab)[node] == "Synced, Primary", timeout=BACK_S)
+    all_have(lab, range(100, 130))
+    assert forked(lab) == ["r2", "r3"]
 
 
 @pytest.mark.long

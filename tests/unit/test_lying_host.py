@@ -65,6 +65,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.endpoint.agents:agents_of": [(Params(), "sw1")],
     "swarmbook.phases.endpoint.prove:names_of": [(Params(),)],
     "swarmbook.phases.endpoint.step:_containers": [(Params(),), (Params(endpoint_writer_port=3307),)],
+    "swarmbook.phases.galera.forked:forked_in": [("/srv/mariadb/galera",)],
     "swarmbook.phases.galera.tables:tables_of": [("galera_sw1",)],
     "swarmbook.phases.galera.logins:logins_of": [("galera_sw1", ("swarmbook", "app"), "/CN=galera.")],
     "swarmbook.phases.galera.members:found_on": [(Params(), "sw1"), (Params(mariadb_port=3306), "sw1")],

@@ -18,7 +18,9 @@ from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.material import Kind, found
+from swarmbook.phases.galera.forked import forked_in, forked_rows
 from swarmbook.phases.galera.tables import replicated, tables_of
+from swarmbook.phases.support.member_data import data_folder
 from swarmbook.phases.support.members import service_name
 from swarmbook.phases.support.positions import keep_positions
 from swarmbook.phases.support.source import followed_by
@@ -108,6 +110,8 @@ def state(book: Book) -> CheckTable:
         ]
     tables = book.fleet[members[0]].ask(tables_of(service_name(book.params, members[0])))
     rows.append(replicated(tables, book.params.mariadb_unreplicated))
+    folder = data_folder(book.params)
+    rows += forked_rows(folder, book.fleet.each(lambda host: host.ask(forked_in(folder)), members))
     show_picture(
         topology([_card(name, answer) for name, answer in seen.items()], "The members"),
         "the members: the table below",

@@ -146,7 +146,7 @@ class Recover(Step[Outage, Verdict]):
         with Todo(changes) as todo:
             for change in todo.take(Action.RECOVER):
                 if change.things[1] == "living":
-                    _tell_primary(book, change.host)
+                    _tell_primary(book, change.host, change.things[0])
                 else:
                     _mark(book, change.host, change.things[0])
             late = [*todo.take(Action.REJOIN), *todo.take(Action.AWAIT_MEMBER)]
@@ -187,8 +187,11 @@ def _refusal(wanted: Verdict, seen: Outage) -> WorldError:
     )
 
 
-def _tell_primary(book: Book, name: str) -> None:
+def _tell_primary(book: Book, name: str, position: str) -> None:
     """Tell a server that runs, and is in no component, that its component is the primary one."""
+    # The entrypoint notes the fork where it starts the server. An image that knows no forks has not made the file.
+    note = "cd @{folder} && if [ -f forks ]; then echo @{position}:$(date +%s) >> forks && sync forks; fi"
+    book.fleet[name].run(sh(note, folder=data_folder(book.params), position=position))
     # MariaDB 11.4 and newer have a variable for each of the provider's options, and refuse to set them all in one.
     book.fleet[name].run(
         sh(

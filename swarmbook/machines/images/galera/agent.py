@@ -30,6 +30,7 @@ from swarmbook.machines.images.galera import durability
 from swarmbook.machines.images.galera.client import ANSWER_S, LOCK_S, Client, NoServer, Trouble
 from swarmbook.machines.images.galera.follower import QUERY as _FOLLOWING
 from swarmbook.machines.images.galera.follower import Follower, read_following
+from swarmbook.machines.images.galera.forks import Forks
 from swarmbook.machines.images.galera.links import Links
 from swarmbook.machines.images.galera.listener import Heard, serve
 from swarmbook.machines.images.galera.outcast import Outcast, end
@@ -85,6 +86,7 @@ class Agent:
         self._patience = Patience(os.environ.get("GALERA_NETWORK", "lan"))
         self._links = Links()
         self._outcast = Outcast()
+        self._forks = Forks(PORT)
         self._view = ""  # the view in which the row was read behind everything else
         self._seen_view = ""
         self._leaving = False
@@ -143,7 +145,10 @@ class Agent:
             seen = self._look(causal=False)
         self._follower.look(seen.following, seen.serves, mine and not self._memory.stopping, time.monotonic())
         self._speak(seen)
-        self._be_patient(seen)
+        others = [self._addresses.get(place.name, "") for place in seen.view if place.uuid != seen.me.uuid]
+        self._be_patient(seen, others)
+        if seen.primary:
+            self._forks.look(self._seen_view, others)
         return seen.row is None or seen.row.writer.uuid != seen.me.uuid or not seen.primary
 
     # -- what it sees ----------------------------------------------------------------------------------------------
@@ -244,10 +249,9 @@ class Agent:
             log(f"not fenced yet ({attempt + 1}): {failed[0]}")
         raise Trouble(failed[0])
 
-    def _be_patient(self, seen: Seen) -> None:
-        """Set how long the others may be silent, where that is to change."""
+    def _be_patient(self, seen: Seen, others: list[str]) -> None:
+        """Set how long the others, at these addresses, may be silent, where that is to change."""
         now, was_quick = time.monotonic(), self._patience.quick
-        others = [self._addresses.get(place.name, "") for place in seen.view if place.uuid != seen.me.uuid]
         broken = was_quick and self._links.broken(others)
         timeouts = self._patience.due(self._seen_view, seen.primary and seen.synced, now, len(seen.view), broken)
         if timeouts is None:
@@ -327,7 +331,7 @@ class Agent:
                 "member": self._name, "writer": writer == 200, "reader": reader == 200, "leaving": writer == 404, "read_only": word.read_only,
                 "state": word.state, "primary": word.primary, "members": word.members, "term": word.term, "writer_is": word.who, "asked": word.asked, "fresh": fresh, "why": word.why,
                 "changing": word.changing, "gathering": os.path.exists(_GATHERING), "standby": word.standby() if word.follows else None,
-                "view": None if word.primary and fresh else last_view(),
+                "view": None if word.primary and fresh else last_view(), "forks": self._forks.last(),
             }  # fmt: skip
             return 200, json.dumps(said)
         if path == "/metrics":

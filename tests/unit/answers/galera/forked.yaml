@@ -1,0 +1,7 @@
+case: a member that has set its data aside
+probe: swarmbook.phases.galera.forked:forked_in
+arguments: [/srv/mariadb/galera]
+answer: |
+  forked
+   forked-20261226T102000Z
+gives: [forked-20261226T102000Z]

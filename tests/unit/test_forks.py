@@ -1,0 +1,82 @@
+"""Members pass on the positions from which the cluster went on after an outage."""
+
+from __future__ import annotations
+
+import json
+import socket
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from swarmbook.base.wait import wait_for
+from swarmbook.machines.images.galera import forks
+from swarmbook.machines.images.galera.forks import FORK, Forks
+
+from .test_member_scripts import PEERS, view
+
+UUID = "ebce38ee-0113-11f2-b9d2-fe51165f1a59"
+OLD, NEW = f"{UUID}:23:19", f"{UUID}:7084:1798280000"
+WRONG = [f"{UUID}:a[$(id)]:1", f"{UUID}:08:1", f"{NEW}\n{OLD}", f"{UUID}:-1:1", "*"]
+
+
+def answer(**said: object) -> bytes:
+    return b"HTTP/1.0 200 -\r\n\r\n" + json.dumps(said).encode()
+
+
+@pytest.fixture
+def other() -> Iterator[socket.socket]:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(30)
+        yield listener
+
+
+def says(listener: socket.socket, said: bytes) -> None:
+    """Answer the next question, and wait until the asker has done with it."""
+    with listener.accept()[0] as connection:
+        connection.recv(100)
+        connection.sendall(said)
+    wait_for("it has asked", lambda: (all(each.name != "forks" for each in threading.enumerate()), ""), timeout_s=30)
+
+
+def test_a_member_asks_until_it_has_an_answer_and_again_in_the_next_view(
+    tmp_path: Path, other: socket.socket, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(forks, "_AGAIN_S", 0)
+    (tmp_path / "forks").write_text(f"{OLD}\n")
+    own = Forks(other.getsockname()[1], tmp_path / "forks")
+    for said in (b"", answer(forks=[7]), answer(forks=[OLD, NEW, *WRONG])):
+        own.look("one", ["127.0.0.1"])
+        says(other, said)
+    assert own.last() == [OLD, NEW]
+    own.look("one", ["127.0.0.1"])
+    assert all(each.name != "forks" for each in threading.enumerate())
+    own.look("two", ["127.0.0.1"])
+    says(other, answer(member="of an earlier image"))
+    assert own.last() == [OLD, NEW]
+
+
+@pytest.mark.parametrize(
+    ("said", "found"),
+    [
+        pytest.param(answer(primary=True, view=None, forks=[OLD, *WRONG]), [OLD], id="it serves"),
+        pytest.param(answer(primary=False, view={"seqno": None}, forks=[OLD]), [OLD], id="it has just gone on"),
+        pytest.param(answer(primary=False, view={"seqno": 23}, forks=[OLD]), [], id="it may never go on"),
+        pytest.param(answer(primary=False, view=None, forks=[OLD]), [], id="it has given its view up"),
+        pytest.param(answer(primary=True), [], id="an earlier image"),
+        pytest.param(b"", [], id="silent"),
+    ],
+)
+def test_a_joiner_goes_by_the_forks_of_those_that_went_on(said: bytes, found: list[str]) -> None:
+    assert PEERS.forks_in(said) == found
+
+
+def test_all_of_a_view_note_the_same_fork_and_none_beside_a_server_that_has_everything() -> None:
+    a, b = view("a", 19, "ab", 21), view("b", 19, "ab", 23)
+    assert PEERS.outlook(a, [b]).split()[1] == PEERS.outlook(b, [a]).split()[1] == "23:19"
+    assert PEERS.outlook(a, [view("b", 19, "ab", None)]).split()[:2] == ["complete", "-"]
+
+
+def test_the_agent_and_the_entrypoint_read_the_same_lines() -> None:
+    assert PEERS.FORK.pattern == FORK.pattern
