@@ -274,6 +274,30 @@ def test_a_member_that_comes_back_with_commits_that_the_others_went_on_without_t
 
 
 @pytest.mark.long
+def test_between_two_branches_a_person_chooses_and_the_shorter_one_is_not_filled_up(lab: Lab) -> None:
+    """The others have gone on without r1's commits, and fail again before they reach its position."""
+    lab.need()
+    only_r1_applies(lab, range(15))
+    r1_fails_before_the_others(lab)
+    for node in ("r2", "r3"):
+        lab.machine(node).start()
+    until(lambda: states(lab)["r2"] == states(lab)["r3"] == "Synced, Primary", timeout=BACK_S)
+    insert(lab, "r2", range(100, 102))
+    until(lambda: as_root(lab, "r3", "SELECT COUNT(*) FROM app.early") == "2")
+    power_cut(lab, ["r2", "r3"])
+    r3_comes_back_last(lab)
+    says(lab, "r2", "the last view is given up")
+    lab.book("recover").refused(3, "r1 and r2 have different histories from")
+    asked = lab.book("recover", "--member", "r1").refused(2, "LOSE UNKNOWN")
+    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", asked.said)
+    assert digest, asked
+    lab.book("recover", "--member", "r1", "--approve", digest[1]).expect(0)
+    all_serve(lab)
+    all_have(lab, range(15))
+    assert forked(lab) == ["r2", "r3"]
+
+
+@pytest.mark.long
 def test_members_whose_commits_a_person_gave_up_take_a_whole_copy(lab: Lab) -> None:
     """r1 is cut off and lives on, the others take commits and fail, and r1 is chosen by hand."""
     lab.need()

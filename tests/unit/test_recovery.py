@@ -34,6 +34,31 @@ BROKEN_OFF = Standing(data=True, broken_off=True)
 UNSURE = Standing(data=True, view=3)
 
 
+#: sw1 was away at 33 when the others went on from 23; they got to 25, and then all failed.
+FORK = (Position(A, 23), "19")
+FORKED = {"sw1": crashed(33), "sw2": replace(crashed(25), forks=(FORK,)), "sw3": replace(crashed(25), forks=(FORK,))}
+
+
+def test_the_highest_number_does_not_decide_between_two_branches() -> None:
+    assert "sw1 and sw2 have different histories from 23 on" in decide(FORKED, {}).refused
+    for name, others in (("sw1", {"sw2": None, "sw3": None}), ("sw2", {"sw1": None, "sw3": 0})):
+        verdict = overrule(FORKED, {}, name)
+        assert verdict.loss is not None and verdict.loss.transactions is None
+        assert verdict.behind == others
+
+
+@pytest.mark.parametrize(
+    ("other", "chosen"),
+    [
+        pytest.param({"sw1": replace(crashed(33), forks=(FORK,))}, "sw1", id="it took part"),
+        pytest.param({"sw1": crashed(23)}, "sw2", id="it had got no further"),
+        pytest.param({name: replace(crashed(23), forks=(FORK,)) for name in ("sw2", "sw3")}, "sw1", id="they never went on"),
+    ],
+)  # fmt: skip
+def test_a_fork_that_parts_no_one_is_no_reason_to_refuse(other: dict[str, Standing], chosen: str) -> None:
+    assert decide(FORKED | other, {}).chosen == chosen
+
+
 # -- every state ------------------------------------------------------------------------------------------------------
 
 

@@ -30,6 +30,7 @@ d=@{folder}
 sed -n 's/^\\(uuid\\|seqno\\|safe_to_bootstrap\\): */\\1 /p' "$d/data/grastate.dat" 2>/dev/null | as state
 grep -c '^member:' "$d/data/gvwstate.dat" 2>/dev/null | as view
 sed -n 's/^view_id: *//p' "$d/data/gvwstate.dat" 2>/dev/null | as view_id
+tail -n 200 "$d/forks" 2>/dev/null | as forks
 c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || exit 0
 echo "$c" | as running
@@ -60,6 +61,7 @@ def read_standing(facts: Facts) -> Standing:
     state = dict(each.split(" ", 1) for each in facts["state"] if each)
     view = min(number(next((each for each in facts["view"] if each), "0")), _MOST_MEMBERS)
     view_id = line("".join(facts["view_id"]))
+    forks = _forks(facts.get("forks", ()))
     data = "data" in there
     wsrep = _wsrep("".join(facts.get("wsrep", ())))
     serves = wsrep.get("cluster_status") == "Primary" and wsrep.get("ready") is True
@@ -68,7 +70,14 @@ def read_standing(facts: Facts) -> Standing:
         since = "since" in facts.get("since", ())
         place = _live(wsrep)
         return Standing(
-            data=data, position=place, serves=serves, survives=not serves, view=view, view_id=view_id, since=since
+            data=data,
+            position=place,
+            serves=serves,
+            survives=not serves,
+            view=view,
+            view_id=view_id,
+            since=since,
+            forks=forks,
         )
     uuid, seqno = state.get("uuid", _NOTHING), state.get("seqno", "-1")
     if not _UUID.fullmatch(uuid):
@@ -88,7 +97,14 @@ def read_standing(facts: Facts) -> Standing:
         view=view,
         view_id=view_id,
         gtid="" if clean or broken_off else _gtid(facts.get("position", ())),
+        forks=forks,
     )
+
+
+def _forks(lines: Sequence[str]) -> tuple[tuple[Position, str], ...]:
+    """Read ``UUID:SEQNO:TAG`` a line; pass over what a power cut has left of one."""
+    found = (re.fullmatch(rf"({_UUID.pattern}):([0-9]{{1,18}}):([0-9]{{1,20}})", each) for each in lines)
+    return tuple((Position(each[1], int(each[3])), each[4]) for each in found if each)
 
 
 def _wsrep(text: str) -> Mapping[str, Any]:

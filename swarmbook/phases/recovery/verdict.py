@@ -11,10 +11,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from itertools import combinations
 
 from swarmbook.base.words import many, subject
 
 __all__ = ["Loss", "Position", "Standing", "Verdict", "decide", "loss_of", "overrule"]
+
+#: The last so many forks of a member are compared, as by its entrypoint: one that joined later has not heard of all earlier ones.
+_FORKS = 20
 
 
 @dataclass(frozen=True)
@@ -53,6 +57,7 @@ class Standing:
         view_id: Which one that was; each has another.
         since: Its server was in that one itself, and has run ever since.
         gtid: The last transaction's, where InnoDB was asked and has it. Nothing is decided by it.
+        forks: Where the cluster went on after an outage, as far as this member knows, each with a tag; the latest last.
     """
 
     reached: bool = True
@@ -69,6 +74,7 @@ class Standing:
     view_id: str = ""
     since: bool = False
     gtid: str = ""
+    forks: tuple[tuple[Position, str], ...] = ()
 
 
 @dataclass(frozen=True)
@@ -189,6 +195,9 @@ def loss_of(members: Mapping[str, Standing], known: Mapping[str, Position], name
         elif place.uuid != own.uuid:
             uncounted = True
             parts.append(f"{other} has another history, up to {place}")
+        elif (parted := _parted(members[name], member)) is not None:
+            uncounted = True
+            parts.append(f"{other} has another history from {parted} on, up to {place.seqno}")
         elif place.seqno > own.seqno:
             counted = max(counted, place.seqno - own.seqno)
             parts.append(f"{other} got to {place.seqno}, {name} to {own.seqno}")
@@ -216,10 +225,23 @@ def _goes_on(members: Mapping[str, Standing], chosen: str, why: str) -> Verdict:
             continue
         place = None if member.broken_off else member.position
         same = place is not None and place.uuid == own.uuid and place.seqno <= own.seqno
+        same = same and _parted(members[chosen], member) is None
         behind[name] = own.seqno - place.seqno if same and place is not None else None
     living = members[chosen].survives
     stuck = tuple(name for name, member in members.items() if member.survives and name != chosen)
     return Verdict(chosen, living, why, (), behind, stuck)
+
+
+def _parted(one: Standing, other: Standing) -> int | None:
+    """Return the seqno behind which two members have different transactions under the same numbers; None where they have not.
+
+    That is a fork which only one of them knows, and which both have passed (decision 0066).
+    """
+    if one.position is None or other.position is None or one.position.uuid != other.position.uuid:
+        return None
+    unshared = (set(one.forks[-_FORKS:]) - set(other.forks)) | (set(other.forks[-_FORKS:]) - set(one.forks))
+    uuid, least = one.position.uuid, min(one.position.seqno, other.position.seqno)
+    return min((at.seqno for at, _ in unshared if at.uuid == uuid and at.seqno < least), default=None)
 
 
 def _quorum(members: Mapping[str, Standing]) -> tuple[list[str], str]:
@@ -251,6 +273,9 @@ def _doubts(
     if len(uuids) > 1:
         found.append(f"there are {len(uuids)} histories: {', '.join(sorted(uuids))}")
         return tuple(found)
+    for one, other in combinations(places, 2):
+        if (parted := _parted(members[one], members[other])) is not None:
+            found.append(f"{one} and {other} have different histories from {parted} on")
     most = max(place.seqno for place in places.values())
     before = max((place.seqno for place in known.values()), default=-1)
     if before > most:
