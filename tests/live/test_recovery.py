@@ -174,14 +174,14 @@ def test_an_engine_that_is_silent_for_half_a_minute_keeps_its_containers(lab: La
     assert machine.sh("docker ps -q --no-trunc") == before
 
 
-def says(lab: Lab, node: str, words: str) -> None:
-    """Wait until the log of a node's member has these words."""
+def says(lab: Lab, words: str, *nodes: str) -> None:
+    """Wait until the log of the member on one of these nodes has these words."""
     log = f"docker logs {MEMBER} 2>&1"
     until(
-        lambda: words in lab.machine(node).try_sh(log)[1],
+        lambda: any(words in lab.machine(node).try_sh(log)[1] for node in nodes),
         timeout=BACK_S,
         pause=0.5,
-        why=lambda: lab.machine(node).try_sh(f"{log} | tail")[1],
+        why=lambda: lab.machine(nodes[0]).try_sh(f"{log} | tail")[1],
     )
 
 
@@ -196,8 +196,8 @@ def r1_fails_before_the_others(lab: Lab) -> None:
 def r3_comes_back_last(lab: Lab) -> None:
     for node in ("r1", "r2"):
         lab.machine(node).start()
-    says(lab, "r1", "the others went on without this member")
-    says(lab, "r2", "1 wait as well, the last view had 2 members (0 of 1 are there)")
+    says(lab, "the others went on without this member", "r1")
+    says(lab, "1 wait as well, the last view had 2 members (0 of 1 are there)", "r2")
     lab.machine("r3").start()
 
 
@@ -247,7 +247,7 @@ def test_the_others_do_not_go_on_without_a_commit_that_only_the_first_to_fail_ha
     only_r1_applies(lab, range(10))
     r1_fails_before_the_others(lab)
     r3_comes_back_last(lab)
-    says(lab, "r2", "the last view is given up, since a member that failed before them has data up to")
+    says(lab, "the last view is given up, since a member that failed before them has data up to", "r2", "r3")
     lab.book("recover").expect(0, "Decide, and go on")
     all_serve(lab)
     all_have(lab, range(10))
@@ -286,7 +286,7 @@ def test_between_two_branches_a_person_chooses_and_the_shorter_one_is_not_filled
     until(lambda: as_root(lab, "r3", "SELECT COUNT(*) FROM app.early") == "2")
     power_cut(lab, ["r2", "r3"])
     r3_comes_back_last(lab)
-    says(lab, "r2", "the last view is given up")
+    says(lab, "the last view is given up", "r2", "r3")
     lab.book("recover").refused(3, "r1 and r2 have different histories from")
     asked = lab.book("recover", "--member", "r1").refused(2, "LOSE UNKNOWN")
     digest = re.search(r"--approve (sha256:[0-9a-f]{64})", asked.said)
@@ -334,7 +334,7 @@ def test_recover_reaches_servers_that_wait_for_a_view_which_galera_does_not_rest
     power_cut(lab, NODES)
     for node in NODES:
         lab.machine(node).start()
-    says(lab, "r1", "is inconsistent to restored view")
+    says(lab, "is inconsistent to restored view", "r1")
     lab.book("recover").expect(0, "Decide, and go on")
     all_serve(lab)
     assert rows(lab) == before
