@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import signal
 from collections.abc import Callable, Sequence
@@ -269,7 +268,7 @@ def test_a_member_that_comes_back_with_commits_that_the_others_went_on_without_t
     all_serve(lab)
     all_have(lab, range(100, 130))
     lab.book("verify").expect(0)
-    assert "commits that the cluster lacks" in json.dumps(lab.summary())
+    assert "commits that the cluster lacks" in (lab.runs[-1] / "report.html").read_text()
     assert forked(lab) == ["r1"]
 
 
