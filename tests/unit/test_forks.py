@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import re
 import socket
+import subprocess
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,7 +16,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.machines.images.galera import forks
 from swarmbook.machines.images.galera.forks import FORK, Forks
 
-from .test_member_scripts import PEERS, view
+from .test_member_scripts import FOLDER, PEERS, view
 
 UUID = "ebce38ee-0113-11f2-b9d2-fe51165f1a59"
 OLD, NEW = f"{UUID}:23:19", f"{UUID}:7084:1798280000"
@@ -80,3 +82,44 @@ def test_all_of_a_view_note_the_same_fork_and_none_beside_a_server_that_has_ever
 
 def test_the_agent_and_the_entrypoint_read_the_same_lines() -> None:
     assert PEERS.FORK.pattern == FORK.pattern
+
+
+def follow(folder: Path, own: list[str], theirs: list[str], seqno: int | None) -> list[str] | None:
+    """Run the entrypoint's part for a joiner; return the forks that it knows then, or None where it has set its data aside."""
+    text = (FOLDER / "galera-entrypoint").read_text()
+    functions = "".join(re.findall(r"^(?:keep|follow)_forks\(\) \{\n.*?^\}\n", text, re.MULTILINE | re.DOTALL))
+    # This computer has no user mysql.
+    around = 'set -euo pipefail; die() { exit 9; }; install() { cat > "${*: -1}"; }\n'
+    (folder / "data").mkdir()
+    (folder / "forks").write_text("".join(f"{each}\n" for each in own))
+    said = {
+        "forks": "\n".join(theirs),
+        "peers": "10.200.0.2",
+        "silent": "",
+        "root": str(folder),
+        "data": f"{folder}/data",
+    }
+    said |= {"position": "", "seqno": ""} if seqno is None else {"position": f"{UUID}:{seqno}", "seqno": str(seqno)}
+    script = f"{around}{functions}follow_forks"
+    code = subprocess.run(["bash", "-c", script], env={"PATH": "/usr/bin:/bin", **said}, check=False).returncode
+    assert code == (9 if list(folder.glob("forked-*")) else 0)
+    return None if code else (folder / "forks").read_text().split()
+
+
+@pytest.mark.parametrize(
+    ("own", "theirs", "seqno", "known"),
+    [
+        pytest.param([], [], 33, [], id="there was no outage"),
+        pytest.param([], [OLD], 23, [OLD], id="it had got no further"),
+        pytest.param([], [OLD], 24, None, id="it had got further"),
+        pytest.param([OLD], [OLD, NEW], 33, [OLD, NEW], id="it took part in the first"),
+        pytest.param([OLD], [NEW], 25, None, id="its own branch was given up"),
+        pytest.param([OLD], [], 25, None, id="the others never stopped"),
+        pytest.param([OLD], [NEW], 23, [NEW], id="its fork never came about"),
+        pytest.param([OLD], [NEW], None, [NEW], id="it has set its branch aside, and does not pass its fork on"),
+    ],
+)
+def test_a_joiner_keeps_its_data_only_where_it_is_the_clusters(
+    tmp_path: Path, own: list[str], theirs: list[str], seqno: int | None, known: list[str] | None
+) -> None:
+    assert follow(tmp_path, own, theirs, seqno) == known
