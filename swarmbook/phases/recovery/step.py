@@ -190,8 +190,12 @@ def _refusal(wanted: Verdict, seen: Outage) -> WorldError:
 def _tell_primary(book: Book, name: str, position: str) -> None:
     """Tell a server that runs, and is in no component, that its component is the primary one."""
     # The entrypoint notes the fork where it starts the server. An image that knows no forks has not made the file.
-    note = "cd @{folder} && if [ -f forks ]; then echo @{position}:$(date +%s) >> forks && sync forks; fi"
-    book.fleet[name].run(sh(note, folder=data_folder(book.params), position=position))
+    note = sh(
+        "cd @{folder} && if [ -f forks ]; then echo @{position}:$(date +%s) >> forks && sync forks; fi",
+        folder=data_folder(book.params),
+        position=position,
+    )
+    book.fleet[name].run(note)
     # MariaDB 11.4 and newer have a variable for each of the provider's options, and refuse to set them all in one.
     book.fleet[name].run(
         sh(

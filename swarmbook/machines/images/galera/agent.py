@@ -145,10 +145,9 @@ class Agent:
             seen = self._look(causal=False)
         self._follower.look(seen.following, seen.serves, mine and not self._memory.stopping, time.monotonic())
         self._speak(seen)
-        others = [self._addresses.get(place.name, "") for place in seen.view if place.uuid != seen.me.uuid]
-        self._be_patient(seen, others)
+        self._be_patient(seen)
         if seen.primary:
-            self._forks.look(self._seen_view, others)
+            self._forks.look(self._seen_view, self._others(seen))
         return seen.row is None or seen.row.writer.uuid != seen.me.uuid or not seen.primary
 
     # -- what it sees ----------------------------------------------------------------------------------------------
@@ -249,9 +248,13 @@ class Agent:
             log(f"not fenced yet ({attempt + 1}): {failed[0]}")
         raise Trouble(failed[0])
 
-    def _be_patient(self, seen: Seen, others: list[str]) -> None:
-        """Set how long the others, at these addresses, may be silent, where that is to change."""
-        now, was_quick = time.monotonic(), self._patience.quick
+    def _others(self, seen: Seen) -> list[str]:
+        """Return the addresses of the other members."""
+        return [self._addresses.get(place.name, "") for place in seen.view if place.uuid != seen.me.uuid]
+
+    def _be_patient(self, seen: Seen) -> None:
+        """Set how long the others may be silent, where that is to change."""
+        now, was_quick, others = time.monotonic(), self._patience.quick, self._others(seen)
         broken = was_quick and self._links.broken(others)
         timeouts = self._patience.due(self._seen_view, seen.primary and seen.synced, now, len(seen.view), broken)
         if timeouts is None:

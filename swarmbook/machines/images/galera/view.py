@@ -36,7 +36,7 @@ def last_view(file: Path = KEPT, seqno: Path = _SEQNO) -> dict[str, object] | No
     """
     text, noted = _read(file), _read(seqno).strip()
     own = re.search(r"^my_uuid: (\S+)", text, re.MULTILINE)
-    number = re.search(r"^view_id: \d \S+ (\d+)$", text, re.MULTILINE)
+    number = re.search(r"^view_id: \d \S+ (\d+)\n", text, re.MULTILINE)
     if not own or not number:
         return None
     return {
