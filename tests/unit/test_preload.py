@@ -127,7 +127,7 @@ def test_the_lab_takes_the_images_that_the_cluster_runs(
 ) -> None:
     def packed(_: object, machine: str, tags: list[str]) -> str:
         if fails:
-            raise WorldError("the images cannot be packed")
+            raise WorldError("the images cannot be packed", seen="mount: bad option")
         return f"{machine} with {' '.join(tag.rpartition(':')[0].rpartition('/')[2] for tag in tags)}"
 
     monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: ("node" if recipe.name == "node" else f"{recipe.tag}-new", False))  # fmt: skip
@@ -140,6 +140,7 @@ def test_the_lab_takes_the_images_that_the_cluster_runs(
         pin(cluster.folder, {"galera": f"{recipe.tag}-{runs}"})
     with closing(Book("01", params, cluster=cluster)) as book:
         assert provider.LabProvider(book)._image([Change("sw1", action)]) == image
+        assert ["mount: bad option" in each.tail for each in book.transcript.since(0)] == [True] * fails
         wanted = "" if image == "node" and not fails else "-new"
         assert pinned(cluster.folder, recipe) == recipe.tag + (f"-{runs}" if runs else wanted)
 

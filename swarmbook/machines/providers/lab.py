@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
+import time
 from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
@@ -208,9 +208,13 @@ class LabProvider:
         # The first lab of new images may stay the only one.
         if any(built for _, built in found.values()) and len(changes) < _WORTH_PACKING:
             return image
-        with contextlib.suppress(WorldError):  # an engine whose data lie on a file system without overlays, say
+        began = time.monotonic()
+        try:
             return with_images(self._machines, image, list(tags.values()))
-        return image
+        except WorldError as error:  # an engine whose data lie on a file system without overlays, say
+            said = f"{error.seen or ''}\n{error.what}; 03 sends them"
+            self._book.transcript.record("here", "lab-machine pack", 1, time.monotonic() - began, said)
+            return image
 
     def wait(self, names: Sequence[str]) -> list[Node]:
         timeout_s = self._book.params.wait_timeout
