@@ -84,10 +84,25 @@ def test_the_agent_and_the_entrypoint_read_the_same_lines() -> None:
     assert PEERS.FORK.pattern == FORK.pattern
 
 
+def functions(names: str) -> str:
+    """Return the entrypoint's functions whose names match."""
+    text = (FOLDER / "galera-entrypoint").read_text()
+    return "".join(re.findall(rf"^(?:{names})\(\) \{{\n.*?^\}}\n", text, re.MULTILINE | re.DOTALL))
+
+
+@pytest.mark.parametrize("whole", ["", f"{OLD}\n"], ids=["first", "second"])
+@pytest.mark.parametrize(
+    "torn", ["", NEW[:20], NEW[:-3], "\0" * 50], ids=["whole", "in the uuid", "in the tag", "zeros"]
+)
+def test_a_line_that_a_power_cut_has_torn_spoils_no_other(tmp_path: Path, whole: str, torn: str) -> None:
+    (tmp_path / "forks").write_text(whole + torn)
+    script = f"set -euo pipefail\n{functions('trim_forks|keep_forks')}trim_forks; keep_forks {NEW}"
+    subprocess.run(["bash", "-c", script], env={"PATH": "/usr/bin:/bin", "root": str(tmp_path)}, check=True)
+    assert (tmp_path / "forks").read_text() == f"{whole}{NEW}\n"
+
+
 def follow(folder: Path, own: list[str], theirs: list[str], seqno: int | None) -> list[str] | None:
     """Run the entrypoint's part for a joiner; return the forks that it knows then, or None where it has set its data aside."""
-    text = (FOLDER / "galera-entrypoint").read_text()
-    functions = "".join(re.findall(r"^(?:keep|follow)_forks\(\) \{\n.*?^\}\n", text, re.MULTILINE | re.DOTALL))
     # This computer has no user mysql.
     around = 'set -euo pipefail; die() { exit 9; }; install() { cat > "${*: -1}"; }\n'
     (folder / "data").mkdir()
@@ -100,7 +115,7 @@ def follow(folder: Path, own: list[str], theirs: list[str], seqno: int | None) -
         "data": f"{folder}/data",
     }
     said |= {"position": "", "seqno": ""} if seqno is None else {"position": f"{UUID}:{seqno}", "seqno": str(seqno)}
-    script = f"{around}{functions}follow_forks"
+    script = f"{around}{functions('keep_forks|follow_forks')}follow_forks"
     code = subprocess.run(["bash", "-c", script], env={"PATH": "/usr/bin:/bin", **said}, check=False).returncode
     assert code == (9 if list(folder.glob("forked-*")) else 0)
     return None if code else (folder / "forks").read_text().split()
