@@ -1,4 +1,4 @@
-"""A lab's machines come with the images. Where that fails the lab works all the same, at half the speed: no other test would notice."""
+"""A lab's machines come with the images. Where that fails the lab works all the same, only slower: no other test would notice."""
 
 from __future__ import annotations
 
