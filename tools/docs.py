@@ -1,7 +1,7 @@
 """Write the pages of docs/ that have their source elsewhere, and check the links of all pages.
 
-``parameters.md`` comes from the schema, ``troubleshooting.md`` from the known failures, ``how-it-is-built.svg`` and the tree in
-``how-it-is-built.md`` from the folders, the docstrings and the real imports.
+``parameters.md`` comes from the schema, ``troubleshooting.md`` from the known failures, ``how-it-is-built.svg`` from the
+folders, the docstrings and the real imports.
 
 Usage: python tools/docs.py [--check]     (--check writes nothing; exit 1 when a page is out of date or a link leads nowhere)
 """
@@ -14,7 +14,6 @@ import json
 import re
 import sys
 import textwrap
-from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
 
@@ -120,41 +119,6 @@ def layers() -> list[tuple[list[str], str]]:
     return found
 
 
-def _imports(module: str) -> list[str]:
-    """List the layers that a module imports, top to bottom; without its own."""
-    imported = {name.split(".")[1] for name in _graph().find_modules_directly_imported_by(module) if "." in name}
-    order = [*_layer_names(), "testing"]
-    return [name for name in order if name in imported - {module.split(".")[1]}]
-
-
-def _branches(module: str, depth: int) -> Iterator[tuple[str, str, list[str]]]:
-    """Yield a module and everything below it: its name as drawn, what it is for, the layers that it imports."""
-    children = sorted(_graph().find_children(module), key=lambda name: (bool(_graph().find_children(name)), name))
-    name = module.rpartition(".")[2] + ("/" if children else ".py")
-    yield "  " * depth + name, _first_line(_source(module)), _imports(module)
-    for child in children:
-        yield from _branches(child, depth + 1)
-
-
-def tree() -> str:
-    """Draw folders and files, top layer first; after the arrow, the layers that a file imports."""
-    rows = [row for name in [*_layer_names(), "testing"] for row in _branches(f"swarmbook.{name}", 1)]
-    wide = max(len(name) for name, _, _ in rows) + 2
-    lines = [
-        f"{name:<{wide}}{what}{'  → ' + ' '.join(imported) if imported else ''}".rstrip()
-        for name, what, imported in rows
-    ]
-    return "```text\nswarmbook/\n" + "\n".join(lines) + "\n```"
-
-
-def built() -> str:
-    """Return how-it-is-built.md with the tree between its markers drawn again."""
-    page = (DOCS / "how-it-is-built.md").read_text(encoding="utf-8")
-    begin, end = "<!-- tree: written by tools/docs.py -->", "<!-- /tree -->"
-    before, _, rest = page.partition(begin)
-    return f"{before}{begin}\n{tree()}\n{end}{rest.partition(end)[2]}"
-
-
 _STYLE = """<style>
   .page { fill: #ffffff; stroke: #d0d7de } .row { fill: #f6f8fa; stroke: #afb8c1 } .ink { fill: #1f2328 } .faint { fill: #59636e } .wire { stroke: #59636e }
   @media (prefers-color-scheme: dark) {
@@ -192,7 +156,6 @@ def picture() -> str:
 PAGES = {
     "parameters.md": parameters,
     "troubleshooting.md": troubleshooting,
-    "how-it-is-built.md": built,
     "how-it-is-built.svg": picture,
 }
 

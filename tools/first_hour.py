@@ -1,4 +1,4 @@
-"""Writes docs/first-hour.md: what a newcomer reads and types, from the first page to a database that goes on without its writer.
+"""Time a new user's path from a fresh clone to a failover, and write the timings to bench-results/first-hour.md.
 
 Usage: python -m tools.first_hour     (with no lab on this computer; it takes its own away)
 
@@ -20,7 +20,7 @@ from pathlib import Path
 from tools.lab import machine
 
 ROOT = Path(__file__).resolve().parents[1]
-FILE = ROOT / "docs" / "first-hour.md"
+FILE = ROOT / "bench-results" / "first-hour.md"
 #: Words of technical text that are read in a minute, with a look at what they are about.
 PACE = 150
 PARAMS = "params/lab.yaml"
@@ -95,7 +95,7 @@ def page(rows: list[tuple[str, str, float, float]], gap: str) -> str:
         "<!-- Written by tools/first_hour.py. Do not edit. -->",
         "# The first hour",
         "",
-        "What a newcomer reads and types, from the first page to a database that goes on without the member that took its writes.",
+        "The time that a new user needs from a fresh clone to a failover.",
         f"Reading is counted by words, {PACE} a minute; commands were timed in a fresh clone with an empty home, on {date.today()}, with {here['cores']} cores and {here['memory_gib']:.0f} GiB.",
         "",
         "| | command | reading | waiting | so far |",
@@ -105,7 +105,7 @@ def page(rows: list[tuple[str, str, float, float]], gap: str) -> str:
         total += reading + waiting
         typed = f"`{command}`" if command else ""
         lines.append(f"| {what} | {typed} | {_minutes(reading, 0)} | {_minutes(waiting, 1)} | {total:.0f} min |")
-    return "\n".join([*lines, "", f"What the application said of it: {gap}.", ""])
+    return "\n".join([*lines, "", f"The sample application reported: {gap}.", ""])
 
 
 def main() -> int:
@@ -144,6 +144,7 @@ def main() -> int:
             if one.book.exists():
                 one.does("Take it all away", "make destroy")
         gap = next(" ".join(line.split()) for line in said.splitlines() if "longest time without a commit" in line)
+        FILE.parent.mkdir(exist_ok=True)
         FILE.write_text(page(one.rows, gap), "utf-8")
     print(f"written: {FILE.relative_to(ROOT)}")
     return 0

@@ -19,7 +19,8 @@ package() {
         docker) echo docker.io ;;                # its client; the lab starts the engine
         ps) echo procps ;;
         systemd-analyze) echo systemd ;;         # reads the units that are written; runs nothing
-        sysbench | mydumper | npm) echo "$1" ;;  # clients that no one here wrote, at the endpoint
+        sysbench | mydumper) echo "$1" ;;        # third-party clients of the endpoint
+        npm) echo npm ;;                         # installs a third-party client, and the terminal player of the site
         mariadb) echo mariadb-client-core ;;
         pt-table-checksum) echo percona-toolkit ;;
         stress-ng) echo stress-ng ;;             # keeps a computer busy

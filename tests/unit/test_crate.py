@@ -11,8 +11,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from swarmbook.access.cluster import Cluster
 from swarmbook.model.material import Kind, Material
 from swarmbook.model.record import Record
@@ -20,43 +18,10 @@ from swarmbook.record import crate
 from swarmbook.record.signing import Signing
 
 Recorded = Callable[..., Path]
-HERE = Path(__file__).parent / "ro-crate"
-#: What the validator recommends and no run can know: addresses on the web, and the organisation behind the person.
-UNKNOWN = {"SHOULD have a url", "SHOULD be an absolute URI", "`publisher`", "affiliation"}
-
-
-@pytest.fixture
-def validator(root: Path) -> Path:
-    """The folder of `rocrate-validator`."""
-    programs = root / ".venv-crate" / "bin"
-    if not (programs / "rocrate-validator").exists():
-        pytest.skip("no validator: make .venv-crate/.ready")
-    return programs
 
 
 def entities(folder: Path) -> dict[str, dict[str, Any]]:
     return {entity["@id"]: entity for entity in json.loads((folder / crate.FILE).read_text())["@graph"]}
-
-
-@pytest.mark.parametrize("status", ["completed", "failed"])
-def test_the_validator_accepts_it(
-    cluster: Cluster, recorded: Recorded, validator: Path, tmp_path: Path, status: str
-) -> None:
-    folder = recorded(cluster, "2026-11-23T15-00-00Z", status=status, signing=Signing(cluster))
-    command = [str(validator / "rocrate-validator"), "--no-interactive", "validate", "-p", "process-run-crate"]
-    options = ["--no-cache", "-l", "recommended", "-f", "json", "-o", str(tmp_path / "found.json"), str(folder)]
-    done = subprocess.run(
-        [*command, *options], env={**os.environ, "PYTHONPATH": str(HERE)}, capture_output=True, text=True, timeout=300
-    )
-    assert (tmp_path / "found.json").exists(), done.stdout + done.stderr
-    found = json.loads((tmp_path / "found.json").read_text())
-    assert found["statistics"]["total_passed_checks"] > 40, found["statistics"]
-    wrong = [
-        (issue["severity"], issue["message"], issue.get("violatingEntity"))
-        for issue in found["issues"]
-        if issue["severity"] != "RECOMMENDED" or not any(words in issue["message"] for words in UNKNOWN)
-    ]
-    assert not wrong, wrong
 
 
 def test_what_it_says_of_a_run(cluster: Cluster, recorded: Recorded) -> None:
@@ -88,46 +53,47 @@ def test_what_was_deployed_is_named_once_with_its_hosts() -> None:
 # -- the page ------------------------------------------------------------------------------------------------------------
 
 
-def typed(root: Path, folder: Path, programs: Path | None = None) -> list[subprocess.CompletedProcess[str]]:
-    """Type every box of the page in a run's folder, one after the other."""
-    boxes = re.findall(r"^```sh\n(.*?)^```", (root / "docs" / "verifying.md").read_text(), re.MULTILINE | re.DOTALL)
-    assert len(boxes) == 5
-    path = os.pathsep.join(
-        [str(Path(sys.executable).parent), *([str(programs)] if programs else []), os.environ["PATH"]]
-    )
-    environment = {**os.environ, "PATH": path}
+def command_blocks(root: Path) -> list[str]:
+    """The shell blocks of docs/verifying.md."""
+    blocks = re.findall(r"^```sh\n(.*?)^```", (root / "docs" / "verifying.md").read_text(), re.MULTILINE | re.DOTALL)
+    assert len(blocks) == 5
+    return blocks
+
+
+def typed(root: Path, folder: Path) -> list[subprocess.CompletedProcess[str]]:
+    """Run the page's blocks in a run's folder. `make check-crate` runs the one that needs the validator."""
+    path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
     return [
         subprocess.run(
-            ["bash", "-c", box.replace("/tmp/allowed_signers", str(folder.parent / "allowed"))],
+            ["bash", "-c", block.replace("/tmp/allowed_signers", str(folder.parent / "allowed"))],
             cwd=folder,
-            env={**environment, "PYTHONPATH": str(HERE)} if "rocrate-validator" in box else environment,
+            env={**os.environ, "PATH": path},
             capture_output=True,
             text=True,
             timeout=300,
         )
-        for box in boxes
+        for block in command_blocks(root)
+        if "rocrate-validator" not in block
     ]
 
 
-def test_a_stranger_verifies_a_run_by_the_page(
-    cluster: Cluster, recorded: Recorded, root: Path, validator: Path
-) -> None:
+def test_a_stranger_verifies_a_run_by_the_page(cluster: Cluster, recorded: Recorded, root: Path) -> None:
     folder = recorded(cluster, signing=Signing(cluster))
-    key, signature, files, statement, valid = typed(root, folder, validator)
-    for done in (key, signature, files, statement, valid):
+    key, signature, files, statement = typed(root, folder)
+    for done in (key, signature, files, statement):
         assert done.returncode == 0, done.args[-1] + done.stdout + done.stderr
     assert Signing(cluster).fingerprint() in key.stdout and "Good" in signature.stdout
-    assert files.stdout == statement.stdout == "" and "is a valid process-run-crate" in valid.stdout
+    assert files.stdout == statement.stdout == ""
 
 
 def test_and_notices_what_was_changed(cluster: Cluster, recorded: Recorded, root: Path) -> None:
     folder = recorded(cluster, signing=Signing(cluster))
     (folder / "summary.json").write_text("{}")
-    _, signature, files, statement, _ = typed(root, folder)
+    _, signature, files, statement = typed(root, folder)
     assert signature.returncode == 0
     assert files.returncode and statement.returncode and "summary.json: FAILED" in files.stdout
     (folder / "manifest.json").write_text((folder / "manifest.json").read_text().replace('"lab"', '"shop"'))
     envelope = folder / "manifest.intoto.jsonl"
     envelope.write_text(envelope.read_text().replace('"payload": "', '"payload": "AAAA'))
-    _, signature, _, statement, _ = typed(root, folder)
+    _, signature, _, statement = typed(root, folder)
     assert signature.returncode and "InvalidSignature" in statement.stderr and statement.returncode

@@ -12,47 +12,48 @@ from swarmbook.cli import main
 from swarmbook.params import load_params
 from swarmbook.params.walkthrough import parameters_of, rendered
 
-#: As people have it, after its settings.
-CONF = """#
-# Copy this file to swarm.local to override default values
-#
-nodelist=( sw0 sw1 sw2 )   # three nodes
+#: An invented settings file. It uses each kind of line that the reader has to handle.
+CONF = """# Staging database of an imaginary shop
+mariadb_cluster_name=shopdb
+mariadb_data_path="/srv/galera"
+mysql_root_password='Hunter2Hunter2'
+sst_password=Correct-Horse
 
-machine_opts=""
-datacenter=tor01
-dns_search_domain=example.com
-dns_primary=8.8.8.8
-dns_secondary=8.8.4.4
-sl_billing="hourly"
-sl_cpu="1"
-sl_memory="1024"
-sl_os_disk_size="25"
-sl_docker_disk_size="25"
-sl_disk_type="" # Set this to "--san" to use SAN instead of local disk.
-sl_public_vlan_id=""
-sl_private_vlan_id="12345"
-sl_domain="k2digital.local"
-sl_region="${datacenter}"
-sl_sshkey_name="jdr-swarm"
-mariadb_cluster_name="swarmdb"
-mariadb_data_path=/opt/mysql
-mysql_root_password="Hunter2Hunter2"
-sst_password="Correct-Horse"
+datacenter="ams03"
+nodelist=(db1 db2 db3)  # an odd number
+machine_opts=--debug
 
-export nodelist datacenter machine_opts \\
-       dns_search_domain dns_primary dns_secondary
+sl_region=${datacenter}
+sl_domain=shop.example
+sl_sshkey_name="staging-deploy"
+sl_cpu="2"
+sl_memory=4096
+sl_billing=monthly
+sl_disk_type=""  # empty means local disks
+sl_os_disk_size=100
+sl_docker_disk_size=100
+sl_private_vlan_id=70431
+sl_public_vlan_id=
+
+dns_primary=192.0.2.53
+dns_secondary=198.51.100.53
+dns_search_domain=staging.shop.example
+
+export sl_cpu sl_memory \\
+  sl_billing
 """
 
 
 def test_every_setting_is_taken_or_named() -> None:
     taken = parameters_of(CONF, "mine")
     assert taken.values == {
-        "cluster": "mine", "provider": "softlayer", "nodes": ["sw0", "sw1", "sw2"], "swarm_managers": 3, "datacenter": "tor01",
-        "dns_search_domain": "example.com", "dns_primary": "8.8.8.8", "dns_secondary": "8.8.4.4", "sl_billing": "hourly", "sl_cpu": 1,
-        "sl_memory": 1024, "sl_os_disk": 25, "sl_docker_disk": 25, "sl_local_disk": True, "sl_private_vlan": 12345, "sl_domain": "k2digital.local",
-        "sl_region": "tor01", "sl_ssh_key_label": "jdr-swarm", "mariadb_cluster_name": "swarmdb", "mariadb_data_path": "/opt/mysql",
+        "cluster": "mine", "provider": "softlayer", "nodes": ["db1", "db2", "db3"], "swarm_managers": 3, "datacenter": "ams03",
+        "dns_search_domain": "staging.shop.example", "dns_primary": "192.0.2.53", "dns_secondary": "198.51.100.53",
+        "sl_billing": "monthly", "sl_cpu": 2, "sl_memory": 4096, "sl_os_disk": 100, "sl_docker_disk": 100, "sl_local_disk": True,
+        "sl_private_vlan": 70431, "sl_domain": "shop.example", "sl_region": "ams03", "sl_ssh_key_label": "staging-deploy",
+        "mariadb_cluster_name": "shopdb", "mariadb_data_path": "/srv/galera",
     }  # fmt: skip
-    assert [note.partition(":")[0] for note in taken.notes] == ["line 6", "line 24", "line 25"]
+    assert [note.partition(":")[0] for note in taken.notes] == ["line 4", "line 5", "line 9"]
     assert "Hunter2" not in rendered(taken, "swarm.conf") and "Correct-Horse" not in rendered(taken, "swarm.conf")
 
 
@@ -87,17 +88,17 @@ def test_init_writes_a_file_that_can_be_planned(tmp_path: Path) -> None:
     assert done.exit_code == 0, done.output
     assert f"swarmbook plan {Path('params', 'swarm.yaml')}" in done.output
     params = load_params(book / "params" / "swarm.yaml")
-    assert (params.cluster, params.provider, params.nodes) == ("swarm", "softlayer", ["sw0", "sw1", "sw2"])
+    assert (params.cluster, params.provider, params.nodes) == ("swarm", "softlayer", ["db1", "db2", "db3"])
     assert "Hunter2" not in done.output
     written = (book / "params" / "swarm.yaml").read_text()
-    assert "# swarm.conf, line 24: mysql_root_password: root has no login" in written and yaml.safe_load(written)
+    assert "# swarm.conf, line 4: mysql_root_password: root has no login" in written and yaml.safe_load(written)
     again = CliRunner().invoke(main, ["init", str(book), "--from", str(conf)])
     assert again.exit_code == 2 and "is there already" in again.output
 
 
 def test_what_is_wrong_in_it_is_told_and_nothing_is_written(tmp_path: Path) -> None:
     conf = tmp_path / "swarm.conf"
-    conf.write_text(CONF.replace('sl_cpu="1"', "sl_cpu=many"))
+    conf.write_text(CONF.replace('sl_cpu="2"', "sl_cpu=many"))
     done = CliRunner().invoke(main, ["init", str(tmp_path / "book"), "--from", str(conf)])
     assert done.exit_code != 0 and "sl_cpu" in f"{done.output}{done.exception}"
     assert not (tmp_path / "book" / "params" / "swarm.yaml").exists()

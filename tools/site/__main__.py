@@ -14,6 +14,7 @@ from pathlib import Path
 
 from swarmbook.access.cluster import home
 from swarmbook.base.errors import SwarmbookError
+from tools.site import player
 from tools.site.executed import held, newest
 from tools.site.links import faults
 from tools.site.pages import ROOT, stage
@@ -35,6 +36,10 @@ def build(runs: Sequence[Path], out: Path) -> list[str]:
     work = ROOT / "build" / "site"
     pages, fresh = work / "pages", work / "html"
     shutil.rmtree(fresh, ignore_errors=True)
+    try:
+        player.install(work / "npm", fresh / "_static")
+    except player.PlayerError as error:
+        return str(error).splitlines()
     stage(pages, runs)
     options = ["-W", "--keep-going", "-q", "-j", "auto", "-d", str(work / "doctrees"), "-c", str(THEME)]
     command = [sys.executable, "-m", "sphinx", "-b", "html", *options, str(pages), str(fresh)]
@@ -64,10 +69,10 @@ def main(arguments: list[str]) -> int:
         return error.exit_code
     if not runs:
         print(
-            "no run of the whole book here: the site shows the notebooks without results. `make run` makes one (two minutes), then `make docs` again."
+            "no complete run was found, so the site shows the notebooks without results. To include results: `make run`, then `make docs`."
         )
     if wrong := build(runs, options.out):
-        print(*wrong, f"the site is not built: {len(wrong)} lines above", sep="\n", file=sys.stderr)
+        print(*wrong, "the site was not built: see the errors above", sep="\n", file=sys.stderr)
         return 1
     print(f"{options.out}/index.html", *(f"  shows {run}" for run in runs), sep="\n")
     return 0

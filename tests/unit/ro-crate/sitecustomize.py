@@ -1,10 +1,11 @@
-"""Put onto PYTHONPATH for `rocrate-validator`: the JSON-LD contexts that it asks the network for come from this folder.
+"""Put on PYTHONPATH for `rocrate-validator`: serves its JSON-LD contexts from the folder that CRATE_CONTEXTS names.
 
-Any other address is refused, so that what is validated here is validated anywhere.
+Any other address is refused, so the result does not depend on the network.
 """
 
 from __future__ import annotations
 
+import os
 from io import BytesIO
 from pathlib import Path
 from typing import Any
@@ -12,7 +13,7 @@ from typing import Any
 import requests
 from urllib3 import HTTPResponse
 
-HERE = Path(__file__).parent
+CONTEXTS = Path(os.environ["CRATE_CONTEXTS"])
 KNOWN = {
     "https://w3id.org/ro/crate/1.1/context": "context-1.1.jsonld",
     "https://w3id.org/ro/terms/workflow-run/context": "context-workflow-run.jsonld",
@@ -22,7 +23,7 @@ KNOWN = {
 def send(self: Any, request: requests.PreparedRequest, **_: Any) -> requests.Response:
     if request.url not in KNOWN:
         raise requests.ConnectionError(f"no network here, and no file for {request.url}")
-    body = BytesIO((HERE / KNOWN[request.url]).read_bytes())
+    body = BytesIO((CONTEXTS / KNOWN[request.url]).read_bytes())
     headers = {"Content-Type": "application/ld+json"}
     return self.build_response(request, HTTPResponse(body, headers, 200, preload_content=False))  # type: ignore[no-any-return]
 
