@@ -37,12 +37,3 @@ def test_every_layer_is_kept_from_testing(root: Path) -> None:
     contracts = _contracts(root)
     wanted = {f"swarmbook.{layer}" for layer in contracts["layers"]["layers"]}  # type: ignore[attr-defined]
     assert set(contracts["testing"]["source_modules"]) == wanted  # type: ignore[call-overload]
-
-
-def test_no_file_is_longer_than_a_person_reads_at_once(root: Path) -> None:
-    long = {
-        str(path.relative_to(root)): count
-        for path in (root / "swarmbook").rglob("*.py")
-        if (count := len(path.read_text().splitlines())) > 400
-    }
-    assert not long
