@@ -8,7 +8,7 @@ import pytest
 
 from swarmbook.machines.images.galera import agent as module
 from swarmbook.machines.images.galera.agent import Agent, _is_able
-from swarmbook.machines.images.galera.pace import FRESH_S
+from swarmbook.machines.images.galera.pace import CALM_S, FRESH_S
 from swarmbook.machines.images.galera.patience import SETTLED_S
 from swarmbook.machines.images.galera.word import Word
 from swarmbook.machines.images.galera.writer import Memory, Place, Row, Seen
@@ -78,3 +78,25 @@ def test_one_that_has_not_looked_for_a_while_does_not_know() -> None:
     assert one.answer("/writer")[0] == one.answer("/reader")[0] == 504
     one.word = Word(writer=200, reader=200, at=time.monotonic() - FRESH_S - 0.1)
     assert one.answer("/writer")[0] == one.answer("/reader")[0] == 504
+
+
+def test_answers_are_delayed_only_while_the_report_is_fresh_and_unchanged(monkeypatch):
+    now = [100.0]
+    monkeypatch.setattr("time.monotonic", lambda: now[0])
+    one = agent()
+
+    def report(after, **fields):
+        now[0] += after
+        one.word = Word(reader=200, at=now[0], **fields)
+        return one._may_hold("/writer")
+
+    assert [report(0), report(CALM_S + 1), report(0.1, asked="galera-b"), report(CALM_S + 1, asked="galera-b")] == [
+        False,
+        True,
+        False,
+        True,
+    ]
+    now[0] += FRESH_S + 0.1
+    assert not one._may_hold("/writer")
+    assert report(0, asked="galera-b")
+    assert one.answer("/wake")[0] == 200 and not one._may_hold("/writer")

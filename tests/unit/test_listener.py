@@ -6,7 +6,7 @@ import socket
 import threading
 import time
 
-from swarmbook.machines.images.galera.listener import ASKS_S, Heard, cluster_of, serve
+from swarmbook.machines.images.galera.listener import ASKS_S, Heard, Server, cluster_of
 
 
 def test_everyone_who_asks_has_asked_twice() -> None:
@@ -37,7 +37,8 @@ def test_it_is_waited_for_and_not_for_ever() -> None:
 def test_who_asks_for_the_writer_is_noted() -> None:
     heard, said = Heard(), {"/writer": (404, "leaving"), "/reader": (200, "Synced")}
     listener = socket.create_server(("127.0.0.1", 0))
-    threading.Thread(target=serve, args=(lambda path, _: said[path], heard, listener), daemon=True).start()
+    server = Server(lambda path, _: said[path], heard, lambda _: True)
+    threading.Thread(target=server.serve, args=(listener,), daemon=True).start()
     for path, answer in (("/reader", b"HTTP/1.0 200"), ("/writer", b"HTTP/1.0 404")):
         with socket.create_connection(listener.getsockname(), timeout=5) as to:
             to.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
@@ -45,6 +46,31 @@ def test_who_asks_for_the_writer_is_noted() -> None:
             while to.recv(100):
                 pass
         assert heard.all_since(time.monotonic()) is (path == "/reader")
+
+
+def test_a_poller_waits_for_a_change_and_others_are_answered_at_once(monkeypatch):
+    monkeypatch.setattr("swarmbook.machines.images.galera.listener.HOLD_S", 3600)
+    said = [503]
+    server = Server(lambda *_: (said[0], ""), Heard(), lambda _: True)
+    listener = socket.create_server(("127.0.0.1", 0))
+    threading.Thread(target=server.serve, args=(listener,), daemon=True).start()
+    with socket.create_connection(listener.getsockname(), timeout=60) as poller:
+        poller.sendall(b"GET /writer HTTP/1.0\r\nX-Galera-Cluster: shop\r\n\r\n")
+        with socket.create_connection(listener.getsockname(), timeout=60) as other:
+            other.sendall(b"GET /writer HTTP/1.0\r\n\r\n")
+            assert other.recv(100).startswith(b"HTTP/1.0 503")
+        said[0] = 200
+        server.changed()
+        assert poller.recv(100).startswith(b"HTTP/1.0 200")
+
+
+def test_a_poller_is_answered_without_a_change_too():
+    server = Server(lambda *_: (200, ""), Heard(), lambda _: True)
+    listener = socket.create_server(("127.0.0.1", 0))
+    threading.Thread(target=server.serve, args=(listener,), daemon=True).start()
+    with socket.create_connection(listener.getsockname(), timeout=60) as poller:
+        poller.sendall(b"GET /reader HTTP/1.0\r\nX-Galera-Cluster: shop\r\n\r\n")
+        assert poller.recv(100).startswith(b"HTTP/1.0 200")
 
 
 def test_a_client_says_which_cluster_it_believes_to_ask() -> None:

@@ -12,10 +12,10 @@ def test_ten_looks_a_second_where_a_look_takes_nothing() -> None:
     assert EVERY_S - 0.01 <= Pace().pause(0.01, answered=True) <= EVERY_S
 
 
-def test_fewer_looks_where_no_writer_is_elected() -> None:
+def test_fewer_looks_while_the_member_is_at_ease() -> None:
     pace = Pace()
-    assert EASY_S - 0.01 <= pace.pause(0.01, answered=True, elected=False) <= EASY_S
-    assert pace.pause(0.01, answered=True) <= EVERY_S, "from the first look on that sees an election"
+    assert EASY_S - 0.01 <= pace.pause(0.01, answered=True, easy=True) <= EASY_S
+    assert pace.pause(0.01, answered=True) <= EVERY_S, "from the first look that sees a change"
 
 
 def test_a_server_that_is_silent_is_asked_more_and_more_rarely_until_it_answers() -> None:
@@ -38,7 +38,7 @@ def test_looking_takes_half_of_the_time_at_most(took: float) -> None:
 
 
 @given(st.floats(0, 10), st.booleans())
-def test_a_pause_never_makes_an_agent_take_itself_for_one_that_was_frozen(took: float, elected: bool) -> None:
-    pause = Pace().pause(took, answered=True, elected=elected)
-    assert 0 <= pause <= max(EVERY_S, BUSY_S, 0 if elected else EASY_S)
+def test_a_pause_never_makes_an_agent_take_itself_for_one_that_was_frozen(took: float, easy: bool) -> None:
+    pause = Pace().pause(took, answered=True, easy=easy)
+    assert 0 <= pause <= max(EVERY_S, BUSY_S, EASY_S if easy else 0)
     assert pause == 0 or took + pause + took < FRESH_S

@@ -138,9 +138,10 @@ def document(cluster: str, image: str, server_secret: str, client_secret: str) -
                 "cap_add": ["CHOWN", "DAC_OVERRIDE", "FOWNER", "NET_BIND_SERVICE", "SETGID", "SETPCAP", "SETUID"],
                 "stop_grace_period": "20s",
                 # The long start period is for an agent whose token the book has not made yet. Each check starts a whole client.
+                # After the first success the check always passes, so it hardly needs to run.
                 "healthcheck": {
                     "test": ["CMD", "consul-health"],
-                    "interval": "15s",
+                    "interval": "10m",
                     "timeout": "5s",
                     "retries": 3,
                     "start_period": "24h",

@@ -14,6 +14,7 @@ __all__ = ["haproxy_cfg"]
 _PLACES = 24
 
 #: Milliseconds from one question to a member's agent to the next. Two answers that it is not right, or none, take it out.
+#: The agent delays an unchanged answer by up to 400 ms, which "timeout check" has to allow for.
 _INTER = {"writer": 100, "reader": 250}
 
 # Sources: https://docs.haproxy.org/3.0/configuration.html, by the keywords' names.
@@ -21,6 +22,8 @@ _CFG = """# The {role} of {cluster}: connections are passed on as they are, TLS 
 global
     log stdout format raw local0 notice
     maxconn 4000
+    # Unused server slots are scheduled too. Starting all checks together lets one wake-up serve them all.
+    max-spread-checks 1
     lua-load /usr/local/share/swarmbook/cut.lua
     lua-load /usr/local/share/swarmbook/hold.lua
     # One that is replaced finishes what is short. A pooled connection never ends by itself, and its node takes no new ones meanwhile.
@@ -46,7 +49,7 @@ resolvers engine
     # As many addresses as there are members come in one answer.
     accepted_payload_size 8192
     resolve_retries 2
-    timeout resolve 500ms
+    timeout resolve 1s
     timeout retry 300ms
     hold valid 500ms
     # An address that is no longer named is asked for so long all the same: a member that stops has no name before it has handed over.

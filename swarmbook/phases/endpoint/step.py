@@ -96,10 +96,10 @@ def wanted_endpoint(params: Params, cluster: str, image: str) -> Wanted:
             "read_only": True,
             "cap_drop": ["ALL"],
             "stop_grace_period": "10s",
-            # Its name resolves to it once it listens.
+            # Its name resolves to it once it listens. After that, checks are rare: HAProxy's own watchdog ends a process that hangs.
             "healthcheck": {
                 "test": ["CMD", "bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/8404"],
-                "interval": "10s",
+                "interval": "120s",
                 "timeout": "2s",
                 "retries": 2,
                 "start_period": "30s",

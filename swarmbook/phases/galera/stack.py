@@ -194,9 +194,9 @@ def _service(
         "healthcheck": {
             "test": ["CMD", "galera-health"],
             # Each costs a process in the container: fifteen members and fifteen agents that are asked every 5 s take a sixth of two cores.
-            "interval": "10s",
+            "interval": "30s",
             "timeout": "5s",
-            "retries": 6,
+            "retries": 2,
             "start_period": "24h",
             "start_interval": "500ms",
         },

@@ -3,6 +3,7 @@
     GET /writer   200 this member is the writer, and open; 404 it is about to hand over: no new client; 503 neither
     GET /reader   200 it is Synced; 503 it is not
     GET /         200 all of that as JSON
+    GET /wake     200 look at the server often for a while: the writer is about to hand over
     GET /metrics  200 the same for Prometheus, and when the member's certificates end
 
 An answer is given from a look that is at most a second old. An agent that was stopped, or whose server hangs, does not know, and says 504:
@@ -32,11 +33,11 @@ from swarmbook.machines.images.galera.follower import QUERY as _FOLLOWING
 from swarmbook.machines.images.galera.follower import Follower, read_following
 from swarmbook.machines.images.galera.forks import Forks
 from swarmbook.machines.images.galera.links import Links
-from swarmbook.machines.images.galera.listener import Heard, serve
+from swarmbook.machines.images.galera.listener import Heard, Server
 from swarmbook.machines.images.galera.outcast import Outcast, end
-from swarmbook.machines.images.galera.pace import FRESH_S, Pace
+from swarmbook.machines.images.galera.pace import CALM_S, EVERY_S, FRESH_S, Pace
 from swarmbook.machines.images.galera.patience import LARGE, PATIENT, Patience, as_options, statements
-from swarmbook.machines.images.galera.view import Keeper, last_view
+from swarmbook.machines.images.galera.view import Keeper, last_view, view_version
 from swarmbook.machines.images.galera.word import Word, metrics
 from swarmbook.machines.images.galera.writer import Action, Decision, Memory, Place, Row, Seen, decide
 
@@ -83,7 +84,8 @@ class Agent:
         self._server = Client()
         self._memory = Memory()
         self._follower = Follower(self._server.ask, log)
-        self._patience = Patience(os.environ.get("GALERA_NETWORK", "lan"))
+        self._network = os.environ.get("GALERA_NETWORK", "lan")
+        self._patience = Patience(self._network)
         self._links = Links()
         self._outcast = Outcast()
         self._forks = Forks(PORT)
@@ -94,15 +96,38 @@ class Agent:
         self._said = self._state = self._status = ""
         self._changing = False
         self._addresses: dict[str, str] = {}
-        self.word = Word()
+        self._peers: list[str] = []
+        self._word = Word()
+        self._stirred = time.monotonic()  # when something last changed
         self.heard = Heard()
+        self.http = Server(self.answer, self.heard, self._may_hold)
         self.stop = threading.Event()
+
+    @property
+    def word(self) -> Word:
+        """What the agent reports. Setting a different report sends the answers that were being delayed."""
+        return self._word
+
+    @word.setter
+    def word(self, word: Word) -> None:
+        before, self._word = self._word, word
+        if replace(before, at=word.at, replica=word.replica) != word:
+            self._stirred = time.monotonic()
+            self.http.changed()
+
+    def _calm(self) -> bool:
+        return time.monotonic() - self._stirred > CALM_S and not self.stop.is_set()
+
+    def _may_hold(self, path: str) -> bool:
+        """Tell whether an answer may be delayed. That delays noticing an unresponsive writer, which matters only on a fast network."""
+        urgent = path == "/writer" and self.word.writer == 200 and self._network == "fast"
+        return not urgent and self._calm() and time.monotonic() - self.word.at <= FRESH_S
 
     def run(self) -> None:
         """Look and act until asked to stop, and then until nothing is left to hand over."""
         until, pace = 0.0, Pace()
         while True:
-            begun, answered, listens = time.monotonic(), True, True
+            begun, answered, listens, view = time.monotonic(), True, True, view_version()
             if self.stop.is_set() and not self._memory.stopping:
                 self._memory = replace(self._memory, stopping=True)
                 until = begun + 10
@@ -119,7 +144,27 @@ class Agent:
             if self._memory.stopping and (done or time.monotonic() > until):
                 return
             took_s = time.monotonic() - begun
-            time.sleep(pace.pause(took_s, answered=answered, elected=self.word.term > 0, listens=listens))
+            easy = not self.word.term or (self._calm() and self.word.reader == 200)
+            self._rest(pace.pause(took_s, answered=answered, easy=easy, listens=listens), view, watchful=easy)
+
+    def _rest(self, seconds: float, view: object, *, watchful: bool) -> None:
+        """Sleep until the next look. A member at ease sleeps longer, so it checks cheap signs of a change every EVERY_S."""
+        until, stirred = time.monotonic() + seconds, self._stirred
+        while watchful and until - time.monotonic() > EVERY_S:
+            time.sleep(EVERY_S)
+            broken = self._patience.quick and self._links.broken(self._peers)
+            if broken or view != view_version() or (self.word.writer == 200 and not self._still_the_writer()):
+                self._stirred = time.monotonic()
+            if self._stirred != stirred or self.stop.is_set():
+                return
+        time.sleep(max(until - time.monotonic(), 0.0))
+
+    def _still_the_writer(self) -> bool:
+        """Tell whether the election's row is unchanged. Without dirty reads, the query fails as soon as the quorum is lost."""
+        with contextlib.suppress(Trouble):
+            rows = self._server.ask("SET SESSION wsrep_dirty_reads = OFF;", _ROW, "SET SESSION wsrep_dirty_reads = ON;")
+            return [[*row[:2], *row[3:]] for row in rows] == [["row", str(self.word.term), self._name, ""]]
+        return False
 
     def _once(self) -> bool:
         """Look once and do what follows; tell whether there is nothing to hand over."""
@@ -160,7 +205,7 @@ class Agent:
             *row,
             _FOLLOWING,
             f"SHOW GLOBAL STATUS WHERE Variable_name IN ({names});",
-            "SHOW GLOBAL VARIABLES LIKE 'read_only';",
+            "SELECT 'read_only', @@GLOBAL.read_only;",
             f"SELECT '{durability.VARIABLE}', @@GLOBAL.{durability.VARIABLE};",
             "SELECT 'member', node_uuid, node_name, node_incoming_address FROM mysql.wsrep_cluster_members;",
         )
@@ -183,7 +228,7 @@ class Agent:
             primary=known and status["wsrep_cluster_status"] == "Primary" and status["wsrep_ready"] == "ON",
             synced=state == "Synced",
             donor=state == "Donor/Desynced",
-            read_only=facts.get("read_only") != "OFF",
+            read_only=facts.get("read_only") not in ("0", "OFF"),
             view=tuple(Place(each[1], each[2]) for each in members),
             row=Row(int(found[0][1]), Place(found[0][2], found[0][3]), found[0][4]) if found else None,
             current=self._view == view,
@@ -255,6 +300,7 @@ class Agent:
     def _be_patient(self, seen: Seen) -> None:
         """Set how long the others may be silent, where that is to change."""
         now, was_quick, others = time.monotonic(), self._patience.quick, self._others(seen)
+        self._peers = others
         broken = was_quick and self._links.broken(others)
         timeouts = self._patience.due(self._seen_view, seen.primary and seen.synced, now, len(seen.view), broken)
         if timeouts is None:
@@ -273,6 +319,8 @@ class Agent:
     def _hand_over(self, row: Row, decision: Decision) -> None:
         self.word = replace(self.word, writer=404, at=time.monotonic())
         self._leaving = True
+        if decision.to is not None:
+            _status_of(self._addresses.get(decision.to.name, ""), "/wake")
         self.heard.wait(NOTICE_S)
         try:
             self._follower.stop()
@@ -337,6 +385,9 @@ class Agent:
                 "view": None if word.primary and fresh else last_view(), "forks": self._forks.last(),
             }  # fmt: skip
             return 200, json.dumps(said)
+        if path == "/wake":
+            self._stirred = time.monotonic()
+            return 200, word.state
         if path == "/metrics":
             return 200, metrics(word, writer == 200, reader == 200, fresh)
         code = {"/writer": writer, "/reader": reader}.get(path, 400)
@@ -371,12 +422,16 @@ def _unknotted() -> Iterator[None]:
 
 def _is_able(address: str) -> bool:
     """Ask another member's agent whether that member is Synced; one without an address, or that says nothing, is not."""
-    if not address:
-        return False
-    with contextlib.suppress(OSError), socket.create_connection((address, PORT), timeout=0.3) as to:
-        to.sendall(b"GET /reader HTTP/1.0\r\n\r\n")
-        return to.recv(64).startswith(b"HTTP/1.0 200")
-    return False
+    return _status_of(address, "/reader") == b"200"
+
+
+def _status_of(address: str, path: str) -> bytes:
+    """Send a request to another member's agent, and return the status code; empty if there is no answer."""
+    if address:
+        with contextlib.suppress(OSError), socket.create_connection((address, PORT), timeout=0.3) as to:
+            to.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
+            return to.recv(64)[9:12]
+    return b""
 
 
 def main() -> None:
@@ -385,7 +440,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda *_: agent.stop.set())
     listener = socket.create_server(("", PORT), backlog=64)
     Keeper().start()
-    threading.Thread(target=serve, args=(agent.answer, agent.heard, listener), daemon=True).start()
+    threading.Thread(target=agent.http.serve, args=(listener,), daemon=True).start()
     agent.run()
 
 

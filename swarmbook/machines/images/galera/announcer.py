@@ -229,10 +229,11 @@ def log(text: str) -> None:
     os.write(2, f"{datetime.now(timezone.utc):%FT%TZ} announce: {text}\n".encode())
 
 
-def _word() -> dict[str, Any]:
+def _word(cluster: str) -> dict[str, Any]:
     """Ask the member's agent; one that is silent, or half way through, says nothing."""
     with contextlib.suppress(OSError, ValueError), socket.create_connection(_AGENT, timeout=1) as to:
-        to.sendall(b"GET / HTTP/1.0\r\n\r\n")
+        # With this header, the agent delays an unchanged answer.
+        to.sendall(f"GET / HTTP/1.0\r\nX-Galera-Cluster: {cluster}\r\n\r\n".encode())
         with to.makefile("rb") as answer:
             said = json.loads(answer.read().partition(b"\r\n\r\n")[2])
         return said if isinstance(said, dict) else {}
@@ -248,10 +249,10 @@ def main() -> None:
     announcer = Announcer(consul.put, os.environ)
     before, at = dict[str, Any](), float("-inf")
     while not stop.wait(_EVERY_S):
+        said, now = _word(os.environ["GALERA_CLUSTER"]), time.monotonic()
         starting = ""
         with contextlib.suppress(OSError):
             starting = _STARTING.read_text("utf-8").strip()
-        said, now = _word(), time.monotonic()
         if said.get("fresh"):
             before, at = said, now
         announcer.tell(checks(said, before if now - at < _HOLDS_S else {}, starting), now)

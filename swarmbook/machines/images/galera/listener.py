@@ -6,14 +6,31 @@ This file runs in the member's container (Python 3 alone, no package), and is im
 from __future__ import annotations
 
 import contextlib
+import os
+import select
 import socket
 import time
+from collections import deque
 from collections.abc import Callable
+from dataclasses import dataclass
 
-__all__ = ["ASKS_S", "Heard", "cluster_of", "serve"]
+__all__ = ["ASKS_S", "HOLD_S", "Heard", "Server", "cluster_of"]
 
 #: Seconds in which everyone who goes by the answer asks again, on a busy machine too; who has not asked for longer does not.
 ASKS_S = 5.0
+#: Seconds for which an unchanged answer is delayed. HAProxy waits 0.7 s for it.
+HOLD_S = 0.4
+#: Each delayed answer keeps a file open, and select() handles fewer than 1024.
+_MOST_HELD = 512
+
+
+@dataclass(frozen=True)
+class _Request:
+    connection: socket.socket
+    who: str
+    path: str
+    cluster: str
+    due: float
 
 
 class Heard:
@@ -68,23 +85,62 @@ def cluster_of(request: bytes) -> str:
     return next(found, b"").decode("ascii", "replace")
 
 
-def serve(answer: Callable[[str, str], tuple[int, str]], heard: Heard, listener: socket.socket) -> None:
-    """Answer one connection after the other: an answer takes no time, and a client that does is hung up on.
+class Server:
+    """Answers one request after the other.
+
+    While nothing changes, the answer to a poller (a client that names the cluster) is delayed until something does, or for
+    :data:`HOLD_S`. Pollers therefore send far fewer requests, and still learn of a change at once.
 
     Args:
         answer: Returns the status and the body for a path and what :func:`cluster_of` found.
         heard: Keeps who asked for the writer.
-        listener: Where clients come.
+        may_hold: Tells whether the answer for a path may be delayed now.
     """
-    while True:
+
+    def __init__(
+        self, answer: Callable[[str, str], tuple[int, str]], heard: Heard, may_hold: Callable[[str], bool]
+    ) -> None:
+        self._answer, self._heard, self._may_hold = answer, heard, may_hold
+        self._held: deque[_Request] = deque()
+        self._changed = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
+
+    def changed(self) -> None:
+        """Send the delayed answers now. Any thread may call this."""
+        os.eventfd_write(self._changed, 1)
+
+    def serve(self, listener: socket.socket) -> None:
+        """Serve for as long as the process lives."""
+        held = self._held
+        while True:
+            timeout_s = max(held[0].due - time.monotonic(), 0.0) if held else None
+            ready, _, _ = select.select([listener, self._changed], [], [], timeout_s)
+            changed = self._changed in ready and os.eventfd_read(self._changed)
+            while held and (changed or held[0].due <= time.monotonic()):
+                self._reply(held.popleft())
+            if listener in ready:
+                self._accept(listener)
+
+    def _accept(self, listener: socket.socket) -> None:
         connection, (who, *_) = listener.accept()
-        with connection, contextlib.suppress(OSError):
-            connection.settimeout(0.3)
-            request = connection.recv(1024)
-            words = request.split(b"\r\n", 1)[0].split()
-            path, asked = words[1].decode("ascii", "replace") if len(words) > 1 else "", time.monotonic()
-            code, body = answer(path, cluster_of(request)) if path else (400, "")
+        try:
+            connection.settimeout(0.3)  # a slow client must not hold up the others
+            head = connection.recv(1024)
+        except OSError:
+            connection.close()
+            return
+        words = head.split(b"\r\n", 1)[0].split()
+        path = words[1].decode("ascii", "replace") if len(words) > 1 else ""
+        request = _Request(connection, who, path, cluster_of(head), time.monotonic() + HOLD_S)
+        if request.cluster and len(self._held) < _MOST_HELD and self._may_hold(path):
+            self._held.append(request)
+        else:
+            self._reply(request)
+
+    def _reply(self, request: _Request) -> None:
+        with request.connection, contextlib.suppress(OSError):
+            asked = time.monotonic()
+            code, body = self._answer(request.path, request.cluster) if request.path else (400, "")
             head = f"HTTP/1.0 {code} -\r\nContent-Type: text/plain\r\nContent-Length: {len(body) + 1}\r\nConnection: close\r\n\r\n"
-            connection.sendall(f"{head}{body}\n".encode())
-            if path == "/writer":
-                heard.note(who, asked)
+            request.connection.sendall(f"{head}{body}\n".encode())
+            if request.path == "/writer":
+                self._heard.note(request.who, asked)

@@ -6,12 +6,14 @@ an agent that looked again at once would make it busier still.
 
 from __future__ import annotations
 
-__all__ = ["BUSY_S", "EASY_S", "EVERY_S", "FRESH_S", "SILENT_S", "SOON_S", "Pace"]
+__all__ = ["BUSY_S", "CALM_S", "EASY_S", "EVERY_S", "FRESH_S", "SILENT_S", "SOON_S", "Pace"]
 
 #: Seconds from one look to the next.
 EVERY_S = 0.1
-#: ... where no writer is elected, so that no one goes by its word: to look ten times a second took a third of what an idle lab needs.
+#: ... for a member that is at ease: there is no election, or it is Synced and nothing has changed for CALM_S.
 EASY_S = 0.4
+#: Seconds without any change after which a member counts as calm.
+CALM_S = 3.0
 #: Age, in seconds, from which a look says nothing any more.
 FRESH_S = 1.0
 #: Longest pause, in seconds, while the server does not answer.
@@ -28,19 +30,19 @@ class Pace:
     def __init__(self) -> None:
         self._every = EVERY_S
 
-    def pause(self, took_s: float, *, answered: bool, elected: bool = True, listens: bool = True) -> float:
+    def pause(self, took_s: float, *, answered: bool, easy: bool = False, listens: bool = True) -> float:
         """Return the seconds to rest after a look.
 
         Args:
             took_s: Seconds that the look took.
             answered: Whether the server answered.
-            elected: Whether there is an election.
+            easy: Whether the member is at ease.
             listens: Whether a server listens at all.
         """
         if not listens:
             self._every = SOON_S
         elif answered:
-            self._every = EVERY_S if elected else EASY_S
+            self._every = EASY_S if easy else EVERY_S
         else:
             self._every = min(self._every * 2, SILENT_S)
         # An agent that has not looked for FRESH_S takes itself for one that was frozen, and a writer steps back: the next look ends before.

@@ -14,7 +14,7 @@ import threading
 import time
 from pathlib import Path
 
-__all__ = ["KEPT", "Keeper", "last_view"]
+__all__ = ["KEPT", "Keeper", "last_view", "view_version"]
 
 KEPT = Path("/var/lib/galera/data/gvwstate.dat")
 #: Seconds from one look at the file to the next.
@@ -45,6 +45,15 @@ def last_view(file: Path = KEPT, seqno: Path = _SEQNO) -> dict[str, object] | No
         "members": [_lasting(each) for each in re.findall(r"^member: (\S+)", text, re.MULTILINE)],
         "seqno": int(noted) if re.fullmatch(r"-?\d+", noted) else None,
     }
+
+
+def view_version(file: Path = KEPT) -> tuple[int, int] | None:
+    """Return a value that changes whenever Galera writes a new view; None if there is no file."""
+    try:
+        there = file.stat()
+    except OSError:
+        return None
+    return there.st_ino, there.st_mtime_ns
 
 
 def _read(file: Path) -> str:
@@ -83,8 +92,8 @@ class Keeper:
     def look(self) -> None:
         """Sync the file, and its name in its folder, where that has not been done; one that is not there needs nothing."""
         with contextlib.suppress(OSError):
-            there = self._file.stat()
-            if (there.st_ino, there.st_mtime_ns) == self._synced:
+            version = view_version(self._file)
+            if version in (None, self._synced):
                 return
             for path in (self._file, self._file.parent):
                 opened = os.open(path, os.O_RDONLY)
@@ -92,4 +101,4 @@ class Keeper:
                     os.fsync(opened)
                 finally:
                     os.close(opened)
-            self._synced = there.st_ino, there.st_mtime_ns
+            self._synced = version

@@ -5,6 +5,7 @@
 -- One that is silent, or whose agent does not know (504), may just be short of CPU. While no other is right, a client would gain nothing by
 -- coming again, and the silent one may go on: so its sessions stay until another is right, or until it has been silent for long.
 local wait_ms, alive_ms, silent_ms, step_ms = 1200, 100, 10000, 50
+local idle_ms = 250  -- between two looks while there is no session to cut
 
 local function is_down(status)  -- MAINT: its name has been gone for minutes, so it is not asked any more
     return status:sub(1, 4) == "DOWN" or status:sub(1, 5) == "MAINT"
@@ -27,9 +28,11 @@ core.register_task(function()
     local down_ms = {}
     while true do
         local servers = core.backends["members"].servers
+        local in_use = false
         for name, server in pairs(servers) do
             -- Most places are free, and to ask for more than the sessions takes four times as long.
             local stats = server:get_cur_sess() > 0 and server:get_stats()
+            in_use = in_use or stats
             if stats and is_down(stats.status) then
                 local for_ms, says_so = (down_ms[name] or 0) + step_ms, stats.check_code == 503
                 if says_so and for_ms >= alive_ms or for_ms >= silent_ms or for_ms >= wait_ms and one_is_right(servers) then
@@ -41,6 +44,6 @@ core.register_task(function()
                 down_ms[name] = 0
             end
         end
-        core.msleep(step_ms)
+        core.msleep(in_use and step_ms or idle_ms)
     end
 end)
