@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from swarmbook.access.commands import Script, sh
-from swarmbook.phases.support.unpacking import AT, container
+from swarmbook.phases.support.unpacking import AT, SMALL_ADDRESS_SPACE, container
 
 __all__ = ["last_transaction"]
 
@@ -22,7 +22,7 @@ def last_transaction(name: str, folder: str, image: str, settings: str = "--no-d
     """
     options = [
         settings, f"--datadir={AT}", "--tmpdir=/tmp", "--pid-file=/tmp/recover.pid", "--socket=/tmp/recover.sock", "--skip-networking", "--plugin-load-add=auth_ed25519",
-        "--binlog-format=ROW", "--wsrep-on=ON", "--wsrep-provider=/usr/lib/galera/libgalera_smm.so", "--wsrep-cluster-address=gcomm://", "--wsrep-gtid-mode=ON", "--wsrep-recover",
+        "--binlog-format=ROW", "--wsrep-on=ON", "--wsrep-provider=/usr/lib/galera/libgalera_smm.so", "--wsrep-cluster-address=gcomm://", "--wsrep-gtid-mode=ON", "--wsrep-recover", SMALL_ADDRESS_SPACE,
     ]  # fmt: skip
     return sh(
         "@!{run} 2>&1 </dev/null | sed -n 's/.*WSREP: Recovered position: *//p' | tail -n 1",

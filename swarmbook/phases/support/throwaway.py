@@ -10,7 +10,7 @@ from swarmbook.access.probe import Probe, line
 from swarmbook.base.codes import Code
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.phases.support.unpacking import AT, container
+from swarmbook.phases.support.unpacking import AT, SMALL_ADDRESS_SPACE, container
 
 __all__ = ["LOGIN", "started", "starts"]
 
@@ -51,7 +51,7 @@ def started(book: Book, host: Host, name: str, image: str, folder: str, options:
     # What the data was written with, mariadb-backup has put into this file.
     common = [
         f"--defaults-file={AT}/backup-my.cnf", f"--datadir={AT}", f"--socket={_SOCKET}", "--pid-file=/tmp/trial.pid", "--skip-networking",
-        "--wsrep-on=OFF", "--plugin-load-add=auth_ed25519", "--innodb-buffer-pool-size=128M", "--event-scheduler=OFF",
+        "--wsrep-on=OFF", "--plugin-load-add=auth_ed25519", "--innodb-buffer-pool-size=128M", "--event-scheduler=OFF", SMALL_ADDRESS_SPACE,
     ]  # fmt: skip
     run = container(name, folder, image, "mariadbd", [*common, *options], stays=True)
     host.run(sh("@!{run} >/dev/null", run=run))

@@ -17,7 +17,18 @@ from swarmbook.model.snapshots import Snapshot
 from swarmbook.phases.support.pipes import MYSQL, poured_in
 from swarmbook.phases.support.repository import FILE
 
-__all__ = ["AT", "MYSQL", "container", "damaged", "fetch", "needed", "removed", "require_room", "require_series"]
+__all__ = [
+    "AT",
+    "MYSQL",
+    "SMALL_ADDRESS_SPACE",
+    "container",
+    "damaged",
+    "fetch",
+    "needed",
+    "removed",
+    "require_room",
+    "require_series",
+]
 
 #: Where a container has the folder.
 AT = "/restore"
@@ -79,6 +90,10 @@ def require_series(series: str, snapshot: Snapshot, repository: str) -> None:
             next=f"set mariadb_version: '{snapshot.series}', and the same command again; the next run with '{series}' upgrades it",
             code=Code.SNAPSHOT_OF_ANOTHER_SERIES,
         )
+
+
+#: For a temporary server. The default reserves 8 TiB of address space, which some hosts refuse.
+SMALL_ADDRESS_SPACE = "--loose-innodb-buffer-pool-size-max=128M"
 
 
 def container(
