@@ -40,8 +40,8 @@ __all__ = [
 
 _TIMEOUT_S = 60
 _LOCAL_TIMEOUT_S = 600
-#: What the phases know how to talk to: engines from 20.10 on.
-_API_VERSION = "1.41"
+#: The newest API version that swarmbook was tested with (Docker 28). An older engine is addressed in its own version.
+_NEWEST_API = (1, 51)
 _CHUNK = 1 << 20
 #: Characters of what an engine says is wrong.
 _MOST_WORDS = 4000
@@ -276,7 +276,7 @@ class Engine:
 _HERE = "this computer"
 
 
-def connect(name: str, end: Endpoint, authority: Path, operator: Leaf) -> Engine:
+def connect(name: str, end: Endpoint, authority: Path, operator: Leaf, timeout_s: float = _TIMEOUT_S) -> Engine:
     """Reach a node's engine: its certificate has to be of the engines' CA and name the node, and ours is shown.
 
     Args:
@@ -284,6 +284,7 @@ def connect(name: str, end: Endpoint, authority: Path, operator: Leaf) -> Engine
         end: Where its API is reached from here.
         authority: File of the engines' CA.
         operator: The operator's certificate.
+        timeout_s: Seconds that a request may take.
 
     Raises:
         EngineUnavailable: It does not answer, or not with a certificate of our CA.
@@ -294,12 +295,14 @@ def connect(name: str, end: Endpoint, authority: Path, operator: Leaf) -> Engine
     try:
         tls = docker.tls.TLSConfig(ca_cert=str(authority), verify=True)  # without it docker-py takes any certificate
         context = NamedContext.of(name, authority.read_bytes(), operator)
-        client = docker.DockerClient(base_url=f"tcp://{end}", tls=tls, timeout=_TIMEOUT_S, version=_API_VERSION)
+        client = docker.DockerClient(
+            base_url=f"tcp://{end}", tls=tls, timeout=timeout_s, version="1.44"
+        )  # until negotiated
         client.api.mount("https://", NamedAdapter(context))
         client.api.trust_env = False  # REQUESTS_CA_BUNDLE in the environment would replace our CA
         bound(client.api)
         _note_calls(client, name)
-        _ping(client)
+        _negotiate(client)
     except docker.errors.InvalidConfigFile as error:
         raise settings_wrong(f"the engine's API on {name}", error) from None
     except Exception as error:
@@ -338,6 +341,22 @@ def local_engine() -> Engine | None:
 
 def _note_calls(client: Any, name: str) -> None:
     client.api.hooks["response"].append(lambda answer, **_: note(Kind.DOCKER, name, answer.elapsed.total_seconds()))
+
+
+def _negotiate(client: Any) -> None:
+    """Set the client's API version from an unversioned ping, as the docker command does.
+
+    The SDK's own negotiation runs in its constructor, before our TLS adapter is mounted.
+    """
+    api = client.api
+    try:
+        answer = api._get(api._url("/_ping", versioned_api=False))
+        api._raise_for_status(answer)
+        major, _, minor = answer.headers.get("Api-Version", api.api_version).partition(".")
+        api._version = "{}.{}".format(*min((number(major), number(minor)), _NEWEST_API))
+    except BaseException:
+        client.close()
+        raise
 
 
 def _ping(client: Any) -> None:

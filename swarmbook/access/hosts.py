@@ -40,6 +40,7 @@ from swarmbook.base.calls import Kind, calling
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostKeyMismatch, HostUnreachable, SwarmbookError
 from swarmbook.base.secrets import mask
+from swarmbook.base.wait import scaled
 from swarmbook.model.transcript import Transcript
 
 __all__ = ["PATIENCE_S", "Host", "Output"]
@@ -129,7 +130,7 @@ class Host:
         import fabric
         import paramiko
 
-        user = tries.user
+        user, connect_s = tries.user, scaled(_CONNECT_S, self.patience_s)
         connection = fabric.Connection(
             end.host,
             user=user,
@@ -137,11 +138,11 @@ class Host:
             gateway=gateway,
             # Lazy: the operator's own files for fabric are not read. They could name a gateway, and take a sixth of a login.
             config=fabric.Config(overrides={"load_ssh_configs": False}, lazy=True),
-            connect_timeout=_CONNECT_S,
+            connect_timeout=connect_s,
             connect_kwargs={
                 "auth_strategy": tries,
-                "banner_timeout": _CONNECT_S,
-                "auth_timeout": _CONNECT_S,
+                "banner_timeout": connect_s,
+                "auth_timeout": connect_s,
                 "transport_factory": transport,
             },
         )
@@ -195,7 +196,7 @@ class Host:
             raise HostUnreachable(
                 f"{name} does not answer over SSH",
                 where=where,
-                wanted=f"an SSH server within {_CONNECT_S} s",
+                wanted=f"an SSH server within {connect_s:g} s",
                 seen=unanswered(error),
                 next="swarmbook run PARAMS --only 01 (it starts stopped machines), or: swarmbook status PARAMS",
             ) from None
@@ -261,7 +262,7 @@ class Host:
         shown = contextlib.nullcontext() if quiet else doing(self.name, command)
         try:
             with shown, calling(Kind.SSH, self.name):
-                channel = self.connection().transport.open_session(timeout=_CONNECT_S)
+                channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.patience_s))
                 line = marked.command(self.node.user, *bounded)
                 output = execute(channel, line, timeout_s + GRACE_S, most, marked.sent(command, flow.sent), strained)
             stage, output = marked.own(strained.rest(output) if strained else output)
@@ -362,7 +363,7 @@ class Host:
         """Say why its SSH server would not forward a connection; empty where it would, whether or not something listens there."""
         try:
             channel = self.connection().transport.open_channel(
-                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=_CONNECT_S
+                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_S, self.patience_s)
             )
         except Exception as error:  # paramiko raises what it likes
             return (str(error) or type(error).__name__) if prohibited(error) else ""
@@ -380,7 +381,7 @@ class Host:
 
         def opened() -> Any:  # a transport that died has been replaced
             return self.connection().transport.open_channel(
-                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=_CONNECT_S
+                "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_S, self.patience_s)
             )
 
         with forwarded(opened) as local:

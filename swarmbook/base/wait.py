@@ -11,12 +11,24 @@ from swarmbook.base.calls import Kind, note
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout
 
-__all__ = ["wait_for"]
+__all__ = ["scaled", "wait_for"]
 
 #: Longest pause, in seconds, while a wait is young, and how long it is: after that, pauses grow with the time waited.
 _SHORT_S, _YOUNG_S = 0.2, 20.0
 
 T = TypeVar("T")
+
+
+def scaled(seconds: float, wait_timeout: float) -> float:
+    """Stretch a short time limit by the factor by which ``wait_timeout`` exceeds its default of 300 s.
+
+    Short limits report a real failure early. Scaling them lets one parameter adapt all of them to slow machines.
+
+    Example:
+        >>> scaled(10, 300), scaled(10, 900), scaled(10, 60)
+        (10.0, 30.0, 10.0)
+    """
+    return seconds * max(wait_timeout / 300, 1.0)
 
 
 def wait_for(

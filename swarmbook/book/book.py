@@ -16,6 +16,7 @@ from swarmbook.access.hosts import PATIENCE_S, Host
 from swarmbook.access.node import Endpoint, Node
 from swarmbook.access.pki import Authority, Leaf, Purpose, Use, operator
 from swarmbook.base.errors import EngineUnavailable
+from swarmbook.base.wait import scaled
 from swarmbook.book.display import display
 from swarmbook.model.names import keep_names
 from swarmbook.model.phases import PHASES
@@ -145,7 +146,9 @@ class Book:
                 )
             engines = self.authority(Purpose.ENGINE)
             end = self.reach(name, self.params.docker_api_port)
-            self._engines[name] = connect(name, end, engines.file, operator(engines))
+            self._engines[name] = connect(
+                name, end, engines.file, operator(engines), scaled(PATIENCE_S, self._all.wait_timeout)
+            )
         return self._engines[name]
 
     def reach(self, name: str, port: int) -> Endpoint:

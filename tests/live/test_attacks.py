@@ -585,7 +585,6 @@ def test_a_wall_that_was_torn_down_is_put_back(lab: Lab) -> None:
 
 def test_a_wall_that_shuts_out_ssh_falls_by_itself(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     """By the same hands as any other wall, with one rule too many: the run fails, and the node opens without anyone's help."""
-    monkeypatch.setattr(work, "FALLS_AFTER_S", 15)
     monkeypatch.setattr(hosts, "_CONNECT_S", 3)
     params = Params(**{**lab.params, **WALLED, "nodes": NODES})
     book = Book("03", params, cluster=Cluster(lab.name, lab.home))
@@ -601,6 +600,7 @@ def test_a_wall_that_shuts_out_ssh_falls_by_itself(lab: Lab, monkeypatch: pytest
             raise AssertionError("it was confirmed")
 
     def put_up_and_knock(host: Host, rules: str) -> None:
+        host.patience_s = 15  # after which the firewall is rolled back
         work.put_up(host, rules)
         shut[host.name] = gets_into(lab, [address_of(lab, host.name)], [22])
 

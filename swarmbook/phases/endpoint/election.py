@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from swarmbook.access.commands import Script, sh
 from swarmbook.base.errors import WaitTimeout, WorldError
-from swarmbook.base.wait import wait_for
+from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
@@ -61,7 +61,7 @@ class Elect(Step[Mapping[str, Says], Params]):
         says = ask_agents(book)
         if any(one.term for one in says.values()) and not self._agreed(book.params, says):
             with contextlib.suppress(WaitTimeout):
-                return self._settled(book, _ELECTED_S)
+                return self._settled(book, scaled(_ELECTED_S, book.params.wait_timeout))
         return says
 
     def want(self, book: Book, seen: Mapping[str, Says]) -> Params:

@@ -13,7 +13,7 @@ from swarmbook.access.hosts import Host
 from swarmbook.access.probe import Facts, Probe, address, line
 from swarmbook.base.border import foreign
 from swarmbook.base.errors import OutOfOrder, WaitTimeout, WorldError
-from swarmbook.base.wait import wait_for
+from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.model.checks import CheckTable, equal
@@ -76,7 +76,9 @@ def _heard(book: Book) -> Mapping[str, Says]:
         return not late, ", ".join(late)
 
     with contextlib.suppress(WaitTimeout):  # the table shows who is no reader
-        wait_for("each Synced member's agent has just looked", asked, timeout_s=_LATE_S)
+        wait_for(
+            "each Synced member's agent has just looked", asked, timeout_s=scaled(_LATE_S, book.params.wait_timeout)
+        )
     return says
 
 
@@ -125,7 +127,7 @@ def _agreed(book: Book) -> tuple[str, Mapping[str, Says], Mapping[str, tuple[_An
         return not others, f"the agents say {writer}, the endpoint leads to {', '.join(others)}"
 
     with contextlib.suppress(WaitTimeout):  # the table shows who is another one
-        wait_for("the endpoint leads to the writer", agree, timeout_s=_ANOTHER_S)
+        wait_for("the endpoint leads to the writer", agree, timeout_s=scaled(_ANOTHER_S, book.params.wait_timeout))
     return tries[-1]
 
 

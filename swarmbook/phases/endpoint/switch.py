@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError, WaitTimeout, WorldError
-from swarmbook.base.wait import wait_for
+from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.phases.endpoint.agents import Says, ask_agents, writer_among
 from swarmbook.phases.endpoint.election import statement
@@ -160,5 +160,5 @@ def _agents(book: Book, node: str) -> dict[str, Says]:
         return ready or not any(one.term and not one.follows for one in says.values()), ""
 
     with contextlib.suppress(WaitTimeout):
-        wait_for("the writer can hand over", able, timeout_s=_LATE_S, first_s=0.2)
+        wait_for("the writer can hand over", able, timeout_s=scaled(_LATE_S, book.params.wait_timeout), first_s=0.2)
     return says

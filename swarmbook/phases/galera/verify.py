@@ -12,7 +12,7 @@ from swarmbook.access.fleet import fan_out
 from swarmbook.access.hosts import Host
 from swarmbook.access.probe import line, number
 from swarmbook.base.errors import WaitTimeout, WorldError
-from swarmbook.base.wait import wait_for
+from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
@@ -156,7 +156,7 @@ def _open(cursors: Mapping[str, Any]) -> list[str]:
     return found
 
 
-def _taking_writes(cursors: Mapping[str, Any]) -> list[str]:
+def _taking_writes(cursors: Mapping[str, Any], timeout_s: float) -> list[str]:
     """Name the members that take writes; a member's agent opens it a moment after it is Synced."""
 
     def asked() -> tuple[bool, list[str]]:
@@ -164,12 +164,12 @@ def _taking_writes(cursors: Mapping[str, Any]) -> list[str]:
         return len(open_) in (1, len(cursors)), open_
 
     try:
-        return wait_for("all members take writes, or the writer alone", asked, timeout_s=_OPEN_S)
+        return wait_for("all members take writes, or the writer alone", asked, timeout_s=timeout_s)
     except WaitTimeout:
         return asked()[1]
 
 
-def _replicated_from_afar(cursors: Mapping[str, Any], source: str) -> list[Check]:
+def _replicated_from_afar(cursors: Mapping[str, Any], source: str, timeout_s: float) -> list[Check]:
     """Look at a standby: no one may write, and what any member has of its source's transactions, all have a moment later."""
 
     def positions(of: str) -> dict[str, dict[str, int]]:
@@ -198,7 +198,7 @@ def _replicated_from_afar(cursors: Mapping[str, Any], source: str) -> list[Check
         return not names, names
 
     try:
-        behind = wait_for("all members have what came from the source", late, timeout_s=_OPEN_S)
+        behind = wait_for("all members have what came from the source", late, timeout_s=timeout_s)
     except WaitTimeout:
         behind = late()[1]
     open_ = _open(cursors)
@@ -212,14 +212,14 @@ def _replicated_from_afar(cursors: Mapping[str, Any], source: str) -> list[Check
 @look(hosts=_members, traces=f"the database {_SCHEMA} with a row of each member that takes writes")
 def replication(book: Book) -> CheckTable:
     """Write a row on each member, or on the writer where there is one; read it on all members, and take it away again."""
-    members = book.params.members()
+    members, timeout_s = book.params.members(), scaled(_OPEN_S, book.params.wait_timeout)
     with contextlib.ExitStack() as stack:
         # Safe from several threads: each appends to the stack's deque, and nothing more.
         connections = fan_out(lambda name: stack.enter_context(connect(book, name)), {name: name for name in members})
         cursors = {name: stack.enter_context(connection.cursor()) for name, connection in connections.items()}
         if source := book.fleet[members[0]].ask(followed_by(service_name(book.params, members[0]))):
-            return CheckTable(_replicated_from_afar(cursors, source))
-        open_ = _taking_writes(cursors)
+            return CheckTable(_replicated_from_afar(cursors, source, timeout_s))
+        open_ = _taking_writes(cursors, timeout_s)
         # All of them without an endpoint; where 20 was run, the others are fenced.
         taken = Check(
             "cluster", "members that take writes", "all, or the writer alone", " ".join(open_) or "none", len(open_) in (1, len(members))

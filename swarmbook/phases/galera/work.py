@@ -11,7 +11,7 @@ from uuid import uuid1
 from swarmbook.access.commands import sh
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, WaitTimeout, WorldError
-from swarmbook.base.wait import wait_for
+from swarmbook.base.wait import scaled, wait_for
 from swarmbook.base.words import subject
 from swarmbook.book.book import Book
 from swarmbook.phases.galera.arrival import Arrival, ask_members
@@ -325,7 +325,7 @@ class Work:
         wait_for(
             f"{subject(names, 'runs', 'run')} no member any more",
             stopped,
-            timeout_s=200,
+            timeout_s=scaled(200, self._params.wait_timeout),
             where=", ".join(names),
             next=f"swarmbook ssh {names[0]} docker ps",
         )

@@ -18,7 +18,7 @@ from swarmbook.access.fleet import Fleet
 from swarmbook.access.hosts import Host
 from swarmbook.access.node import Node
 from swarmbook.access.probe import Facts, Probe, number
-from swarmbook.base.wait import wait_for
+from swarmbook.base.wait import scaled, wait_for
 from swarmbook.phases.provision.tried import Answers, Heard, Links, Try
 from swarmbook.phases.support.ports import Port
 
@@ -120,7 +120,9 @@ command -v ping >/dev/null && while read -r name at; do [ -z "$name" ] ||
 wait"""
 
 
-def _try(own: str, tries: Sequence[Try], addresses: Mapping[str, str], mtu: int) -> Probe[Answers]:
+def _try(
+    own: str, tries: Sequence[Try], addresses: Mapping[str, str], mtu: int, silence_s: int = _SILENCE_S
+) -> Probe[Answers]:
     """Send from one node to the others, all at once.
 
     Args:
@@ -128,6 +130,7 @@ def _try(own: str, tries: Sequence[Try], addresses: Mapping[str, str], mtu: int)
         tries: What to try.
         addresses: Of the other nodes, by name.
         mtu: Of its link.
+        silence_s: Seconds without any answer after which the round ends.
     """
     of = {kind: [one for one in tries if one.protocol == kind] for kind in ("tcp", "udp", "full")}
     script = sh(
@@ -143,7 +146,7 @@ true""",
         full="\n".join(f"{one.to} {addresses[one.to]}" for one in of["full"]),
         own=own,
         size=mtu - 28,
-        silence=_SILENCE_S,
+        silence=silence_s,
     )
     sent = frozenset(tries)
 
@@ -260,7 +263,9 @@ def try_links(
         )
 
         def send(host: Host) -> Answers:
-            probe = _try(host.name, sorted(links.open[host.name]), addresses, mtu[host.name])
+            probe = _try(
+                host.name, sorted(links.open[host.name]), addresses, mtu[host.name], int(scaled(_SILENCE_S, timeout_s))
+            )
             return host.ask(probe, timeout_s=timeout_s, quiet=True)
 
         def one_round() -> tuple[bool, str]:

@@ -9,7 +9,7 @@ from swarmbook.access.commands import sh
 from swarmbook.access.restic import Contents
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError, WorldError
-from swarmbook.base.wait import wait_for
+from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
@@ -291,7 +291,10 @@ def _stop(book: Book, services: list[str], nodes: list[str]) -> None:
     """Remove the members' services, and wait until no member runs."""
     if services:
         manager = book.fleet[require_swarm(book)]
-        manager.run(sh("docker service rm @{services} >/dev/null", services=services), timeout_s=_STOP_S)
+        manager.run(
+            sh("docker service rm @{services} >/dev/null", services=services),
+            timeout_s=scaled(_STOP_S, manager.patience_s),
+        )
 
     def stopped() -> tuple[bool, str]:
         left = book.fleet.each(lambda host: host.ask(running_of(service_name(book.params, host.name)), quiet=True), nodes)  # fmt: skip

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from swarmbook.access.docker_types import SwarmNode
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, OutOfOrder, WaitTimeout, WorldError
-from swarmbook.base.wait import wait_for
+from swarmbook.base.wait import scaled, wait_for
 from swarmbook.base.words import subject
 from swarmbook.book.asking import ask_lately
 from swarmbook.book.book import Book
@@ -139,7 +139,13 @@ def _after_election(book: Book, manager: str) -> Local:
         seen = book.fleet[manager].ask(LOCAL)
         return bool(seen.swarm), seen.error
 
-    wait_for("the manager knows its swarm", knows, timeout_s=_ELECTED_S, where=manager, next="swarmbook status PARAMS")
+    wait_for(
+        "the manager knows its swarm",
+        knows,
+        timeout_s=scaled(_ELECTED_S, book.params.wait_timeout),
+        where=manager,
+        next="swarmbook status PARAMS",
+    )
     return seen
 
 
@@ -168,7 +174,12 @@ def listed(book: Book, manager: str) -> tuple[SwarmNode, ...]:
 
     # A node that stays unknown is no error here: the one that asks sees its state.
     with contextlib.suppress(WaitTimeout):
-        wait_for("the swarm has a leader that knows its nodes", known, timeout_s=_ELECTED_S, where=manager)
+        wait_for(
+            "the swarm has a leader that knows its nodes",
+            known,
+            timeout_s=scaled(_ELECTED_S, book.params.wait_timeout),
+            where=manager,
+        )
     if isinstance(found, str):
         raise no_leader(manager, found)
     return found

@@ -18,9 +18,7 @@ from swarmbook.phases.support.wall import FOLDER, LISTED, LOADED, PULL_DOWN, RUL
 
 __all__ = ["confirm_all", "pull_down", "put_up", "still_reached", "take_back", "unanswered"]
 
-#: Seconds after which a wall that was not confirmed falls. Enough for a login that is refused as slowly as can be, and the tries.
-FALLS_AFTER_S = 60
-#: How long a connection between two nodes may take, seconds. What a wall drops takes all of it.
+#: Seconds for the first attempt at a connection between two nodes. A dropped connection takes all of it.
 _TRY_S = 2
 _NEW = f"{RULES}.new"
 
@@ -54,7 +52,7 @@ _FALL = sh(
 
 
 def put_up(host: Host, rules: str) -> None:
-    """Load a node's rules; they fall again after :data:`FALLS_AFTER_S` unless they are confirmed.
+    """Load a node's rules; they are rolled back after the host's timeout unless they are confirmed.
 
     A run that was killed may have left a timer: what it guards falls first, so that nothing stands unguarded for a moment.
 
@@ -76,7 +74,7 @@ systemctl reset-failed @{timer} @{service} 2>/dev/null || true""",
             sh(
                 "systemd-run --quiet --collect --unit=@{undo} --on-active=@{seconds} --timer-property=AccuracySec=1s /bin/sh -c @{fall}",
                 undo=UNDO,
-                seconds=FALLS_AFTER_S,
+                seconds=int(host.patience_s),
                 fall=_FALL,
             ),
             sh("nft -f @{new}", new=_NEW),
@@ -108,14 +106,14 @@ def confirm_all(book: Book, names: Sequence[str]) -> None:
     def one(host: Host) -> None:
         host.put(UNIT_FILE, _UNIT)
         if not host.run(sh("systemctl is-active -q @{timer}", timer=f"{UNDO}.timer"), check=False).ok:
-            raise _taken_back(host.name, f"confirmed within {FALLS_AFTER_S} s", "it has fallen")
+            raise _taken_back(host.name, f"confirmed within {host.patience_s:g} s", "it has fallen")
         host.run(
             lines(
                 sh("set -e"),
                 sh(
                     'systemctl is-active -q @{timer} || { echo "it has fallen: not confirmed within "@{seconds}" s" >&2; exit 1; }',
                     timer=f"{UNDO}.timer",
-                    seconds=FALLS_AFTER_S,
+                    seconds=int(host.patience_s),
                 ),
                 sh("mv -f @{new} @{rules}", new=_NEW, rules=RULES),
                 sh("@!{listed} > @{loaded}", listed=LISTED, loaded=LOADED),
@@ -136,17 +134,20 @@ def pull_down(host: Host) -> None:
 # -- what must go on working -------------------------------------------------------------------------------------------
 
 
-def unanswered_from(others: Sequence[Node], ports: Sequence[Port]) -> Probe[frozenset[tuple[str, int]]]:
+def unanswered_from(
+    others: Sequence[Node], ports: Sequence[Port], within_s: int = _TRY_S
+) -> Probe[frozenset[tuple[str, int]]]:
     """Ask a node from which ports of the others nothing at all comes back; a refusal is an answer, too.
 
     Args:
         others: The other nodes.
         ports: Which ports are tried: those of TCP.
+        within_s: Seconds that a connection may take.
     """
     tries = [
         sh(
             "(timeout @{within} bash -c @{open} >/dev/null 2>&1; [ $? != 124 ] || echo @{name} @{number}) &",
-            within=_TRY_S,
+            within=within_s,
             open=sh("exec 3<>@{end}", end=f"/dev/tcp/{other.private_address}/{port.number}"),
             name=other.name,
             number=port.number,
@@ -163,13 +164,13 @@ def unanswered_from(others: Sequence[Node], ports: Sequence[Port]) -> Probe[froz
     return Probe(sh("bash -c @{inner} | as silent", inner=lines(*tries, sh("wait"))), read)
 
 
-def unanswered(book: Book, ports: Sequence[Port]) -> dict[str, frozenset[tuple[str, int]]]:
+def unanswered(book: Book, ports: Sequence[Port], within_s: int = _TRY_S) -> dict[str, frozenset[tuple[str, int]]]:
     """Ask every node from which ports of the others nothing comes back."""
     nodes = book.nodes
     among = [port for port in ports if Users.NODES in port.users]
 
     def one(host: Host) -> frozenset[tuple[str, int]]:
-        return host.ask(unanswered_from([node for node in nodes if node.name != host.name], among))
+        return host.ask(unanswered_from([node for node in nodes if node.name != host.name], among, within_s))
 
     return book.fleet.each(one)
 
@@ -187,7 +188,7 @@ def still_reached(book: Book, ports: Sequence[Port], before: Mapping[str, frozen
     """
 
     def log_in(node: Node) -> None:
-        host = Host(node, book.cluster, book.transcript)
+        host = Host(node, book.cluster, book.transcript, patience_s=book.fleet[node.name].patience_s)
         try:
             host.run(sh("true"), quiet=True)
         finally:
@@ -196,6 +197,11 @@ def still_reached(book: Book, ports: Sequence[Port], before: Mapping[str, frozen
     try:
         fan_out(log_in, {node.name: node for node in book.nodes}, HOSTS_AT_ONCE)
         lost = {one: silent - before[one] for one, silent in unanswered(book, ports).items()}
+        if any(
+            lost.values()
+        ):  # a slow node is not a closed port; half of the time until the rollback is left for confirming
+            again = unanswered(book, ports, book.params.wait_timeout // 2)
+            lost = {one: silent & again[one] for one, silent in lost.items()}
     except (HostUnreachable, CommandFailed) as error:
         raise _taken_back(error.where or "", "a new login over SSH", error.seen or error.what) from None
     if any(lost.values()):
@@ -211,7 +217,7 @@ def still_reached(book: Book, ports: Sequence[Port], before: Mapping[str, frozen
 
 def _taken_back(where: str, wanted: str, seen: str) -> WorldError:
     return WorldError(
-        f"the walls shut what must stay open, and were taken back; what cannot be reached opens by itself within {FALLS_AFTER_S} s",
+        "the walls shut what must stay open, and were taken back; what cannot be reached opens by itself within wait_timeout",
         where=where,
         wanted=wanted,
         seen=seen,
