@@ -35,6 +35,11 @@ def object_names(found: Iterable[Mapping[str, Any]]) -> frozenset[str]:
     return frozenset(name(str(entry["Spec"]["Name"])) for entry in found)
 
 
+def docker_architecture(machine: str) -> str:
+    """Translate what ``uname -m`` prints into Docker's name for the architecture."""
+    return {"x86_64": "amd64", "aarch64": "arm64"}.get(machine, machine)
+
+
 @dataclass(frozen=True)
 class Info:
     """An engine about itself.
@@ -48,6 +53,10 @@ class Info:
         manager: Whether it manages the swarm.
         id: Of the engine itself; stays the same as long as its data does.
         labels: ``KEY=VALUE``, of the engine itself.
+        architecture: Of its host, by Docker's name.
+        kernel: The release of its host's kernel.
+        system: ``linux`` or ``windows``.
+        security: Names of its security options, such as ``rootless``.
     """
 
     version: str
@@ -58,6 +67,10 @@ class Info:
     manager: bool
     id: str = ""
     labels: tuple[str, ...] = ()
+    architecture: str = ""
+    kernel: str = ""
+    system: str = ""
+    security: tuple[str, ...] = ()
 
     @classmethod
     def from_json(cls, found: Mapping[str, Any]) -> Info:
@@ -77,6 +90,13 @@ class Info:
             manager=swarm.get("ControlAvailable") is True,
             id=word(str(found.get("ID") or "")),
             labels=tuple(line(str(label)) for label in found.get("Labels") or ()),
+            architecture=docker_architecture(line(str(found.get("Architecture") or ""))),
+            kernel=line(str(found.get("KernelVersion") or "")),
+            system=line(str(found.get("OSType") or "")),
+            security=tuple(
+                line(str(option)).removeprefix("name=").partition(",")[0]
+                for option in found.get("SecurityOptions") or ()
+            ),
         )
 
 

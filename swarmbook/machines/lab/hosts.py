@@ -15,6 +15,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.machines.host_engine import ensure_engine
 from swarmbook.machines.images import Recipe, ensure_image, node_image
 from swarmbook.machines.lab.machines import Machines
+from swarmbook.machines.lab.requirements import require_lab_host
 from swarmbook.params import Params
 
 __all__ = ["stand_up", "take_down"]
@@ -65,6 +66,7 @@ def stand_up(params: Params, root: Path) -> list[str]:
     generate_key(key, _MADE)
     public = f"{public_part(key)} {_MADE}\n"
     machines = _machines(params, root)
+    require_lab_host(machines.engine)
     image, _ = ensure_image(machines.engine, Recipe("node", params.lab_base_image))
     machines.ensure_network()
     there = {machine.name for machine in machines.all()}
@@ -77,15 +79,15 @@ def stand_up(params: Params, root: Path) -> list[str]:
             machines.create(name, addresses[name], image, params.lab_disk_gb, public, {_SSH: login.end.port})
         else:
             machines.start(name, public)
-        _give_user(machines, name, login.user)
+        _give_user(machines, name, login.user, params.wait_timeout)
 
     fan_out(one, {name: name for name in logins})
     return [f"{name} at {logins[name]}, among themselves {addresses[name]}" for name in new]
 
 
-def _give_user(machines: Machines, name: str, user: str) -> None:
+def _give_user(machines: Machines, name: str, user: str, timeout_s: float) -> None:
     """Let only that user in with the key: root cannot log in with it."""
-    machines.node(name, timeout_s=120)  # waits until it has booted
+    machines.node(name, timeout_s=timeout_s)  # waits until it has booted
     if user == "root":
         return
     who, home = shlex.quote(user), f"/home/{shlex.quote(user)}"
@@ -101,7 +103,7 @@ def _give_user(machines: Machines, name: str, user: str) -> None:
         )
         return done.output.strip().endswith("done"), done.output
 
-    wait_for(f"{name} to have the user {user}", given, timeout_s=30, where=machines.container(name))
+    wait_for(f"{name} to have the user {user}", given, timeout_s=timeout_s, where=machines.container(name))
 
 
 def take_down(params: Params, root: Path) -> list[str]:

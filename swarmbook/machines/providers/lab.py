@@ -21,6 +21,7 @@ from swarmbook.machines.images import Recipe, carries, ensure_image, node_image
 from swarmbook.machines.images.pins import ALWAYS, pin, pinned, recipe_of
 from swarmbook.machines.lab.machines import Machines
 from swarmbook.machines.lab.preload import with_images
+from swarmbook.machines.lab.requirements import require_lab_host
 from swarmbook.machines.providers.base import Found, Offer
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
@@ -145,6 +146,8 @@ class LabProvider:
     def provision(self, changes: Sequence[Change]) -> None:
         params = self._book.params
         blind = self._there() is None and any(change.action is Action.START_MACHINE for change in changes)
+        if any(change.action is Action.CREATE for change in changes):
+            require_lab_host(self._machines.engine)
         image = self._image(changes)
         if blind:  # with the engine up, it can be seen which of them are there
             there = {machine.name for machine in self._machines.all()}

@@ -6,7 +6,7 @@ FROM ${BASE}
 ENV container=docker
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      btrfs-progs ca-certificates docker-cli docker.io fdisk iproute2 iptables iputils-ping nftables \
+      $(apt-cache policy docker-cli | grep -q 'Candidate: [0-9]' && echo docker-cli) btrfs-progs ca-certificates docker.io fdisk iproute2 iptables iputils-ping nftables \
       openssh-server procps sudo systemd systemd-sysv \
  && rm /etc/init.d/docker \
  && systemctl disable docker.service docker.socket containerd.service \
