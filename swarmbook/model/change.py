@@ -53,6 +53,8 @@ class Action(str, Enum):
     # 03: the wall, engines, the swarm, images
     WALL = "wall"  # "PORT/PROTOCOL for WHOM" for each of the cluster's ports
     REMOVE_WALL = "remove-wall"  # the table, paths
+    OPEN_PORTS = "open-ports"  # rules for the host's own firewall
+    CLOSE_PORTS = "close-ports"  # rules that were added to it
     ISSUE = "issue"  # name of a certificate that stays here
     INSTALL_ENGINE = "install-engine"  # where it comes from: system or docker
     CERTIFICATE = "certificate"  # names that it carries

@@ -143,10 +143,12 @@ class Params(BaseModel):
     datacenter: Name = _p("lab1", "03 04 24", "value of the engine label dc=, and name of Consul's datacenter")
     instance_type: Name = _p("lab", "03", "value of the engine label instance_type=")
     docker_source: Literal["system", "docker"] = _p(
-        "system", "02 03", "where the engine comes from: the system's package (system) or Docker's repository (docker)"
+        "system",
+        "01 02 03",
+        "where the engine comes from: the system's package (system) or Docker's repository (docker)",
     )
     storage_driver: Literal["btrfs", "devicemapper", "overlay2"] = _p(
-        "overlay2", "03", "the engine's storage driver; devicemapper and the layout lvm-thin require each other"
+        "overlay2", "01 03", "the engine's storage driver; devicemapper and the layout lvm-thin require each other"
     )
     dns_primary: Address = _p("", "03 04", "upstream name server; empty: those that the node itself uses")
     dns_secondary: Address = _p("", "03 04", "second upstream name server; empty: none")

@@ -150,6 +150,8 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     )(change),
     Action.WALL: _walled,
     Action.REMOVE_WALL: lambda change: f"the wall: table {change.things[0]} of nftables, {' '.join(change.things[1:])}",
+    Action.OPEN_PORTS: lambda change: f"{many(len(change.things), 'rule')} added to the host's firewall",
+    Action.CLOSE_PORTS: lambda change: f"swarmbook's rules in the host's firewall: {'; '.join(change.things)}",
     Action.ISSUE: _why("certificate {} issued"),
     Action.INSTALL_ENGINE: lambda change: (
         "engine installed" + (" from Docker's repository" if change.things == ("docker",) else "")

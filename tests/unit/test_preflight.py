@@ -186,7 +186,7 @@ def test_a_wall_that_does_not_know_a_new_node_yet_is_no_failure() -> None:
         found = judge(PARAMS.view("01"), NODES, seen, shut)
         return next(check for check in found if (check.host, check.name) == ("s1", "ports of the others"))
 
-    assert row({"10.0.0.2"}).ok and row({"10.0.0.2"}).seen == "not tried; the wall of s2 lets it in when 03 has run"
+    assert row({"10.0.0.2"}).ok and row({"10.0.0.2"}).seen == "not tried; the firewall of s2 lets it in when 03 has run"
     for admits in (set[str](), {"10.0.0.1", "10.0.0.2"}):
         assert not row(admits).ok and row(admits).code is Code.PORTS_CLOSED
 

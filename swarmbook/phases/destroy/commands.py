@@ -10,6 +10,7 @@ from swarmbook.model.health import EngineBefore
 from swarmbook.phases.destroy.remains import ENGINE_FILES, Remains
 from swarmbook.phases.post_provision import layouts
 from swarmbook.phases.support.added import removal
+from swarmbook.phases.support.host_firewall import remove_rules
 from swarmbook.phases.support.wall import PULL_DOWN
 
 __all__ = ["COMMANDS"]
@@ -54,7 +55,9 @@ def _remove_images(change: Change, remains: Remains) -> list[Script]:
 def _set_back(change: Change, remains: Remains) -> list[Script]:
     script = [
         sh(
-            "if [ -e @{before} ]; then mv -f @{before} @{settings}; else rm -f @{settings}; fi",
+            # Settings that do not name our certificates are the owner's: they were never changed, or are restored already.
+            "if [ -e @{before} ]; then mv -f @{before} @{settings}; elif grep -qsF @{ours} @{settings}; then rm -f @{settings}; fi",
+            ours=f"{ENGINE_FILES[0]}/",
             before=f"{_SETTINGS}.before-swarmbook",
             settings=_SETTINGS,
         ),
@@ -94,6 +97,10 @@ def _remove_files(change: Change, remains: Remains) -> list[Script]:
     return [sh("rm -rf @{files}", files=change.things)]
 
 
+def _close_ports(change: Change, remains: Remains) -> list[Script]:
+    return [remove_rules(change.things)]
+
+
 def _remove_wall(change: Change, remains: Remains) -> list[Script]:
     return [PULL_DOWN]
 
@@ -122,6 +129,7 @@ COMMANDS: Mapping[Action, Callable[[Change, Remains], list[Script]]] = {
     Action.REMOVE_IMAGES: _remove_images,
     Action.SET_BACK_ENGINE: _set_back,
     Action.REMOVE_FILES: _remove_files,
+    Action.CLOSE_PORTS: _close_ports,
     Action.REMOVE_WALL: _remove_wall,
     Action.UNDO_LAYOUT: _undo_layout,
     Action.REMOVE_PACKAGES: _remove_packages,

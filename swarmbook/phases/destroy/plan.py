@@ -102,6 +102,8 @@ def plan_destroy(seen: Mapping[str, Remains]) -> list[Change]:
             before = _before(remains)
             changes.append(Change(host, Action.SET_BACK_ENGINE, (before.value, *(HELD if before.ours else ()))))
             changes.append(Change(host, Action.REMOVE_FILES, remains.files))
+        if remains.host_rules:
+            changes.append(Change(host, Action.CLOSE_PORTS, remains.host_rules))
         if remains.wall:  # not before all is gone that it stands before
             changes.append(Change(host, Action.REMOVE_WALL, (TABLE, *FILES)))
         if remains.disk:

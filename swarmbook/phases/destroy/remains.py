@@ -7,11 +7,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from swarmbook.access.commands import sh
-from swarmbook.access.probe import Facts, Probe, name, names
+from swarmbook.access.probe import Facts, Probe, name, names, word
 from swarmbook.machines.images.labels import PREFIX
 from swarmbook.model.health import EngineBefore, SwarmState
 from swarmbook.phases.support.engine_data import MOUNT_POINT
+from swarmbook.phases.support.host_firewall import HOST_FIREWALL, read_host_firewall
 from swarmbook.phases.support.member_data import MARK
+from swarmbook.phases.support.ownership import DROP_IN, IN_FOREIGN_SWARM, OWNER
 from swarmbook.phases.support.wall import THERE as WALL_THERE
 
 __all__ = ["ENGINE_FILES", "HELD", "RECORD", "Remains", "remains_on"]
@@ -24,7 +26,7 @@ class Remains:
     Args:
         services: Names of all of the swarm's services; only a manager lists them.
         up: Whether its engine runs; of one that does not, nothing that it holds can be listed.
-        swarm: Whether the node is in a swarm.
+        swarm: Whether the node is in a swarm that swarmbook created.
         containers: Names of containers that carry the cluster's label, and of the swarm's tasks.
         volumes: Names of volumes that carry the cluster's label, and of the book's stacks'.
         images: Tags of images that the book has sent.
@@ -37,11 +39,13 @@ class Remains:
         running: Whether one of those containers runs.
         mounts: What is mounted below the engine's folders, and not by the engine.
         wall: Whether anything of a wall of ours is there.
+        host_rules: Rules that swarmbook added to the host's own firewall.
         packages: Packages of ours that go.
         kept: Those of them whose settings stay.
         needed: Why others stay, by package.
         lists: Files for the package manager that go.
         family: The package manager's; empty where no packages are to go.
+        other_cluster: The name of a different cluster that the node belongs to. Nothing is removed from such a node.
     """
 
     services: tuple[str, ...] = ()
@@ -59,18 +63,20 @@ class Remains:
     running: bool = False
     mounts: tuple[str, ...] = ()
     wall: bool = False
+    host_rules: tuple[str, ...] = ()
     packages: tuple[str, ...] = ()
     kept: tuple[str, ...] = ()
     needed: tuple[tuple[str, str], ...] = ()
     lists: tuple[str, ...] = ()
     family: str = ""
+    other_cluster: str = ""
 
 
 #: Comes last: what the engine was is needed until everything else is gone.
 RECORD = "/etc/swarmbook"
 #: What an engine says that is in no swarm, or does not run; one that is locked, or whose certificate has ended, is in one.
 _IN_NONE = (SwarmState.INACTIVE, SwarmState.NONE)
-ENGINE_FILES = ("/etc/docker/swarmbook", "/etc/systemd/system/docker.service.d/swarmbook.conf", RECORD)
+ENGINE_FILES = ("/etc/docker/swarmbook", DROP_IN, RECORD)
 #: Where an engine and its containerd keep what they hold. Emptied where all of it is the book's.
 HELD = (MOUNT_POINT, "/var/lib/containerd", "/opt/containerd")
 
@@ -116,6 +122,9 @@ echo "$kept" | as kept
 ls -d @{files} 2>/dev/null | as files
 findmnt -rn -o TARGET | as mounts
 { @!{wall} && echo yes; } | as wall
+{ @!{foreign} && echo yes; } | as foreign
+@!{owner} | as owner
+@!{host_firewall}
 cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         cluster=cluster,
         marked=f'"swarmbook.cluster":"{cluster}"',
@@ -124,33 +133,44 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         mark=f"{data}/{MARK}",
         files=ENGINE_FILES,
         wall=WALL_THERE,
+        foreign=IN_FOREIGN_SWARM,
+        owner=OWNER,
+        host_firewall=HOST_FIREWALL,
     )
 
     def read(facts: Facts) -> Remains:
         engine = "".join(facts["engine"]).strip()
+        if (owner := word("".join(facts.get("owner", ())))) not in ("", cluster):
+            return Remains(other_cluster=owner)
+        foreign = any(facts.get("foreign", ()))
+        # Names and labels count only in an engine that swarmbook configured: the owner's stack may be called "consul" too.
+        configured = bool(engine) or DROP_IN in facts["files"]
+        our_swarm = configured and not foreign
         ours: dict[str, list[str]] = {"container": [], "volume": [], "image": []}
-        theirs: list[str] = []
+        theirs = ["swarm"] if foreign else []
 
-        def sort(kind: str, found: str, mine: bool) -> None:
+        def sort(kind: str, found: str, mine: bool) -> bool:
+            mine = mine and configured
             (ours[kind] if mine else theirs).append(name(found) if mine else f"{kind} {name(found)}")
+            return mine
 
-        running = False
+        running = foreign and any(facts["up"])
         for line in filter(None, facts["containers"]):
             found, state, label, service = line.split(_SEPARATOR, 3)
-            sort("container", found, label == cluster or bool(service))
-            running = running or (state == "running" and label != cluster and not service)
+            mine = sort("container", found, label == cluster or (our_swarm and bool(service)))
+            running = running or (state == "running" and not mine)
         for line in filter(None, facts["volumes"]):
             found, label, stack = line.split(_SEPARATOR, 2)
-            sort("volume", found, label == cluster or stack in stacks)
+            sort("volume", found, label == cluster or (our_swarm and stack in stacks))
         for tag in filter(None, facts["images"]):
             sort("image", tag, tag.startswith((PREFIX, "swarmbook/")))  # the second one is of earlier versions
         # Of a stopped engine: its stacks' volumes have names of their own.
         known = {f"{stack}{between}data" for stack in stacks for between in "-_"}
         theirs += [f"{name(kept)} in {MOUNT_POINT}" for kept in facts["kept"] if kept and kept not in known]
         return Remains(
-            services=names(facts["services"]),
+            services=names(facts["services"]) if our_swarm else (),
             up=any(facts["up"]),
-            swarm=SwarmState.read("".join(facts["swarm"]) or "none") not in _IN_NONE,
+            swarm=SwarmState.read("".join(facts["swarm"]) or "none") not in _IN_NONE and our_swarm,
             # Each sorted, whatever order an engine lists them in: a consent is held to what it named.
             containers=tuple(sorted(ours["container"])),
             volumes=tuple(sorted(ours["volume"])),
@@ -162,6 +182,7 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
             running=running,
             mounts=tuple(mount for mount in facts["mounts"] if _foreign(mount)),
             wall=any(facts["wall"]),
+            host_rules=read_host_firewall(facts).ours,
         )
 
     return Probe(script, read)

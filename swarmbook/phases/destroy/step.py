@@ -39,6 +39,8 @@ def _observe(book: Book) -> dict[str, Remains]:
 
     def one(host: Host) -> Remains:
         remains = host.ask(probe)
+        if remains.other_cluster:
+            return remains
         refuse_blind(host.name, remains)
         refuse_mounted(host.name, remains)
         return _packages(book, host, _disk(book, host, remains))
@@ -51,7 +53,8 @@ def _disk(book: Book, host: Host, remains: Remains) -> Remains:
     if book.params.undo_storage:
         named = host.node.disk if book.params.docker_disk == "auto" else book.params.docker_disk
         disk = host.ask(second_disk(named))
-        if layouts.matching(disk.content):
+        # The partition's name is ours. A file system on a whole disk has only a common label, so it needs more evidence.
+        if layouts.matching(disk.content) and (disk.content[0] == layouts.TABLE or disk.bare or disk.guard):
             refuse_taken(host.name, disk)
             return replace(remains, disk=disk.device, layers=tuple(disk.content))
     return remains
@@ -94,7 +97,7 @@ echo "$tasks" | as tasks""",
 
 #: Containers of the swarm's services on a node: those that run, and those that are there.
 _RUNNING, _THERE = _tasks(), _tasks("--all")
-#: Seconds. More than the 180 that a member is given to stop; after its own grace, the engine kills a task.
+#: Seconds at least. More than the 180 that a member is given to stop; after its own grace, the engine kills a task.
 _STOPPED_WITHIN = 200
 
 
@@ -104,7 +107,11 @@ def _none(host: Host, tasks: Probe[tuple[str, ...]], what: str, next: str) -> No
         return not left, ", ".join(left)
 
     wait_for(
-        f"the services' containers on {host.name} {what}", look, timeout_s=_STOPPED_WITHIN, where=host.name, next=next
+        f"the services' containers on {host.name} {what}",
+        look,
+        timeout_s=max(_STOPPED_WITHIN, host.patience_s),
+        where=host.name,
+        next=next,
     )
 
 

@@ -15,12 +15,12 @@ from swarmbook.base.plain import plain
 from swarmbook.model.health import SwarmState
 from swarmbook.phases.engine.settings import DRIVER_FACTS, FOLDER, SETTINGS
 from swarmbook.phases.engine.unit import options_of, start_line
+from swarmbook.phases.support.ownership import DROP_IN, IN_FOREIGN_SWARM
 from swarmbook.phases.support.resolver import RESOLV_CONF, nameservers
 from swarmbook.phases.support.systems import OS_RELEASE, read_os_release
 
 __all__ = ["API_PORT", "DROP_IN", "ENGINE", "UNDO", "Engine", "Tasks", "tasks"]
 
-DROP_IN = "/etc/systemd/system/docker.service.d/swarmbook.conf"
 #: What it was set to before we wrote, until it has started with that.
 UNDO = "/etc/swarmbook/engine-undo"
 _VERSION = re.compile(r"[0-9A-Za-z.+~:-]{0,60}")
@@ -47,10 +47,10 @@ class Engine:
         swarm: The running engine's part in a swarm.
         api: What our client and a stranger got from the API; empty when it was not asked.
         release: The node's os-release.
-        under: What its data would lie on: file system, ``ftype=0`` where xfs lacks it, ``pool`` where there is a thin
-            pool.
+        under: What its data would lie on: file system, ``ftype=0`` where xfs lacks it.
         unread: What a run wrote for it before it was killed, and the engine has not started with: certificates, or where the
             settings of before are kept.
+        foreign_swarm: Whether it is in a swarm that swarmbook did not create.
     """
 
     version: str = ""
@@ -71,6 +71,7 @@ class Engine:
     release: Mapping[str, str] = field(default_factory=dict)
     under: tuple[str, ...] = ()
     unread: tuple[str, ...] = ()
+    foreign_swarm: bool = False
 
 
 _SCRIPT = sh(
@@ -101,7 +102,9 @@ base64 -w0 @{folder}/cert.pem 2>/dev/null | as certificate
 base64 -w0 @{folder}/ca.pem 2>/dev/null | as authority
 sha256sum @{folder}/key.pem 2>/dev/null | cut -d' ' -f1 | as key
 { [ ! -e /run/docker.pid ] || find @{folder} -type f -newer /run/docker.pid; ls -d @{undo}; } 2>/dev/null | as unread
+{ @!{foreign} && echo yes; } | as foreign
 printf '%s\\n' "$info" | as info""",
+    foreign=IN_FOREIGN_SWARM,
     settings=SETTINGS,
     drop_in=DROP_IN,
     folder=FOLDER,
@@ -142,6 +145,7 @@ def _read(facts: Facts) -> Engine:
         release=read_os_release(facts["os"]),
         under=tuple(one_line(each) for each in facts["under"] if each),
         unread=tuple(one_line(each) for each in facts["unread"] if each),
+        foreign_swarm=any(facts.get("foreign", ())),
     )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
@@ -11,34 +12,41 @@ from swarmbook.access.node import Endpoint, Node
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.params import Params
-from swarmbook.phases.support.engine_data import MOUNT_POINT, devicemapper_in
+from swarmbook.phases.support.engine_data import MOUNT_POINT
 from swarmbook.phases.support.resolver import for_containers
 
-__all__ = ["DRIVER_FACTS", "FOLDER", "SETTINGS", "drop_in_for", "merge_settings", "refuse_driver", "settings_for"]
+__all__ = [
+    "DRIVER_FACTS",
+    "FOLDER",
+    "SETTINGS",
+    "driver_for",
+    "drop_in_for",
+    "merge_settings",
+    "refuse_driver",
+    "settings_for",
+]
 
 FOLDER = "/etc/docker/swarmbook"
 SETTINGS = "/etc/docker/daemon.json"
-_POOL = "/dev/mapper/docker-thinpool"
+#: The name that an engine reports as its storage driver when it uses the containerd image store.
+_CONTAINERD_STORE = "overlayfs"
 
 #: Gives the fact ``under``: what :func:`refuse_driver` wants to know of a node.
 DRIVER_FACTS = sh(
     """at=@{at}; [ -d $at ] || at=${at%/*}
 type=$(findmnt -n -o FSTYPE --target $at | tail -n 1)
 { echo "$type"
-if [ "$type" = xfs ] && command -v xfs_info >/dev/null; then xfs_info $at 2>/dev/null | grep -o 'ftype=0'; fi
-[ ! -b @{pool} ] || echo pool; } | as under""",
+if [ "$type" = xfs ] && command -v xfs_info >/dev/null; then xfs_info $at 2>/dev/null | grep -o 'ftype=0'; fi; } | as under""",
     at=MOUNT_POINT,
-    pool=_POOL,
 )
 
 
-def refuse_driver(host: str, driver: str, version: str, under: Sequence[str]) -> None:
+def refuse_driver(host: str, driver: str, under: Sequence[str]) -> None:
     """Refuse a storage driver that has nothing to stand on.
 
     Args:
         host: For the message.
         driver: The storage driver that is wanted.
-        version: Of the installed engine, or nothing.
         under: What the engine's data would lie on; empty where it could not be read.
 
     Raises:
@@ -47,11 +55,7 @@ def refuse_driver(host: str, driver: str, version: str, under: Sequence[str]) ->
     if not under:
         return
     filesystem = under[0]
-    if driver == "devicemapper":
-        wanted = "an engine before 25, and a thin pool (storage_layout: lvm-thin)"
-        fine = "pool" in under and (not version or devicemapper_in(version))
-        seen = f"engine {version or 'not installed'}, {'a' if 'pool' in under else 'no'} thin pool"
-    elif driver == "btrfs":
+    if driver == "btrfs":
         wanted, fine, seen = "btrfs", filesystem == "btrfs", filesystem
     else:
         wanted, fine = (
@@ -69,17 +73,32 @@ def refuse_driver(host: str, driver: str, version: str, under: Sequence[str]) ->
         )
 
 
-def settings_for(params: Params, node: Node, nameservers: tuple[str, ...]) -> dict[str, Any]:
+def driver_for(requested: str, running: str, settings: str) -> str:
+    """Choose the storage driver. An engine that uses the containerd image store keeps it.
+
+    Switching stores would hide the engine's images and containers.
+
+    Args:
+        requested: The parameter ``storage_driver``.
+        running: The driver of the running engine; empty if the engine is stopped.
+        settings: Text of its daemon.json.
+    """
+    enabled = re.search(r'"containerd-snapshotter"\s*:\s*true', settings)
+    return _CONTAINERD_STORE if enabled or running == _CONTAINERD_STORE else requested
+
+
+def settings_for(params: Params, node: Node, nameservers: tuple[str, ...], driver: str = "") -> dict[str, Any]:
     """Build what daemon.json has to say on a node.
 
     Args:
         params: The parameters.
         node: The node.
         nameservers: Name servers the node itself uses; those on its loopback cannot be reached from a container.
+        driver: The result of :func:`driver_for`; by default the parameter ``storage_driver``.
     """
     upstream = [a for a in (params.dns_primary, params.dns_secondary) if a] or for_containers(nameservers)
     settings: dict[str, Any] = {
-        "storage-driver": params.storage_driver,
+        "storage-driver": driver or params.storage_driver,
         "dns": list(dict.fromkeys([node.private_address, *upstream])),
         "log-driver": "json-file",
         "log-opts": {"max-size": params.log_max_size, "max-file": str(params.log_max_files)},
@@ -89,12 +108,6 @@ def settings_for(params: Params, node: Node, nameservers: tuple[str, ...]) -> di
         "tlscert": f"{FOLDER}/cert.pem",
         "tlskey": f"{FOLDER}/key.pem",
     }
-    if params.storage_driver == "devicemapper":
-        settings["storage-opts"] = [
-            f"dm.thinpooldev={_POOL}",
-            "dm.use_deferred_removal=true",
-            "dm.use_deferred_deletion=true",
-        ]
     if params.dns_search_domain:
         settings["dns-search"] = [params.dns_search_domain]
     return settings
@@ -187,6 +200,8 @@ def merge_settings(host: str, existing: str, ours: Mapping[str, Any], started_wi
             **({"storage-opts": kept} if kept else {}),
         }
     merged = {**settings, **ours}
+    if ours.get("storage-driver") == _CONTAINERD_STORE:  # so that the choice can be read while the engine is stopped
+        merged["features"] = {**(settings.get("features") or {}), "containerd-snapshotter": True}
     merged["log-opts"] = (
         {**options, **ours["log-opts"]} if settings.get("log-driver") == ours["log-driver"] else ours["log-opts"]
     )

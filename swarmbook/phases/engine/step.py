@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 
-from swarmbook.access.commands import Script, sh
+from swarmbook.access.commands import Script, lines, sh
 from swarmbook.access.hosts import Host
 from swarmbook.access.node import Endpoint, Node
 from swarmbook.access.parcel import put_all
@@ -30,6 +30,7 @@ from swarmbook.phases.engine.restart import bring_up, does_not_start, restart
 from swarmbook.phases.engine.settings import (
     FOLDER,
     SETTINGS,
+    driver_for,
     drop_in_for,
     merge_settings,
     refuse_driver,
@@ -37,7 +38,8 @@ from swarmbook.phases.engine.settings import (
 )
 from swarmbook.phases.engine.undo import MISTAKEN, TAKE_BACK, VALIDATE, keep_undo
 from swarmbook.phases.support.autolock import refuse_key_to_worker, unlock_manager
-from swarmbook.phases.support.engine_data import MOUNT_POINT
+from swarmbook.phases.support.engine_data import MOUNT_POINT, require_supported_engine
+from swarmbook.phases.support.ownership import claim
 from swarmbook.phases.support.passing import run_with_packages
 from swarmbook.phases.support.systems import install_engine
 
@@ -115,12 +117,15 @@ class Configure(Step[Mapping[str, Engine], Wanted]):
         _refuse_swarm(node.name, engine)
         if engine.swarm is SwarmState.LOCKED:
             refuse_key_to_worker(params, node.name)
-        refuse_driver(node.name, params.storage_driver, engine.version, engine.under)
+        require_supported_engine(node.name, engine.version)
+        refuse_driver(node.name, params.storage_driver, engine.under)
+        driver = driver_for(params.storage_driver, engine.driver, engine.settings)
+        settings = settings_for(params, node, engine.nameservers, driver)
         release = engine.release or {"ID": "debian", "VERSION_CODENAME": "stable"}
         return Target(
             node,
             leaf,
-            merge_settings(node.name, engine.settings, settings_for(params, node, engine.nameservers), engine.options),
+            merge_settings(node.name, engine.settings, settings, engine.options),
             _drop_in(params, node, engine.start_line) if engine.start_line else None,
             () if engine.version else tuple(install_engine(node.name, release, params.docker_source)),
         )
@@ -144,6 +149,9 @@ class Configure(Step[Mapping[str, Engine], Wanted]):
         refuse_unknown([change for mine in hosts.values() for change in mine], _APPLY)
 
         def prepare(host: Host) -> None:
+            # Before the first change, so that 90 can undo a run that stopped at any point.
+            if not seen[host.name].drop_in:
+                host.run(lines(sh("set -e"), claim(book.cluster.name), _keep_record(seen[host.name])))
             for change in hosts[host.name]:
                 _APPLY[change.action](book, host, wanted, seen[host.name])
 
@@ -169,9 +177,10 @@ class Configure(Step[Mapping[str, Engine], Wanted]):
             boots = ", starts at boot" if engine.enabled else ""
             fine = engine.active and engine.enabled
             has = labels <= set(engine.labels)
+            driver = driver_for(params.storage_driver, engine.driver, engine.settings)
             rows += [
                 Check(name, "engine", "running, starts at boot", f"{state}{boots}", fine),
-                equal(name, "storage driver", params.storage_driver, engine.driver),
+                equal(name, "storage driver", driver, engine.driver),
                 Check(name, "labels", " ".join(sorted(labels)), " ".join(sorted(engine.labels)), has),
                 equal(
                     name,
@@ -208,8 +217,8 @@ configure = Configure()
 
 
 def _refuse_swarm(name: str, engine: Engine) -> None:
-    """Refuse an engine that the book has never set up and that is in a swarm already: that swarm belongs to its owner."""
-    if engine.drop_in or engine.swarm in (SwarmState.INACTIVE, SwarmState.NONE):
+    """Refuse to configure an engine that is in its owner's swarm, even if the engine is stopped."""
+    if engine.drop_in or (engine.swarm in (SwarmState.INACTIVE, SwarmState.NONE) and not engine.foreign_swarm):
         return
     raise ForeignData(
         f"the engine of {name} is in a swarm that the book has not formed; the engine was left alone",
@@ -275,8 +284,6 @@ def _put_certificate(book: Book, host: Host, wanted: Wanted, engine: Engine) -> 
 
 
 def _put_settings(book: Book, host: Host, wanted: Wanted, engine: Engine) -> None:
-    if not engine.drop_in:
-        host.run(_keep_record(engine))
     host.run(keep_undo())
     host.put(SETTINGS, wanted.targets[host.name].settings)
     # While it still runs on what was there before: an engine that only learns of a mistake at its start is down by then.
@@ -290,11 +297,12 @@ def _keep_record(engine: Engine) -> Script:
     was = EngineBefore.STOPPED if engine.version else EngineBefore.ABSENT
     return sh(
         """mkdir -p @{folder}
-held() { { find @{data}/containers @{data}/volumes -mindepth 1 -maxdepth 1 -type d; find @{data}/image -path '*/content/sha256/*'; } 2>/dev/null | head -n 1; }
+held() { { find @{data}/containers @{data}/volumes -mindepth 1 -maxdepth 1 -type d; find @{data}/image -path '*/content/sha256/*'; ls @{data}/swarm/certificates; } 2>/dev/null | head -n 1; }
 was=@{was}
 [ "$was" != @{stopped} ] || [ -z "$(held)" ] || was=@{kept}
 [ -e @{record} ] || { echo "$was" > @{record} && sync @{record}; }
-[ ! -e @{settings} ] || { cp -n @{settings} @{before} && sync @{before}; }""",
+[ ! -e @{settings} ] || [ -e @{before} ] || grep -qF @{ours} @{settings} || { cp @{settings} @{before} && sync @{before}; }""",
+        ours=f"{FOLDER}/",
         folder=_RECORD.rpartition("/")[0],
         data=MOUNT_POINT,
         was=EngineBefore.RUNNING if engine.active else was,

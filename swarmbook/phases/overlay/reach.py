@@ -6,7 +6,7 @@ import contextlib
 import time
 from collections.abc import Callable, Mapping
 
-from swarmbook.base.errors import OutOfOrder, WaitTimeout
+from swarmbook.base.errors import CheckFailed, OutOfOrder, WaitTimeout
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
@@ -49,6 +49,16 @@ def reach(book: Book) -> CheckTable:
             next="swarmbook run PARAMS --from 06; if its notebook has no such step, swarmbook init --diff shows what your copy lacks",
         )
     seen = _until_decided(book, lambda: standing(book, found.name, engine), found.mtu)
+    if found.encrypted and (blocked := [pair for pair, carried in seen.items() if not carried.small]):
+        raise CheckFailed(
+            "the encrypted overlay carries no traffic between some nodes",
+            where=found.name,
+            wanted="ESP (IP protocol 50) allowed between all nodes",
+            seen="; ".join(f"{source} does not reach {target}" for source, target in blocked[:10]),
+            next="allow IP protocol 50 in the hosts' firewalls and in any security group, then: swarmbook run PARAMS --from 06. "
+            f"Before a database is deployed, you can instead set overlay_encrypted: never and remove the network: "
+            f"swarmbook ssh {manager} docker stack rm {anchor_stack(found.name)}; swarmbook ssh {manager} docker network rm {found.name}",
+        )
     return CheckTable(
         equal(
             source,

@@ -18,8 +18,9 @@ from swarmbook.book.step import Step
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
+from swarmbook.phases.overlay.places import anchor_stack
 from swarmbook.phases.support import stack
-from swarmbook.phases.support.esp import HAS_ESP
+from swarmbook.phases.support.esp import HAS_ESP, incompatible_engines
 from swarmbook.phases.support.preconditions import ask_with_leader, require_swarm
 
 __all__ = ["Network", "Overlay", "create", "find_network"]
@@ -61,12 +62,14 @@ class Overlay:
         mtu: Per node, the MTU of the interface that carries its private address, bytes.
         network: The network of the wanted name; None when there is none.
         esp: Per node, whether its kernel can encrypt an overlay.
+        engines: Per node, the version of its engine.
     """
 
     routes: Mapping[str, tuple[str, ...]]
     mtu: Mapping[str, int]
     network: Network | None = None
     esp: Mapping[str, bool] = field(default_factory=dict)
+    engines: Mapping[str, str] = field(default_factory=dict)
 
 
 _LINKS = sh("ip -j -4 route | as routes; ip -j -4 addr | as addresses; { @!{esp} && echo yes; } | as esp", esp=HAS_ESP)
@@ -142,12 +145,21 @@ class Create(Step[Overlay, Network]):
         routes = {name: found for name, (found, _, _) in seen.items()}
         mtu = {name: found for name, (_, found, _) in seen.items()}
         esp = {name: found for name, (_, _, found) in seen.items()}
-        return Overlay(routes, mtu, find_network(book, manager), esp)
+        engines = {node.name: node.engine for node in book.engine(manager).swarm_nodes() if node.name in seen}
+        return Overlay(routes, mtu, find_network(book, manager), esp, engines)
 
     def want(self, book: Book, seen: Overlay) -> Network:
         return wanted_network(book.params, seen)
 
     def plan(self, wanted: Network, seen: Overlay) -> list[Change]:
+        if wanted.encrypted and (conflict := incompatible_engines(seen.engines)):
+            raise WorldError(
+                "the nodes' engines cannot share an encrypted overlay",
+                where=wanted.name,
+                wanted="compatible Docker versions on all nodes",
+                seen=conflict,
+                next="install the same Docker version on all nodes, and run again",
+            )
         if seen.network is not None:
             if seen.network != wanted:
                 raise WorldError(
@@ -155,17 +167,18 @@ class Create(Step[Overlay, Network]):
                     where=wanted.name,
                     wanted=str(wanted),
                     seen=str(seen.network),
-                    next="choose another overlay_network or put the parameters back; a network cannot be changed "
-                    "while a database lives on it",
+                    next="a network cannot be changed: restore the parameters, or choose another overlay_network. If no database "
+                    f"uses it yet, remove it on a manager and run again: docker stack rm {anchor_stack(wanted.name)}; "
+                    f"docker network rm {wanted.name}",
                 )
             return []
         if wanted.encrypted and (lacking := [name for name, there in seen.esp.items() if not there]):
             raise WorldError(
                 f"no ESP in the kernel of {', '.join(lacking)}: an encrypted overlay would carry no packet there",
                 where=", ".join(lacking),
-                wanted="ESP with AES-GCM in every node's kernel",
-                seen="ip xfrm state add refuses it",
-                next="modprobe esp4, or a kernel that has it; or overlay_encrypted: auto",
+                wanted="ESP with AES-GCM, xt_policy and xt_bpf in every node's kernel",
+                seen="ip xfrm state add or iptables refuses it",
+                next="modprobe -a esp4 xt_policy xt_bpf, or a kernel that has it; or overlay_encrypted: auto",
             )
         subnet = ipaddress.ip_network(wanted.subnet)
         for name, routes in seen.routes.items():

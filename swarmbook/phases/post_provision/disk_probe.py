@@ -48,7 +48,6 @@ class Disk:
         shared: A volume group on it that lies on other disks, too.
         others: The disks that were looked through when none was named, in words.
         under: What lies under the mount point now: file system and source.
-        engine: Version of the engine that is installed or would be; asked for a layout only that depends on it.
         absent: What the node says of a disk that was named and is not there.
     """
 
@@ -70,7 +69,6 @@ class Disk:
     shared: str = ""
     others: tuple[str, ...] = ()
     under: str = ""
-    engine: str = ""
     absent: str = ""
 
 
@@ -81,11 +79,6 @@ _KERNEL = """modules=/lib/modules/$(uname -r)
 loads() { [ -d "$modules" ] && modprobe -n -q "$1" 2>/dev/null; }
 { for fs in btrfs xfs; do { grep -qw $fs /proc/filesystems || [ ! -d "$modules" ] || loads $fs; } && echo $fs; done
 if ! systemd-detect-virt -cq && { grep -qw device-mapper /proc/misc || loads dm_mod; }; then echo dm; { [ -d /sys/module/dm_thin_pool ] || loads dm_thin_pool; } && echo thin; fi; } | as kernel"""
-
-# What is installed, else what apt or dnf would install.
-_ENGINE = """version=$(dockerd --version 2>/dev/null | sed -n 's/^Docker version \\([^,]*\\),.*/\\1/p')
-[ -n "$version" ] || version=$(apt-cache policy @{package} 2>/dev/null | sed -n 's/^  Candidate: //p' | grep -v none)
-echo "$version" | as engine"""
 
 _DISKS = """PATH=$PATH:/usr/sbin:/sbin; at=@{at}
 found=$(lsblk -J -b -p -o NAME,KNAME,TYPE,SIZE,RO,RM,MOUNTPOINT @!{only} 2>/dev/null)
@@ -110,16 +103,15 @@ cat @{guard} 2>/dev/null | as guard
 { mountpoint -q $at || ls -A $at 2>/dev/null | head -n 1; } | as occupied"""
 
 
-def second_disk(device: str, engine: str = "") -> Probe[Disk]:
+def second_disk(device: str) -> Probe[Disk]:
     """Look for a node's second disk, and what is on it.
 
     Args:
         device: The disk; empty to look for it: one that carries a layout of ours, or the only empty one.
-        engine: Name of the engine's package, where its version matters.
     """
     only = sh('"$(readlink -f @{device})"', device=device) if device else sh("-e 1,2,7,11")
     disks = sh(_DISKS, at=MOUNT_POINT, only=only, device=device or "/dev/null", guard=GUARD_FILE)
-    script = lines(sh(_KERNEL), disks, *([sh(_ENGINE, package=engine)] if engine else []))
+    script = lines(sh(_KERNEL), disks)
     return Probe(script, lambda facts: read_disk(facts, device))
 
 
@@ -160,7 +152,6 @@ def read_disk(facts: Facts, device: str) -> Disk:
         occupied=any(sections["occupied"]),
         under=line(" ".join(sections["under"])),
         guard="\n".join(sections["guard"]).strip() == layouts.GUARD.strip(),
-        engine=word(" ".join(sections.get("engine", [])).strip()),
         absent=line("; ".join(each for each in sections.get("absent", []) if each)),
     )
     # udev writes what a disk's model says into names of links: one that we could not name in a command is passed over.

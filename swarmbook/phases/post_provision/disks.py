@@ -10,7 +10,7 @@ from swarmbook.access.commands import Script
 from swarmbook.access.hosts import Host
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, WaitTimeout, WorldError
-from swarmbook.base.wait import wait_for
+from swarmbook.base.wait import scaled, wait_for
 from swarmbook.base.words import gib
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
@@ -20,9 +20,8 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.phases.post_provision import layouts
 from swarmbook.phases.post_provision.disk_probe import Disk, second_disk
-from swarmbook.phases.post_provision.layouts import LAYOUTS, PHYSICAL, POOL, Layout
-from swarmbook.phases.support.engine_data import MOUNT_POINT, devicemapper_in
-from swarmbook.phases.support.systems import ENGINE_PACKAGES
+from swarmbook.phases.post_provision.layouts import LAYOUTS, PHYSICAL, Layout
+from swarmbook.phases.support.engine_data import MOUNT_POINT
 from swarmbook.show.changes import layers_in_words
 
 __all__ = ["COMMANDS", "Target", "Wanted", "lay_out", "wanted_disks"]
@@ -77,15 +76,13 @@ class LayOut(Step[Mapping[str, Disk], Wanted]):
 
     def observe(self, book: Book) -> Mapping[str, Disk]:
         named = _named(book)
-        # The engine's version costs a question, and only one layout depends on it.
-        engine = ENGINE_PACKAGES[book.params.docker_source] if book.params.storage_layout == "lvm-thin" else ""
         if book.params.storage_layout == "existing":  # nothing is looked for where nothing is touched
 
             def left_alone(host: Host) -> Disk:
                 return replace(host.ask(second_disk(named[host.name] or "/dev/null")), device="")
 
             return book.fleet.each(left_alone)
-        return book.fleet.each(lambda host: _named_disk(host, named[host.name], engine))
+        return book.fleet.each(lambda host: _named_disk(host, named[host.name]))
 
     def want(self, book: Book, seen: Mapping[str, Disk]) -> Wanted:
         return wanted_disks(book.params, seen)
@@ -264,16 +261,16 @@ def _fstab(layout: Layout) -> str:
     return layouts.fstab_options(layout)
 
 
-def _named_disk(host: Host, device: str, engine: str) -> Disk:
+def _named_disk(host: Host, device: str) -> Disk:
     """Ask for a node's second disk; one that was named and is not there may only just be coming: a machine that has booted tells of its disks one after the other."""
     seen: list[Disk] = []
 
     def there() -> tuple[bool, str]:
-        seen.append(host.ask(second_disk(device, engine)))
+        seen.append(host.ask(second_disk(device)))
         return not device or bool(seen[-1].size), seen[-1].absent
 
     with contextlib.suppress(WaitTimeout):  # what is wrong, the plan says
-        wait_for(f"{device} of {host.name}", there, timeout_s=_SETTLE_S, where=host.name)
+        wait_for(f"{device} of {host.name}", there, timeout_s=scaled(_SETTLE_S, host.patience_s), where=host.name)
     return seen[-1]
 
 
@@ -341,14 +338,6 @@ def _can_carry(params: Params, name: str, disk: Disk, layout: Layout, bare: bool
             where=f"{name}: {disk.device}",
             wanted="a disk, or a loop device with partition scanning",
             next="storage_layout: btrfs, or losetup --partscan",
-        )
-    if POOL in layout.layers and disk.kernel is not None and not devicemapper_in(disk.engine):
-        raise WorldError(
-            f"lvm-thin is for engines that have the devicemapper driver, and that of {name} has none",
-            where=name,
-            wanted="Docker Engine before 25",
-            seen=disk.engine or "none that could be asked for; Docker's repository has newer ones",
-            next="storage_layout: lvm-xfs (and storage_driver: overlay2), or an older engine from the system: docker_source: system",
         )
 
 

@@ -17,12 +17,14 @@ from swarmbook.model.checks import Check, CheckTable
 from swarmbook.params import Params
 from swarmbook.params.kinds import near_name
 from swarmbook.phases.provision.links import try_links
+from swarmbook.phases.provision.netfilter import netfilter_problems
 from swarmbook.phases.provision.preflight_probe import RESOLVES_S, Facts, about_node
 from swarmbook.phases.provision.tried import Heard
+from swarmbook.phases.support.engine_data import OLDEST_ENGINE, engine_too_old
 from swarmbook.phases.support.outside import outside_checks
 from swarmbook.phases.support.passing import await_start
 from swarmbook.phases.support.ports import Port, Users, wanted_ports
-from swarmbook.phases.support.systems import family_of
+from swarmbook.phases.support.systems import family_of, lacks_engine_package
 
 __all__ = ["judge", "preflight"]
 
@@ -71,17 +73,73 @@ def judge(params: Params, nodes: Sequence[Node], seen: Mapping[str, Facts], hear
     rows = []
     for node in nodes:
         rows += _alone(node, seen[node.name])
+        rows += _platform(params, node, seen[node.name], seen[nodes[0].name].architecture)
         rows += _among(node, nodes, seen)
         rows += _ports(params, node, seen[node.name])
-        rows += _links(
-            params, node, nodes, heard[node.name], {other.name for other in nodes if _shut_out(node, seen[other.name])}
-        )
+        later = {
+            other.name
+            for other in nodes
+            if _shut_out(params, node, seen[other.name], heard[node.name].closed.get(other.name))
+        }
+        rows += _links(params, node, nodes, heard[node.name], later)
     return rows
 
 
-def _shut_out(node: Node, other: Facts) -> bool:
-    """Tell whether a wall of ours stands on another node and does not know this one yet; 03 tells it before it joins."""
+def _shut_out(params: Params, node: Node, other: Facts, closed: Sequence[Port] | None) -> bool:
+    """Tell whether another node's firewall blocks this node until 03 admits it: ours, or a ufw or firewalld that 03 configures."""
+    if other.host_firewall and closed and params.walled():
+        return True
     return bool(other.admits) and node.private_address not in other.admits
+
+
+def _platform(params: Params, node: Node, facts: Facts, architecture: str) -> list[Check]:
+    """Check what would otherwise fail only after the disks are formatted."""
+    netfilter = netfilter_problems(facts.netfilter, firewall=params.walled())
+    engine, problem = _engine(params, facts)
+    return [
+        _row(
+            node,
+            "packet filtering",
+            "supported by the kernel",
+            "not supported" if netfilter else "nothing is known to be missing",
+            not netfilter,
+            "; ".join(netfilter),
+        ),
+        _row(node, "Docker version", f"{OLDEST_ENGINE} or later", engine, not problem, problem),
+        _row(
+            node,
+            "CPU architecture",
+            "the same on all nodes",
+            facts.architecture,
+            facts.architecture == architecture,
+            f"all nodes run the same images, so replace this host with an {architecture} host",
+        ),
+        _row(
+            node,
+            "cluster on this host",
+            f"none, or {params.cluster}",
+            facts.owner or "no record",
+            facts.owner in ("", params.cluster),
+            "use another host, or run swarmbook destroy with that cluster's parameters first",
+        ),
+    ]
+
+
+def _engine(params: Params, facts: Facts) -> tuple[str, str]:
+    """Describe the engine that the node has or would get, and say how to fix it if it is unsupported."""
+    if params.storage_driver == "devicemapper":
+        return (
+            f"Docker {OLDEST_ENGINE} removed the devicemapper driver",
+            "set storage_driver: overlay2 and storage_layout: lvm-xfs",
+        )
+    if facts.engine:
+        fix = "upgrade the engine, or remove its package and set docker_source: docker"
+        return facts.engine, fix if engine_too_old(facts.engine) else ""
+    if params.docker_source == "docker":
+        return "to be installed from Docker's repository", ""
+    if lacks_engine_package(facts.release, facts.candidate):
+        return facts.candidate or "the system has no such package", "set docker_source: docker"
+    return "to be installed from the system's packages", ""
 
 
 def _among_nodes(params: Params) -> list[Port]:
@@ -279,6 +337,7 @@ def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Heard, late
     }
     closed = {name: ", ".join(map(str, heard.closed[name])) for name in others if heard.closed.get(name)}
     split = [name for name in others if heard.full.get(name) is False]
+    for_containers = [port for port in wanted_ports(params) if Users.CONTAINERS in port.users]
     all_ports = len(_among_nodes(params)) * len(others)
     tried = sum(heard.tried.get(name, 0) for name in others)
     # What was not tried is not said to be reached.
@@ -289,7 +348,7 @@ def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Heard, late
     )
     if later:
         known = fine if others else "not tried"
-        fine = f"{known}; the wall of {', '.join(sorted(later))} lets it in when 03 has run"
+        fine = f"{known}; the firewall of {', '.join(sorted(later))} lets it in when 03 has run"
     rows = [
         _row(
             node,
@@ -297,7 +356,8 @@ def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Heard, late
             "reached",
             "not reached: " + "; ".join(f"{ports} of {name}" for name, ports in closed.items()) if closed else fine,
             not closed,
-            f"open them from {node.private_address} to {', '.join(others[name] for name in closed)}: the hosts' firewalls, or a security group",
+            f"open them from {node.private_address} to {', '.join(others[name] for name in closed)}: the hosts' firewalls, or a security group. "
+            f"A host's firewall must also allow {', '.join(map(str, for_containers))} from docker0 and docker_gwbridge",
             code=Code.PORTS_CLOSED,
         )
     ]

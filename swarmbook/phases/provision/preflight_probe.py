@@ -8,12 +8,17 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from swarmbook.access.commands import lines, sh
+from swarmbook.access.docker_types import docker_architecture
 from swarmbook.access.probe import Facts as Answer
 from swarmbook.access.probe import Probe, address, number, word
 from swarmbook.phases.provision.links import CLEAR
+from swarmbook.phases.provision.netfilter import NETFILTER
+from swarmbook.phases.support.engine_data import INSTALLED_VERSION, candidate_version
 from swarmbook.phases.support.esp import HAS_ESP
+from swarmbook.phases.support.host_firewall import ACTIVE
+from swarmbook.phases.support.ownership import OWNER
 from swarmbook.phases.support.passing import USERS_OF_PACKAGES, USERS_SCRIPT
-from swarmbook.phases.support.systems import OS_RELEASE, read_os_release
+from swarmbook.phases.support.systems import ENGINE_PACKAGES, OS_RELEASE, read_os_release
 from swarmbook.phases.support.wall import ADMITS
 
 __all__ = ["RESOLVES_S", "Facts", "Listener", "about_node", "read_facts"]
@@ -42,6 +47,12 @@ loads() { [ -d "$modules" ] && modprobe -n -q "$1" 2>/dev/null; }
 { [ -e /proc/net/ip_vs ] || loads ip_vs; } && echo IPVS
 @!{esp} && echo ESP
 { grep -qw device-mapper /proc/misc || loads dm_mod; } && echo device-mapper; } | as kernel
+{ @!{netfilter}; } | as netfilter
+uname -m | as architecture
+@!{installed} | as engine
+{ command -v dockerd >/dev/null || @!{candidate}; } | as candidate
+@!{owner} | as owner
+@!{host_firewall} | as host_firewall
 ss -H -lntup | awk '{ print $1, $5, $7 }' | as listeners
 @!{admits} | as admits
 resolve() {
@@ -85,6 +96,12 @@ class Facts:
         packages: Who works with its package manager; empty where no one does.
         barred: Ports to which its SSH server forwards nothing, and what it says.
         admits: Addresses that a wall of ours on it takes for nodes; empty where none stands.
+        netfilter: Packet filtering features that its kernel lacks.
+        architecture: Its CPU architecture, by Docker's name.
+        engine: The version of its Docker Engine; empty if none is installed.
+        candidate: The version of the system's Docker package in its package lists; empty if unknown or installed.
+        owner: The cluster that it belongs to; empty if there is no record.
+        host_firewall: The active firewall manager, ufw or firewalld; empty if there is none.
     """
 
     release: Mapping[str, str] = field(default_factory=dict)
@@ -104,6 +121,12 @@ class Facts:
     packages: str = ""
     barred: tuple[tuple[int, str], ...] = ()
     admits: frozenset[str] = frozenset()
+    netfilter: frozenset[str] = frozenset()
+    architecture: str = ""
+    engine: str = ""
+    candidate: str = ""
+    owner: str = ""
+    host_firewall: str = ""
 
 
 def read_facts(said: Answer, began: float, ended: float) -> Facts:
@@ -148,6 +171,12 @@ def read_facts(said: Answer, began: float, ended: float) -> Facts:
         unanswered=tuple(sorted(word(name) for name, found in pairs("names") if found == "-")),
         packages=USERS_OF_PACKAGES.read(said),
         admits=frozenset(address(found) for found in said["admits"] if found),
+        netfilter=frozenset(word(line) for line in said["netfilter"]),
+        architecture=docker_architecture(word(one("architecture"))),
+        engine=word(one("engine")),
+        candidate=word(one("candidate")),
+        owner=word(one("owner")),
+        host_firewall=word(one("host_firewall")),
     )
 
 
@@ -174,6 +203,11 @@ def about_node(others: Sequence[str], clock: Callable[[], float] = time.time) ->
             esp=HAS_ESP,
             admits=ADMITS,
             clear=CLEAR,
+            netfilter=NETFILTER,
+            installed=INSTALLED_VERSION,
+            candidate=candidate_version(ENGINE_PACKAGES["system"]),
+            owner=OWNER,
+            host_firewall=ACTIVE,
             packages=USERS_SCRIPT,
         ),
         OS_RELEASE,

@@ -18,9 +18,10 @@ from swarmbook.phases.engine.restart import is_well, restart
 from swarmbook.phases.galera.ease import pulse_of
 from swarmbook.phases.rolling.gate import swarm_manager
 from swarmbook.phases.support.autolock import unlock_manager
+from swarmbook.phases.support.esp import incompatible_engines
 from swarmbook.phases.support.members import service_name
 from swarmbook.phases.support.passing import run_with_packages
-from swarmbook.phases.support.systems import OS_RELEASE, family_of, read_os_release
+from swarmbook.phases.support.systems import OS_RELEASE, Family, family_of, read_os_release
 
 __all__ = ["TURNS", "take_back"]
 
@@ -32,6 +33,13 @@ _BOOT: Probe[str] = Probe(
 _RELEASE: Probe[Mapping[str, str]] = Probe(OS_RELEASE, lambda facts: read_os_release(facts["os"]))
 _UP: Probe[bool] = Probe(
     sh("systemctl is-active -q docker.service && echo yes | as up || : | as up"), lambda facts: any(facts["up"])
+)
+#: Whether the swarm has an encrypted overlay; asked on a manager.
+_ENCRYPTED: Probe[bool] = Probe(
+    sh(
+        "docker network ls -q --filter driver=overlay | xargs -r docker network inspect -f '{{json .Options}}' | as options"
+    ),
+    lambda facts: any('"encrypted"' in options for options in facts["options"]),
 )
 
 
@@ -79,6 +87,9 @@ def renew_system(book: Book, name: str) -> None:
         name: The node.
     """
     host = book.fleet[name]
+    family = family_of(name, host.ask(_RELEASE, quiet=True))
+    run_with_packages(host, family.refresh, book.params.wait_timeout)
+    _refuse_incompatible_engine(book, host, family)
     ran = {task: status for task, status in host.ask(tasks, quiet=True).items() if is_well(status)}
     _availability(book, name, "drain")
     _wait(
@@ -88,10 +99,7 @@ def renew_system(book: Book, name: str) -> None:
         name,
         f"swarmbook ssh {name} docker ps",
     )
-    family = family_of(name, host.ask(_RELEASE, quiet=True))
-    run_with_packages(
-        host, sh("@!{refresh} && @!{upgrade}", refresh=family.refresh, upgrade=family.upgrade), book.params.wait_timeout
-    )
+    run_with_packages(host, family.upgrade, book.params.wait_timeout)
     _reboot(book, host)
     take_back(book, name)
 
@@ -101,6 +109,30 @@ def renew_system(book: Book, name: str) -> None:
         return not late, "; ".join(f"{task}: {now.get(task, 'not started')}" for task in late)
 
     _wait(book, f"the tasks on {name} run again", well, name, f"swarmbook ssh {name} docker ps -a")
+
+
+def _refuse_incompatible_engine(book: Book, host: Host, family: Family) -> None:
+    """Refuse an engine upgrade that would cut a node off from an encrypted overlay."""
+    upgrade = host.ask(
+        Probe(
+            sh("{ @!{ask}; } | as version", ask=family.engine_upgrade),
+            lambda facts: word("".join(facts["version"][:1])),
+        )
+    )
+    if not upgrade:
+        return
+    manager = swarm_manager(book, host.name)
+    versions = {node.name: node.engine for node in book.engine(manager).swarm_nodes() if node.name in book.params.nodes}
+    conflict = incompatible_engines({**versions, host.name: upgrade})
+    if conflict and not incompatible_engines(versions) and book.fleet[manager].ask(_ENCRYPTED):
+        raise WorldError(
+            f"upgrading Docker on {host.name} alone would cut it off from the encrypted overlay; the node was not changed",
+            where=host.name,
+            wanted="compatible Docker versions on all nodes during the upgrade",
+            seen=conflict,
+            next="hold the engine's package on every node (apt-mark hold, or dnf versionlock) and run again. "
+            "Upgrade Docker on all nodes together, during planned downtime",
+        )
 
 
 def take_back(book: Book, name: str) -> None:

@@ -215,7 +215,9 @@ class _Leaving:
 
     def _leave_swarm(self, name: str) -> None:
         host = self._whole.fleet[name]
-        if host.ask(LOCAL, quiet=True).state is SwarmState.ACTIVE:
+        local = host.ask(LOCAL, quiet=True)
+        # A node with a different ID has joined another swarm, which is not ours to change.
+        if local.state is SwarmState.ACTIVE and local.id == self._seen.swarm[name].id:
             host.run(sh("docker swarm leave >/dev/null"), timeout_s=self._params.wait_timeout)
 
     def _forget(self, id: str) -> None:

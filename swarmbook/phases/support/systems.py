@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from swarmbook.access.commands import Script, lines, sh
 from swarmbook.base.errors import WorldError
 from swarmbook.phases.support.added import noted, noted_file
+from swarmbook.phases.support.engine_data import candidate_version, engine_too_old
 
 __all__ = [
     "ENGINE_OF_OURS",
@@ -19,6 +20,7 @@ __all__ = [
     "Family",
     "family_of",
     "install_engine",
+    "lacks_engine_package",
     "read_os_release",
 ]
 
@@ -46,6 +48,7 @@ class Family:
         refresh: Fetches the lists of packages.
         updates: Prints how many updates wait.
         upgrade: Does them.
+        engine_upgrade: Prints the version that :attr:`upgrade` would give the engine; nothing if it stays.
         install: Installs ``"$@"``.
         lists: A file that is as old as the lists of packages.
     """
@@ -57,6 +60,7 @@ class Family:
     refresh: Script
     updates: Script
     upgrade: Script
+    engine_upgrade: Script
     install: Script
     lists: str
 
@@ -96,8 +100,13 @@ FAMILIES: Mapping[str, Family] = {
         installed="dpkg-query -W -f '${Package} ${db:Status-Status}\\n' -- @{packages} 2>/dev/null | sed -n 's/ installed$//p'",
         versions="dpkg-query -W -f '${db:Status-Status} ${Package} ${Version}\\n' -- @{packages} 2>/dev/null | sed -n 's/^installed //p'",
         refresh=sh("DEBIAN_FRONTEND=noninteractive apt-get update -qq >/dev/null"),
-        updates=sh("apt-get -s upgrade | grep -c '^Inst'"),
-        upgrade=sh("DEBIAN_FRONTEND=noninteractive apt-get upgrade -y -q"),
+        updates=sh("apt-get -s upgrade --with-new-pkgs | grep -c '^Inst'"),
+        # A new kernel is a new package. Without the dpkg options, an edited configuration file aborts the upgrade.
+        upgrade=sh(
+            "DEBIAN_FRONTEND=noninteractive apt-get upgrade -y -q --with-new-pkgs "
+            "-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold"
+        ),
+        engine_upgrade=sh("apt-get -s upgrade --with-new-pkgs | awk '/^Inst docker(.io|-ce) / { print substr($4, 2) }'"),
         install=sh('DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends -- "$@"'),
         lists="/var/lib/apt/lists",
     ),
@@ -112,6 +121,7 @@ FAMILIES: Mapping[str, Family] = {
         refresh=sh("dnf -q makecache"),
         updates=sh("dnf -q -C list --upgrades 2>/dev/null | grep -c '^[^ ]*\\.[^ ]* '"),
         upgrade=sh("dnf -q -y upgrade"),
+        engine_upgrade=sh("dnf -q -C list --upgrades docker-ce 2>/dev/null | awk '/^docker-ce[.]/ { print $2 }'"),
         install=sh('dnf -q -y install --setopt=install_weak_deps=False -- "$@"'),
         lists="/var/cache/dnf",
     ),
@@ -170,6 +180,23 @@ _HOME = "https://download.docker.com/linux"
 _KEYS = {"debian": "9DC858229FC7DD38854AE2D88D81803C0EBFCD88", "rhel": "060A61C51B558A7F742B77AAC52FEB6B621E9F35"}
 
 
+def lacks_engine_package(system: Mapping[str, str], candidate: str = "") -> bool:
+    """Tell whether a system is known to have no package of a supported engine.
+
+    Args:
+        system: Its os-release.
+        candidate: The version in its package lists. The lists of a new machine may be empty, and Ubuntu's may predate the update
+            that brought a newer engine.
+    """
+    id = system.get("ID", "")
+    names = [id, *system.get("ID_LIKE", "").split()]
+    if any(_KIN.get(name) == "rhel" for name in names):
+        return True
+    if candidate and "ubuntu" not in names:
+        return engine_too_old(candidate)
+    return (id, system.get("VERSION_ID")) == ("debian", "12")
+
+
 def install_engine(host: str, system: Mapping[str, str], source: str) -> list[Script]:
     """List the commands that install the engine.
 
@@ -192,7 +219,7 @@ def install_engine(host: str, system: Mapping[str, str], source: str) -> list[Sc
                 next="docker_source: docker in the parameters, for Docker's own repository",
             )
         # Debian 13 has the client in a package of its own.
-        client = sh("$(apt-cache show docker-cli >/dev/null 2>&1 && echo docker-cli)")
+        client = sh("$(@!{candidate} | grep -q . && echo docker-cli)", candidate=candidate_version("docker-cli"))
         return [family.install_command([ENGINE_PACKAGES["system"], "iptables"], client)]
     packages = [ENGINE_PACKAGES["docker"], "docker-ce-cli", "containerd.io"]
     if family.name == "rhel":

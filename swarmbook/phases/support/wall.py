@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from swarmbook.access.commands import sh
 from swarmbook.access.probe import Facts, Probe, address, line, network, number
+from swarmbook.phases.support.host_firewall import HOST_FIREWALL, HostFirewall, read_host_firewall
 from swarmbook.phases.support.ports import Port, Users
 
 __all__ = [
@@ -173,6 +174,7 @@ class Wall:
         trouble: Why the kernel's tables cannot be listed; empty where they can, or where ``nft`` is missing.
         tool: Whether ``nft`` is there.
         databases: By its published port, the networks of a database's clients: several may share a swarm, each with parameters of its own.
+        host_firewall: The node's own firewall.
     """
 
     rules: str = ""
@@ -184,6 +186,7 @@ class Wall:
     trouble: str = ""
     tool: bool = True
     databases: Mapping[int, tuple[str, ...]] = field(default_factory=dict)
+    host_firewall: HostFirewall = field(default_factory=HostFirewall)
 
     @property
     def there(self) -> bool:
@@ -210,6 +213,7 @@ def _read(facts: Facts) -> Wall:
         trouble=line(" ".join(facts["trouble"])),
         tool=any(facts["tool"]),
         databases=dict(_database(found) for found in facts["databases"] if found),
+        host_firewall=read_host_firewall(facts),
     )
 
 
@@ -229,8 +233,10 @@ cat @{loaded} 2>/dev/null | as confirmed
 sed -n 's/^# database //p' @{rules} 2>/dev/null | as databases
 { systemctl is-enabled -q @{unit} 2>/dev/null && echo yes; } | as boots
 ls -d @{files} 2>/dev/null | as files
+@!{host_firewall}
 @!{admits} | as admits
 true""",
+        host_firewall=HOST_FIREWALL,
         table=TABLE,
         listed=LISTED,
         admits=ADMITS,

@@ -11,6 +11,7 @@ from swarmbook.access.commands import sh
 from swarmbook.access.docker_types import SwarmNode
 from swarmbook.access.probe import Facts, Probe, line, network, node_id, word
 from swarmbook.model.health import SwarmState
+from swarmbook.phases.support.ownership import IN_FOREIGN_SWARM
 
 __all__ = ["LISTING", "LOCAL", "NOT_INSTALLED", "Local"]
 
@@ -32,6 +33,7 @@ class Local:
         routes: Networks that it has routes to.
         answers: Whether an engine answered at all.
         silence: How its engine is where it does not answer: ``stopped``, ``not installed``, or what systemd says.
+        foreign: Whether its swarm is one that swarmbook did not create.
     """
 
     state: SwarmState = SwarmState.INACTIVE
@@ -44,6 +46,7 @@ class Local:
     routes: tuple[str, ...] = ()
     answers: bool = True
     silence: str = ""
+    foreign: bool = False
 
 
 def _silence(unit: Sequence[str]) -> str:
@@ -72,6 +75,7 @@ def _local(facts: Facts) -> Local:
         int((spec.get("Dispatcher") or {}).get("HeartbeatPeriod") or 0) / 1e9,
         line(str(swarm.get("Error") or "")),
         tuple(network(route) for route in facts["routes"] if "/" in route),
+        foreign=any(facts.get("foreign", ())),
     )
 
 
@@ -80,7 +84,9 @@ LOCAL: Probe[Local] = Probe(
     sh(
         "docker info --format '{{json .Swarm}}' 2>&1 | as swarm; "
         "systemctl show -p LoadState -p ActiveState docker.service 2>/dev/null | as unit; "
-        "ip -4 -o route show scope link | cut -d' ' -f1 | as routes"
+        "{ @!{foreign} && echo yes; } | as foreign; "
+        "ip -4 -o route show scope link | cut -d' ' -f1 | as routes",
+        foreign=IN_FOREIGN_SWARM,
     ),
     _local,
 )

@@ -10,7 +10,8 @@ from dataclasses import replace
 
 from swarmbook.access.commands import Script, lines, sh
 from swarmbook.base.activity import doing
-from swarmbook.base.errors import EngineUnavailable, UsageError, WaitTimeout, WorldError
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import EngineUnavailable, ForeignData, UsageError, WaitTimeout, WorldError
 from swarmbook.base.secrets import register
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -22,6 +23,7 @@ from swarmbook.model.health import Role
 from swarmbook.params import Params
 from swarmbook.phases.support.autolock import lock
 from swarmbook.phases.support.join_tokens import NEW_JOIN_TOKENS
+from swarmbook.phases.support.ownership import record_new_swarm, record_swarm
 from swarmbook.phases.swarm.probe import LOCAL, Local
 from swarmbook.phases.swarm.state import Swarm, gone, late, observe
 from swarmbook.phases.swarm.verify import swarm_checks
@@ -82,6 +84,8 @@ class Form(Step[Swarm, Params]):
                     next="swarmbook scale PARAMS, which demotes it, after its Consul server has left raft; or set swarm_managers as it was",
                 )
             if node.labels.get("name") != name:
+                if seen.local[name].foreign:
+                    raise _not_ours(name)
                 changes.append(label)
             if _LEFT_OUT in node.labels:
                 changes.append(Change(name, Action.TAKE_BACK, (node.id,)))
@@ -103,7 +107,7 @@ class Form(Step[Swarm, Params]):
         with Todo(changes) as todo:
             new = []
             for change in todo.take(Action.INIT_SWARM):
-                book.fleet[change.host].run(_init(address[change.host], wanted.swarm_address_pool))
+                book.fleet[change.host].run(record_new_swarm(_init(address[change.host], wanted.swarm_address_pool)))
                 new.append(change.host)
             leader = _leader(wanted, seen)
             forgotten = [_forget(change) for change in todo.take(Action.FORGET)]
@@ -111,6 +115,8 @@ class Form(Step[Swarm, Params]):
                 book.fleet[leader].run(lines(sh("set -e"), *forgotten))
             joins = todo.take(Action.JOIN_SWARM)
             if joins:
+                record = record_swarm(seen.id or book.fleet[leader].ask(LOCAL).swarm)
+                book.fleet.each(lambda host: host.run(record), [change.host for change in joins])
                 _join_all(book, joins, address, leader)
                 book.fleet[leader].run(NEW_JOIN_TOKENS)
                 new += [change.host for change in joins]
@@ -173,6 +179,18 @@ class Form(Step[Swarm, Params]):
 
 
 form = Form()
+
+
+def _not_ours(name: str) -> ForeignData:
+    return ForeignData(
+        f"{name} is in a swarm that swarmbook did not create; the swarm was not changed",
+        where=name,
+        wanted=f"no swarm, or a swarm in which the node has the label name={name}",
+        seen="a swarm without that label",
+        next=f"to leave that swarm: swarmbook ssh {name} docker swarm leave --force; to dedicate it to this cluster, "
+        f"run on a manager: docker node update --label-add name={name} {name}",
+        code=Code.ENGINE_IN_A_SWARM,
+    )
 
 
 def _refuse_overlap(params: Params, seen: Swarm) -> None:

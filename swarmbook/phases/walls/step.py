@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from swarmbook.access.commands import Script
 from swarmbook.access.node import Node
 from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.book.book import Book
@@ -13,6 +14,7 @@ from swarmbook.book.step import Step
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
+from swarmbook.phases.support.host_firewall import add_rules, remove_rules, required_rules
 from swarmbook.phases.support.ports import SERVED, Port, Users, wanted_ports
 from swarmbook.phases.support.wall import FILES, TABLE, WALL, Wall, rules_for, sum_of
 from swarmbook.phases.walls.work import confirm_all, pull_down, put_up, still_reached, take_back, unanswered
@@ -29,12 +31,14 @@ class Wanted:
         ports: The cluster's ports.
         clients: Networks whose hosts may use a port that is for clients, by its number.
         rules: Of each node.
+        host_rules: The rules that each node's own firewall needs.
     """
 
     on: bool
     ports: tuple[Port, ...]
     clients: Mapping[int, tuple[str, ...]] = field(default_factory=dict)
     rules: Mapping[str, str] = field(default_factory=dict)
+    host_rules: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
     def things(self) -> tuple[str, ...]:
         """List each port, and for whom it is."""
@@ -65,7 +69,17 @@ def wanted_walls(params: Params, nodes: Sequence[Node], seen: Mapping[str, Wall]
     clients = dict(sorted({**others, **mine}.items()))
     addresses, near = [node.private_address for node in nodes], sorted({node.near for node in nodes if node.near})
     rules = {node.name: rules_for(node.private_address, addresses, near, clients, ports) for node in nodes}
-    return Wanted(params.walled(), tuple(ports), clients, rules)
+    host_rules = {
+        node.name: required_rules(
+            seen[node.name].host_firewall,
+            node.private_address,
+            [address for address in (*addresses, *near) if address != node.private_address],
+            ports,
+        )
+        for node in nodes
+        if node.name in seen
+    }
+    return Wanted(params.walled(), tuple(ports), clients, rules, host_rules)
 
 
 class Build(Step[Mapping[str, Wall], Wanted]):
@@ -95,12 +109,21 @@ class Build(Step[Mapping[str, Wall], Wanted]):
             if why := _differs(wanted.rules[host], wall):
                 because = "" if not wall.there else why
                 changes.append(Change(host, Action.WALL, wanted.things(), because=because))
+            required = wanted.host_rules.get(host, ())
+            if missing := wall.host_firewall.missing(required):
+                changes.append(Change(host, Action.OPEN_PORTS, tuple(missing)))
+            if stale := [
+                rule for rule in wall.host_firewall.ours if wall.host_firewall.manager and rule not in required
+            ]:
+                changes.append(Change(host, Action.CLOSE_PORTS, tuple(stale)))
         return changes
 
     def apply(self, book: Book, wanted: Wanted, seen: Mapping[str, Wall], changes: list[Change]) -> None:
         with Todo(changes) as todo:
             book.fleet.each(pull_down, [change.host for change in todo.take(Action.REMOVE_WALL)])
             names = [change.host for change in todo.take(Action.WALL)]
+            for action, script in ((Action.OPEN_PORTS, add_rules), (Action.CLOSE_PORTS, remove_rules)):
+                _run_each(book, {change.host: script(change.things) for change in todo.take(action)})
         if not names:
             return
         before = unanswered(book, wanted.ports)
@@ -121,6 +144,9 @@ class Build(Step[Mapping[str, Wall], Wanted]):
             rows.append(
                 Check(host, "wall", "loaded, unchanged, and at boot", why or "loaded, unchanged, and at boot", not why)
             )
+            if manager := wall.host_firewall.manager:
+                missing = wall.host_firewall.missing(wanted.host_rules[host])
+                rows.append(equal(host, f"rules missing in {manager}", "none", "; ".join(missing) or "none"))
             audiences: dict[str, list[str]] = {}
             for port in wanted.ports:
                 audiences.setdefault(wanted.whom(port), []).append(str(port))
@@ -135,6 +161,10 @@ class Build(Step[Mapping[str, Wall], Wanted]):
 
 
 build = Build()
+
+
+def _run_each(book: Book, scripts: Mapping[str, Script]) -> None:
+    book.fleet.each(lambda host: host.run(scripts[host.name]), scripts)
 
 
 def _can_stand(host: str, wall: Wall) -> None:

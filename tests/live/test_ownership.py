@@ -1,0 +1,71 @@
+"""``destroy`` removes only what swarmbook created, wherever the run stopped."""
+
+import pytest
+
+from .conftest import free_ports
+
+SETTINGS = '{"max-concurrent-downloads": 7}'
+#: The owner's stack has the same name as one of ours.
+OWNERS_SWARM = """docker swarm init --advertise-addr eth0 > /dev/null
+echo secret | docker secret create theirs -
+docker service create -d --no-resolve-image --replicas 0 --name consul_web --label com.docker.stack.namespace=consul localhost:1/web
+docker volume create --label com.docker.stack.namespace=consul consul_data"""
+OWNERS_THINGS = """docker info -f '{{.Swarm.LocalNodeState}} {{.Swarm.Cluster.ID}}'
+docker service ls -q; docker secret ls -q; docker volume ls -q"""
+
+
+@pytest.fixture(scope="module")
+def lab(make_lab):
+    (port,) = free_ports(1)
+    lab = make_lab(
+        ["h1"],
+        provider="generic",
+        hosts=[f"h1=deploy@127.0.0.1:{port}"],
+        ssh_key_file="hosts/id_ed25519",
+        storage_layout="existing",
+        swarm_managers=1,
+    )
+    lab.swarmbook("lab-hosts", lab.file()).expect(0)
+    lab.host("h1").sh(
+        "mkdir -p /lab/docker /var/lib/docker /etc/docker && mount --bind /lab/docker /var/lib/docker && "
+        f"echo '{SETTINGS}' > /etc/docker/daemon.json && systemctl start docker"
+    )
+    return lab
+
+
+def test_the_owners_swarm_survives_a_destroy_after_the_preflight_refused(lab):
+    host = lab.host("h1")
+    host.sh(OWNERS_SWARM)
+    before = host.sh(OWNERS_THINGS)
+    assert before.startswith("active ") and before.endswith("consul_data")
+    lab.book("run").refused(1, "swarmbook explain port-held")
+    lab.book("destroy", "--yes").expect(0)
+    assert lab.summary()["changes"] == 0
+    assert (host.sh(OWNERS_THINGS), host.sh("cat /etc/docker/daemon.json")) == (before, SETTINGS)
+    host.sh("docker swarm leave --force")
+
+
+def test_a_host_of_another_cluster_is_refused_and_left_alone(lab):
+    lab.book("run", "--to", "03").expect(0)
+    other = f"{lab.name}-other"
+    lab.book("run", cluster=other).refused(1, "cluster on this host", lab.name)
+    lab.book("destroy", "--yes", cluster=other).expect(0)
+    assert lab.host("h1").sh("docker info -f '{{.Swarm.LocalNodeState}}'") == "active"
+
+
+def test_a_swarm_that_the_owner_formed_in_place_of_ours_survives(lab):
+    host = lab.host("h1")
+    host.sh(f"docker swarm leave --force\n{OWNERS_SWARM}")
+    before = host.sh(OWNERS_THINGS)
+    lab.book("run", "--only", "03").refused(3, "swarmbook explain engine-in-a-swarm")
+    lab.book("destroy", "--yes").expect(0)
+    assert host.sh("ls -d /etc/swarmbook /etc/docker/swarmbook 2>/dev/null; cat /etc/docker/daemon.json") == SETTINGS
+    assert host.sh(OWNERS_THINGS) == before
+
+
+def test_the_owners_settings_survive_a_destroy_that_was_interrupted(lab):
+    """The settings were restored already, and only the record is left."""
+    host = lab.host("h1")
+    host.sh("mkdir /etc/swarmbook && echo running > /etc/swarmbook/engine-before")
+    lab.book("destroy", "--yes").expect(0)
+    assert host.sh("ls -d /etc/swarmbook 2>/dev/null; cat /etc/docker/daemon.json") == SETTINGS
