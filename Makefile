@@ -61,7 +61,7 @@ test: $(DEV) ## run the unit tests, then build a temporary lab cluster (up to 10
 .PHONY: test-live
 test-live: $(DEV) $(BOOK) ## run the main live tests on labs, disks and a browser (20 minutes or more; requires root)
 	@tools/needs.sh root restic ssh sshd ps docker mmdebstrap linux.uml mkfs.ext4 cc chromium
-	@$(PYTEST) -n $(AT_ONCE) --dist loadfile -m 'not long' tests/live --ignore=tests/live/test_main_job.py --durations=20
+	@$(PYTEST) -n $(AT_ONCE) --dist loadfile -m 'not (long or systems or vm)' tests/live --ignore=tests/live/test_main_job.py --durations=20
 
 .PHONY: test-long
 test-long: $(DEV) $(BOOK) ## run the remaining live tests (over 2 hours; requires root)
@@ -70,8 +70,18 @@ test-long: $(DEV) $(BOOK) ## run the remaining live tests (over 2 hours; require
 	@# Alone: its two clusters beside a third bring two cores to load 100, and no writer answers in time.
 	@$(PYTEST) tests/live/test_standby.py
 
+.PHONY: test-systems
+test-systems: $(DEV) ## build a cluster on each supported node system, and check the refusals (requires root)
+	@tools/needs.sh root ssh docker mmdebstrap
+	@$(PYTEST) -n $(AT_ONCE) -m systems tests/live --durations=0
+
+.PHONY: test-vm
+test-vm: $(DEV) ## build, reboot, power off and destroy a cluster on three virtual machines (requires root)
+	@tools/needs.sh root ssh docker mmdebstrap mkfs.ext4 patchelf ip cc
+	@$(PYTEST) -x tests/live/test_vm.py --durations=0
+
 .PHONY: test-all
-test-all: test test-live test-long ## run test, test-live and test-long
+test-all: test test-live test-long test-systems test-vm ## run all tests
 
 .PHONY: pythons
 pythons: ## run the unit tests on every supported Python version that is installed

@@ -18,6 +18,8 @@ package() {
         chromium) echo chromium ;;               # a reader of the notebooks
         docker) echo docker.io ;;                # its client; the lab starts the engine
         ps) echo procps ;;
+        ip) echo iproute2 ;;
+        patchelf) echo patchelf ;;               # runs Debian 13's User-Mode Linux kernel on another release
         systemd-analyze) echo systemd ;;         # reads the units that are written; runs nothing
         sysbench | mydumper) echo "$1" ;;        # third-party clients of the endpoint
         npm) echo npm ;;                         # installs a third-party client, and the terminal player of the site

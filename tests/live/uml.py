@@ -92,7 +92,7 @@ def lacking() -> str:
 _WANTED = {"linux.uml": "user-mode-linux", "mmdebstrap": "mmdebstrap", "mkfs.ext4": "e2fsprogs", "cc": "gcc"}
 
 
-def _all_registers(folder: Path) -> dict[str, str]:
+def all_registers(folder: Path) -> dict[str, str]:
     """What linux.uml needs in its environment where the processor has more registers than it has room for."""
     if "amx_tile" not in Path("/proc/cpuinfo").read_text():
         return {}
@@ -185,7 +185,7 @@ class Machine(Host):
         for image, size in zip(self.images[1:], disks):
             with image.open("wb") as file:
                 file.truncate(size)
-        self._registers = _all_registers(folder)
+        self._registers = all_registers(folder)
         self._only_asked = lambda: False
         self._process: subprocess.Popen[bytes] | None = None
         self._count = 0
