@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 from collections.abc import Generator
@@ -26,6 +27,11 @@ settings.load_profile("swarmbook")
 
 #: Set by make and CI, which see to it first that all is there: a test that is skipped has seen nothing, and must not look as if it had.
 NO_SKIPS = os.environ.get("SWARMBOOK_NO_SKIPS") == "1"
+
+
+def pytest_collection_finish() -> None:
+    # The collected tests and their modules live until the end, so the garbage collector need not scan them again and again.
+    gc.freeze()
 
 
 def _forbid(report: pytest.TestReport | pytest.CollectReport) -> None:

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Installs what a lock names into an environment. Nothing is resolved or built, and a file with another hash is refused.
 # Usage: tools/install.sh [--pip] ENVIRONMENT LOCK
-# uv needs a quarter of pip's time, its own installation included. It does not read pip's settings, so pip does the work where they name an
-# index or a proxy, and wherever uv fails.
+# uv needs a quarter of pip's time, its own installation included. It does not read pip's settings, so pip does the work where they replace
+# the index or name a proxy, and wherever uv fails. An extra index does not matter, since the hashes identify the files.
 set -eu
 installer=uv
 if [ "$1" = --pip ]; then
@@ -25,7 +25,7 @@ by_uv() {
 }
 
 # Not grep -q: newer pips print an error when their reader goes early.
-if [ $installer = uv ] && ! "$python" -m pip config list | grep -E "(index-url|no-index|proxy)='[^']" > /dev/null; then
+if [ $installer = uv ] && ! "$python" -m pip config list | grep -E "[.](index-url|no-index|proxy)='[^']" > /dev/null; then
     by_uv "$1" && exit
     echo "uv could not install $lock; trying pip" >&2
 fi

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import nbformat
@@ -32,9 +33,11 @@ def test_every_notebook_is_kept_clean(root: Path) -> None:
     assert clean("no notebook") == "no notebook" and clean("[1]") == "[1]"
 
 
-def test_git_sees_no_change_but_that_of_a_cell(root: Path, tmp_path: Path) -> None:
+def test_git_sees_no_change_but_that_of_a_cell(root: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if not shutil.which("git"):
         pytest.skip("no git on this computer")
+    # git runs the filter once per notebook, and a version manager's python3 takes long to start.
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=":")
 
     def git(*words: str) -> str:
         who = ("-c", "user.name=reader", "-c", "user.email=reader")
