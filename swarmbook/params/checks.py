@@ -73,6 +73,13 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
     for key in ("galera_nodes", "wipe_disks"):
         for stranger in [n for n in getattr(p, key) if n not in p.nodes and "nodes" not in bad]:
             yield Mistake(0, key, f"{stranger} is not in nodes ({', '.join(p.nodes)})", "name a node of the cluster")
+    if p.consul_version and p.consul_source == "debian":
+        yield Mistake(
+            0,
+            "consul_version",
+            "consul_source: debian provides only Consul 1.8.7",
+            "remove consul_version, or set consul_source: hashicorp",
+        )
     if p.provider == "generic":
         yield from _check_hosts(p, bad)
     if p.provider == "softlayer" and not p.sl_domain and "provider" not in bad:

@@ -15,7 +15,7 @@ from pydantic import BeforeValidator, Field, StringConstraints
 from swarmbook.base.secrets import REFERENCE
 
 __all__ = [
-    "WORDS", "Address", "AddressEntry", "Database", "DiskDevice", "Domain", "Endpoint", "HookTarget", "HostEntry", "HostFolder", "HostLogin", "Image", "Kept", "Label", "LocalPath", "MachineImage", "MachineType", "Moment", "Name", "Network", "Package", "Port", "RentedDomain", "Repository", "Rotates", "SecretReference", "SecurityGroup", "Series", "ServiceUrl", "Size", "SnapshotId", "Subnet", "SystemCode", "SystemUser", "User", "Word", "kind", "near_name",
+    "WORDS", "Address", "AddressEntry", "ConsulVersion", "Database", "DiskDevice", "Domain", "Endpoint", "HookTarget", "HostEntry", "HostFolder", "HostLogin", "Image", "Kept", "Label", "LocalPath", "MachineImage", "MachineType", "Moment", "Name", "Network", "Package", "Port", "RentedDomain", "Repository", "Rotates", "SecretReference", "SecurityGroup", "Series", "ServiceUrl", "Size", "SnapshotId", "Subnet", "SystemCode", "SystemUser", "User", "Word", "kind", "near_name",
 ]  # fmt: skip
 
 #: What is wanted, by the pattern that says so to a program.
@@ -104,6 +104,10 @@ Moment = Annotated[
         "one moment: a time, UTC, such as 2026-11-28 14:03:07, or a GTID such as 41234-41234-812; or empty",
         40,
     ),
+]
+ConsulVersion = Annotated[
+    str,
+    kind(r"^((1\.22|2\.[1-9]?[0-9])\.[1-9]?[0-9])?$", "a Consul version such as 2.0.4 (1.22.0 or later), or empty", 8),
 ]
 SecretReference = Annotated[str, kind(REFERENCE, "a reference: generate, env:NAME or file:PATH", 4096)]
 #: Of a node: absolute, without `..`, and nothing in it that mount, sed or a shell would see.

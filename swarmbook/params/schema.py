@@ -16,7 +16,7 @@ from swarmbook.params.guarded import Guarded
 
 # isort: off
 from swarmbook.params.kinds import (
-    Address, AddressEntry, Database, DiskDevice, Domain, Endpoint, HookTarget, HostEntry, HostFolder, HostLogin, Image, Kept, Label, LocalPath, MachineImage, MachineType,
+    Address, AddressEntry, ConsulVersion, Database, DiskDevice, Domain, Endpoint, HookTarget, HostEntry, HostFolder, HostLogin, Image, Kept, Label, LocalPath, MachineImage, MachineType,
     Moment, Name, NameOrNone, Network, Package, Port, RentedDomain, Repository, Rotates, SecretReference, SecurityGroup, Series, ServiceUrl, Setting, Size, SnapshotId,
     StoreAddress, Subnet, SystemCode, SystemUser, Table, User, Word,
 )  # fmt: skip
@@ -180,6 +180,11 @@ class Params(BaseModel):
         "auto",
         "01 03 04 05 06",
         "where Consul comes from: hashicorp (signed release), debian (1.8.7, no security updates), auto: the release if it can be reached",
+    )
+    consul_version: ConsulVersion = _p(
+        "",
+        "01 03 04 05 06",
+        "Consul release to run; empty: an existing cluster keeps its version, a new cluster gets 2.0.4",
     )
     overlay_network: Name = _p("backend", "06 07 20 24 90", "name of the overlay network")
     overlay_subnet: Network = _p("10.200.0.0/24", "06 07 24", "subnet of the overlay network")

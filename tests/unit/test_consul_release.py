@@ -5,19 +5,21 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import os
+import re
 import subprocess
 import threading
-import time
 import zipfile
 from collections.abc import Callable, Iterator
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from swarmbook.machines.images import releases
-from swarmbook.machines.images.releases import dockerfile_of, reachable
+from swarmbook.machines.images.releases import DEFAULT, build_of, reachable
+from swarmbook.params import Params
 
 VERSION = "1.22.5"
 SUMS = f"consul_{VERSION}_SHA256SUMS"
@@ -96,8 +98,8 @@ def install(site: Path, root: Path, tmp_path: Path, signers: tuple[Signer, Signe
     (tmp_path / "bin").mkdir()
     with served(site) as address:
 
-        def run(version: str = VERSION) -> subprocess.CompletedProcess[str]:
-            own = {"CONSUL_RELEASES": address, "CONSUL_KEY": f"{address}/key", "CONSUL_FINGERPRINT": signers[0].fingerprint}  # fmt: skip
+        def run(version: str = VERSION, keys: tuple[str, ...] = ("key",)) -> subprocess.CompletedProcess[str]:
+            own = {"CONSUL_RELEASES": address, "CONSUL_KEY": " ".join(f"{address}/{key}" for key in keys), "CONSUL_FINGERPRINT": signers[0].fingerprint}  # fmt: skip
             environment = {"PATH": os.environ["PATH"], "no_proxy": "127.0.0.1", "TMPDIR": str(tmp_path), **own}
             command = ["bash", str(script), version, str(tmp_path / "bin")]
             return subprocess.run(command, env=environment, capture_output=True, text=True, check=False, timeout=60)
@@ -166,6 +168,18 @@ def test_a_list_without_our_archive_and_a_release_that_is_not_there(
     refused(install(), tmp_path, "does not name consul_")
 
 
+@pytest.mark.parametrize("first", ["missing", "challenge", "stranger"])
+def test_the_key_comes_from_the_second_source_if_the_first_fails(
+    install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer], first: str
+) -> None:
+    (site / "challenge").write_text("<html>Are you a robot?</html>")
+    (site / "stranger").write_text(signers[1].gpg("--armor", "--export"))
+    refused(install(keys=(first, "stranger")), tmp_path, f"/{first} ", signers[1].fingerprint)
+    done = install(keys=(first, "key"))
+    assert done.returncode == 0, done.stderr
+    assert (tmp_path / "bin" / "consul").read_bytes() == BINARY
+
+
 def test_the_pinned_key_is_hashicorps(root: Path) -> None:
     text = (root / "swarmbook" / "machines" / "images" / "consul" / "consul-release").read_text()
     assert "C874011F0AB405110D02105534365D9472D7468F" in text
@@ -174,30 +188,134 @@ def test_the_pinned_key_is_hashicorps(root: Path) -> None:
 # -- where it comes from -----------------------------------------------------------------------------------------------
 
 
-def test_the_source_says_which_file_it_is_built_by(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(releases, "reachable", lambda address: pytest.fail("a named source needs no answer"))
-    assert dockerfile_of("galera", "") == "Dockerfile"
-    assert dockerfile_of("consul", "hashicorp") == "Dockerfile"
-    assert dockerfile_of("consul", "debian") == "Dockerfile.package"
-    for there, file in ((True, "Dockerfile"), (False, "Dockerfile.package")):
-        monkeypatch.setattr(releases, "reachable", lambda address, there=there: there)
-        assert dockerfile_of("consul", "auto") == file
+@pytest.mark.parametrize(
+    ("source", "version", "online", "release"),
+    [
+        ("auto", "", True, DEFAULT), ("auto", "", False, ""), ("auto", "1.22.5", None, "1.22.5"), ("auto", "1.8.7", None, ""),
+        ("hashicorp", "", None, DEFAULT), ("hashicorp", "1.22.5", None, "1.22.5"), ("hashicorp", "1.8.7", None, DEFAULT),
+        ("debian", "", None, ""),
+    ],
+)  # fmt: skip
+def test_which_consul_is_built(
+    monkeypatch: pytest.MonkeyPatch, source: str, version: str, online: bool | None, release: str
+) -> None:
+    monkeypatch.setattr(releases, "reachable", lambda _: pytest.fail("no probe needed") if online is None else online)
+    expected = ("Dockerfile", {"CONSUL_VERSION": release}) if release else ("Dockerfile.package", {})
+    assert build_of("consul", source, version) == expected
+    assert build_of("galera", "", "") == ("Dockerfile", {})
 
 
-def test_releases_are_asked_for_a_few_seconds_at_most(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_parameter_names_the_default_version() -> None:
+    assert DEFAULT in (Params.model_fields["consul_version"].description or "")
+
+
+def test_a_server_is_reachable_while_it_serves_releases(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     with served(site) as address:
-        assert reachable(address)
-        assert not reachable(f"{address}/nowhere")
+        assert reachable(address, patience_s=60)
+        assert not reachable(f"{address}/nowhere", patience_s=60)
     assert not reachable(address), "nothing listens there any more"
-    hung = threading.Event()
 
-    def head(*_: object, **__: object) -> None:
-        hung.wait(30)
-        raise releases.requests.ConnectionError
+
+@pytest.mark.parametrize(
+    ("answers", "expected"),
+    [
+        ([releases.requests.ReadTimeout()], True), ([429], True), ([503], True), ([403], False),
+        ([releases.requests.ConnectionError("Name or service not known")], False),
+        (["hangs", 200], True), ([releases.requests.ConnectTimeout(), 200], True), (["hangs"] * 3, False),
+    ],
+)  # fmt: skip
+def test_one_slow_answer_does_not_select_the_fallback(
+    monkeypatch: pytest.MonkeyPatch, answers: list[object], expected: bool
+) -> None:
+    left, finished = list(answers), threading.Event()
+
+    def head(*_: object, **__: object) -> SimpleNamespace:
+        answer = left.pop(0) if left else "hangs"
+        if answer == "hangs":
+            finished.wait()
+            answer = releases.requests.ConnectionError()
+        if isinstance(answer, Exception):
+            raise answer
+        return SimpleNamespace(status_code=answer)
 
     monkeypatch.setattr(releases.requests, "head", head)
-    began = time.monotonic()
-    assert not reachable(address, patience_s=0.2)
-    assert time.monotonic() - began < 5
-    hung.set()
+    try:
+        assert reachable("http://127.0.0.1", patience_s=1.5) is expected
+    finally:
+        finished.set()
+
+
+# -- Debian's package --------------------------------------------------------------------------------------------------
+
+
+def publish(folder: Path, signer: Signer) -> Path:
+    """Write a signed Debian 11 repository with a Consul package; return the package's file."""
+    tree, suite, package = folder / "tree", folder / "dists" / "bullseye", folder / "consul_1.8.7_all.deb"
+    for each in (tree / "DEBIAN", tree / "usr" / "bin", suite / "main" / "binary-all"):
+        each.mkdir(parents=True)
+    control = "Package: consul\nVersion: 1.8.7\nArchitecture: all\nMaintainer: a <a@example.com>\nDescription: test\n"
+    (tree / "DEBIAN").chmod(0o755)
+    (tree / "DEBIAN" / "control").write_text(control)
+    (tree / "usr" / "bin" / "consul").write_bytes(BINARY)
+    subprocess.run(["dpkg-deb", "--build", str(tree), str(package)], check=True, capture_output=True)
+    content = package.read_bytes()
+    index = f"{control}Filename: {package.name}\nSize: {len(content)}\nSHA256: {hashlib.sha256(content).hexdigest()}\n"
+    (suite / "main" / "binary-all" / "Packages").write_text(index)
+    (suite / "Release").write_text(
+        "Codename: bullseye\nComponents: main\nDate: Sat, 01 Jan 2022 00:00:00 UTC\nValid-Until: Sat, 08 Jan 2022 00:00:00 UTC\n"
+        f"SHA256:\n {hashlib.sha256(index.encode()).hexdigest()} {len(index)} main/binary-all/Packages\n"
+    )
+    signer.gpg("--clearsign", "--output", str(suite / "InRelease"), str(suite / "Release"))
+    return package
+
+
+@pytest.mark.parametrize(("mirror", "archive"), [("gone", "signed"), ("emptied", "signed"), ("gone", "forged")])
+def test_the_package_comes_from_the_archive_once_it_has_left_the_mirror(
+    root: Path, tmp_path: Path, signers: tuple[Signer, Signer], mirror: str, archive: str
+) -> None:
+    publish(tmp_path / "emptied", signers[0]).unlink()
+    publish(tmp_path / archive, signers[archive == "forged"])
+    (tmp_path / "key.asc").write_text(signers[0].gpg("--armor", "--export"))
+    (tmp_path / "apt.conf").write_text('APT::Sandbox::User "root";\nDir::Etc::parts "/nonexistent";\n')
+    script = root / "swarmbook" / "machines" / "images" / "consul" / "consul-package"
+    with served(tmp_path) as address:
+        environment = {
+            "PATH": os.environ["PATH"],
+            "APT_CONFIG": str(tmp_path / "apt.conf"),
+            "CONSUL_MIRRORS": f"{address}/{mirror} {address}/{archive}",
+            "CONSUL_KEYRING": str(tmp_path / "key.asc"),
+        }
+        command = ["bash", str(script), str(tmp_path)]
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    if archive == "signed":
+        assert (done.returncode, done.stdout) == (0, "1.8.7\n"), done.stderr
+        assert (tmp_path / "consul").read_bytes() == BINARY
+    else:
+        assert done.returncode == 1 and "set consul_source: hashicorp" in done.stderr
+        assert not (tmp_path / "consul").exists()
+
+
+# -- starting ----------------------------------------------------------------------------------------------------------
+
+
+def test_a_server_starts_with_its_data_after_weeks_off(root: Path, tmp_path: Path) -> None:
+    """Run the entrypoint below a temporary folder, without the commands that need the image's user."""
+    files = {
+        "etc/swarmbook/consul/node.json": "{}",
+        "run/consul/tokens.json": "{}",
+        "run/consul/keys.json": "{}",
+        "consul/data/node-id": "the-id",
+        "consul/data/raft/raft.db": "the-data",
+        "consul/data/server_metadata.json": '{"last_seen_unix":1}',
+    }
+    for name, content in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(content)
+    script = (root / "swarmbook" / "machines" / "images" / "consul" / "consul-entrypoint").read_text()
+    script = re.sub(r" /(etc|run|consul)/", r" ./\1/", script).replace("exec setpriv", "echo")
+    command = ["bash", "-c", f"install() {{ :; }}; chown() {{ :; }}\n{script}"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert "consul agent" in done.stdout
+    left = {file.name: file.read_text() for file in (tmp_path / "consul").rglob("*") if file.is_file()}
+    assert left == {"node-id": "the-id", "raft.db": "the-data"}

@@ -19,7 +19,9 @@ from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.machines import images
 from swarmbook.machines.images import Recipe, bases, carries, ensure_image
+from swarmbook.machines.images.bases import Base
 from swarmbook.machines.images.contents import installed_packages, pack, read_contents, unpack
+from swarmbook.machines.images.labels import CONSUL_VERSION
 from swarmbook.machines.images.pins import pin, pinned, recipe_of
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
@@ -93,6 +95,24 @@ def test_the_newest_of_a_recipe_is_taken_and_nothing_that_was_tampered_with(monk
     assert ensure_image(engine, recipe) == (new, False)
 
 
+@pytest.mark.parametrize(
+    ("version", "current", "taken"), [("", "", "2.0.4"), ("", "1.22.5", "1.22.5"), ("2.0.4", "1.22.5", "2.0.4")]
+)
+def test_an_image_is_reused_only_if_it_has_the_right_consul(
+    monkeypatch: pytest.MonkeyPatch, version: str, current: str, taken: str
+) -> None:
+    recipe = Recipe("consul", "a", "auto", version, current)
+    tags = {
+        "2.1.0": f"{recipe.tag}-{'ef' * 6}",
+        "1.22.5": f"{recipe.tag}-{'ab' * 6}",
+        "2.0.4": f"{recipe.tag}-{'cd' * 6}",
+    }
+    listed = [Image(each, (tag,), labels={CONSUL_VERSION: each}) for each, tag in tags.items()]
+    monkeypatch.setattr(images, "labelled_images", lambda engine, label: listed)
+    engine: Any = FakeEngine("this computer", {tag: tag[-12:] for tag in tags.values()})
+    assert ensure_image(engine, recipe) == (tags[taken], False)
+
+
 # -- which image a cluster runs ----------------------------------------------------------------------------------------
 
 
@@ -154,6 +174,33 @@ def test_another_computer_takes_the_image_from_a_node_and_builds_none(
     ensure_images(book, {"sw1": ["consul"], "sw2": ["consul"]})
     assert sent == [("sw1", (tag,), ["sw2"])]
     assert image_of(book, "consul") == tag
+
+
+@pytest.mark.parametrize(("parameter", "built"), [("", "1.22.5"), ("2.0.4", "2.0.4")])
+def test_a_cluster_from_an_earlier_release_keeps_its_consul_until_the_parameter_is_set(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any], parameter: str, built: str
+) -> None:
+    book = Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1, consul_version=parameter), cluster=cluster)
+    old = f"localhost:1/swarmbook/consul:bee21f12a5dd-{CONTENT[:12]}"
+    pin(cluster.folder, {"consul": old})
+    here, node = FakeEngine("this computer"), FakeEngine("sw1", {old: CONTENT})
+    builds = []
+
+    def build(engine: Any, tag: str, context: bytes, dockerfile: str, **options: Any) -> None:
+        builds.append(options["arguments"].get("CONSUL_VERSION"))
+        here.content[tag] = "cd" * 32
+
+    monkeypatch.setattr(node, "image_labels", {old: {CONSUL_VERSION: "1.22.5"}}.get, raising=False)
+    monkeypatch.setattr(book, "engines", lambda names=None: {"sw1": node})
+    monkeypatch.setattr(delivery, "local_engine", lambda: here)
+    monkeypatch.setattr(images, "build_image", build)
+    monkeypatch.setattr(images, "find_base", lambda *_: Base("base", True))
+    monkeypatch.setattr(images, "tag_image", lambda _, tag, new: here.content.update({new: here.content[tag]}))
+    for name in ("labelled_images", "read_contents", "untag_image"):
+        monkeypatch.setattr(images, name, lambda *_: "")
+    ensure_images(book, {"sw1": ["consul"]})
+    assert builds[0] == built
+    assert sent == [("this computer", (image_of(book, "consul"),), ["sw1"])] and image_of(book, "consul") != old
 
 
 def test_an_image_that_nobody_has_any_more_is_built_and_named_as_the_clusters(

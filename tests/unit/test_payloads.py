@@ -31,7 +31,7 @@ GOOD: dict[str, str] = {
     "ec2_type": "t3.medium", "ec2_disk_type": "gp3", "ec2_subnet": "subnet-0123456789abcdef0", "ec2_security_groups": "sg-0123456789abcdef0",
     "packages": "libstdc++6", "docker_disk": "/dev/disk/by-id/lab-second-disk",
     "wipe_disks": "sw1", "datacenter": "dc1", "instance_type": "big", "dns_primary": "9.9.9.9", "dns_secondary": "2620:fe::9",
-    "dns_search_domain": "service.consul", "log_max_size": "10m", "swarm_address_pool": "10.201.0.0/16", "consul_gossip_key": "env:GOSSIP",
+    "dns_search_domain": "service.consul", "log_max_size": "10m", "swarm_address_pool": "10.201.0.0/16", "consul_gossip_key": "env:GOSSIP", "consul_version": "2.0.4",
     "consul_management_token": "file:~/tokens/my token", "overlay_network": "backend", "overlay_subnet": "10.200.0.0/24", "mariadb_clients": "10.1.0.0/16",
     "mariadb_cluster_name": "galera", "galera_nodes": "sw1", "mariadb_data_path": "/srv/mariadb", "mariadb_init_scripts": "init/scripts",
     "mariadb_buffer_pool": "128M", "mariadb_settings": "max_connections=500", "mariadb_unreplicated": "app.cache", "mariadb_database": "app", "mariadb_user": "app", "mariadb_password": "generate",

@@ -286,7 +286,8 @@ def test_consul(file: Path, node: MakeNode) -> None:
         gossip = Secret("gossip", "the gossip key")
         secrets = {"consul-server-1": "-", "consul-client-1": "-"}
         accepted = params.consul_source == "debian"
-        wanted = consul_config.Wanted("lab", document, configs, private, secrets, tokens, gossip, open_raft=accepted)
+        options: dict[str, Any] = {"open_raft": accepted, "version_requested": bool(params.consul_version)}
+        wanted = consul_config.Wanted("lab", document, configs, private, secrets, tokens, gossip, **options)
         nodes = {}
         for name, state in observed["nodes"].items():
             raw = {key: value for key, value in state.items() if key not in ("role", "stale")}
@@ -315,7 +316,9 @@ def test_consul(file: Path, node: MakeNode) -> None:
             observed.get("let_in", True),
             tuple(observed.get("version", ())),
         )
-        agents = consul.Agents(nodes, specs, frozenset(have), leader, let_in, marks, keys, version=version)
+        agents = consul.Agents(
+            nodes, specs, frozenset(have), leader, let_in, marks, keys, (), version, tuple(observed.get("deployed", ()))
+        )
         return partial(consul.deploy.plan, wanted, agents)
 
     check(file, "04", prepare)

@@ -17,7 +17,7 @@ from swarmbook.cli import main
 from swarmbook.machines import images
 from swarmbook.machines.images import Recipe, rebuild_images
 from swarmbook.machines.images.bases import Base
-from swarmbook.machines.images.labels import BASE, CONSUL_SOURCE
+from swarmbook.machines.images.labels import BASE, CONSUL_VERSION
 from swarmbook.machines.images.pins import pin
 from swarmbook.params import Params
 from swarmbook.phases.support import refresh
@@ -30,14 +30,14 @@ CONTENT = "ab" * 32
 class FakeEngine:
     name = "this computer"
 
-    def __init__(self, source: str) -> None:
-        self.source = source
+    def __init__(self, version: str) -> None:
+        self.version = version  # of the Consul image that it has; empty: it has no images
 
     def image_content(self, tag: str) -> str:
-        return CONTENT
+        return CONTENT if self.version else ""
 
     def image_labels(self, tag: str) -> Mapping[str, str]:
-        return {CONSUL_SOURCE: self.source}
+        return {CONSUL_VERSION: self.version}
 
 
 @pytest.fixture
@@ -48,36 +48,37 @@ def book(cluster: Cluster) -> Book:
 
 
 @pytest.fixture
-def built(monkeypatch: pytest.MonkeyPatch) -> list[tuple[list[str], str]]:
-    calls: list[tuple[list[str], str]] = []
+def built(monkeypatch: pytest.MonkeyPatch) -> dict[str, Recipe]:
+    found: dict[str, Recipe] = {}
 
-    def rebuild(engine: Any, recipes: Mapping[str, Recipe], consul: str) -> dict[str, str]:
-        calls.append((list(recipes), consul))
+    def rebuild(engine: Any, recipes: Mapping[str, Recipe]) -> dict[str, str]:
+        found.update(recipes)
         return {name: f"{recipe.tag}-{'cd' * 6}" for name, recipe in recipes.items()}
 
     monkeypatch.setattr(refresh, "rebuild_images", rebuild)
-    monkeypatch.setattr(refresh, "ensure_engine", lambda: FakeEngine("debian"))
-    return calls
+    return found
 
 
-def test_new_images_are_the_clusters_and_consul_keeps_its_source(
-    book: Book, built: list[Any], monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("version", ["1.8.7", "1.22.5"])
+def test_new_images_are_the_clusters_and_consul_keeps_its_version(
+    book: Book, built: dict[str, Recipe], monkeypatch: pytest.MonkeyPatch, version: str
 ) -> None:
-    """Also where releases can be reached by now: another make of Consul is no security update."""
-    monkeypatch.setattr(refresh, "local_engine", lambda: FakeEngine("debian"))
+    monkeypatch.setattr(refresh, "ensure_engine", lambda: FakeEngine(version))
+    monkeypatch.setattr(book, "engines", lambda names=None: pytest.fail("the local engine has the image"))
     refresh_images(book)
-    assert built == [(["consul", "galera", "node"], "debian")]
+    assert {name: recipe.current for name, recipe in built.items()} == {"consul": version, "galera": "", "node": ""}
     assert {image_of(book, name).rpartition("-")[2] for name in ("consul", "galera")} == {"cd" * 6}
     assert sorted(json.loads((book.cluster.folder / "images.json").read_text())["images"]) == ["consul", "galera"]
 
 
-def test_the_source_is_read_on_a_node_where_this_computer_lacks_the_image(
-    book: Book, built: list[Any], monkeypatch: pytest.MonkeyPatch
+def test_the_version_is_read_on_a_node_and_survives_a_new_recipe(
+    book: Book, built: dict[str, Recipe], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(refresh, "local_engine", lambda: None)
-    monkeypatch.setattr(book, "engines", lambda names=None: {"sw1": FakeEngine("hashicorp")})
+    pin(book.cluster.folder, {"consul": f"localhost:1/swarmbook/consul:an0lderrec1p-{CONTENT[:12]}"})
+    monkeypatch.setattr(refresh, "ensure_engine", lambda: FakeEngine(""))
+    monkeypatch.setattr(book, "engines", lambda names=None: {"sw1": FakeEngine("1.22.5")})
     refresh_images(book)
-    assert built[0][1] == "hashicorp"
+    assert built["consul"].current == "1.22.5"
 
 
 def test_a_build_that_fails_leaves_the_cluster_its_images(book: Book, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -86,7 +87,6 @@ def test_a_build_that_fails_leaves_the_cluster_its_images(book: Book, monkeypatc
 
     monkeypatch.setattr(refresh, "rebuild_images", fail)
     monkeypatch.setattr(refresh, "ensure_engine", lambda: FakeEngine(""))
-    monkeypatch.setattr(refresh, "local_engine", lambda: None)
     monkeypatch.setattr(book, "engines", lambda names=None: {})
     with pytest.raises(WorldError):
         refresh_images(book)
@@ -108,14 +108,14 @@ def test_a_rebuild_takes_one_new_base_and_nothing_of_a_cache(monkeypatch: pytest
     monkeypatch.setattr(images, "read_contents", lambda engine, tag: "-")
     for name in ("tag_image", "untag_image"):
         monkeypatch.setattr(images, name, lambda *_: None)
-    engine: Any = FakeEngine("")
-    recipes = {"consul": Recipe("consul", "debian:x", "auto"), "galera": Recipe("galera", "debian:x")}
-    tags = rebuild_images(engine, recipes, "debian")
+    engine: Any = FakeEngine("1.22.5")
+    recipes = {"consul": Recipe("consul", "debian:x", "auto", current="1.22.5"), "galera": Recipe("galera", "debian:x")}
+    tags = rebuild_images(engine, recipes)
     assert tags == {name: f"{recipe.tag}-{CONTENT[:12]}" for name, recipe in recipes.items()}
     assert bases == [("debian:x", True)]
     arguments = {"BASE": "debian@sha256:" + "0" * 64}
     assert [build for build in builds if build[2]] and all(build[3] for build in builds if build[2])
-    assert ("localhost:1/swarmbook/consul", "Dockerfile.package", arguments, True) in builds
+    assert ("localhost:1/swarmbook/consul", "Dockerfile", {**arguments, "CONSUL_VERSION": "1.22.5"}, True) in builds
     assert ("localhost:1/swarmbook/galera", "Dockerfile", arguments, True) in builds
 
 

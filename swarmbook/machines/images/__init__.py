@@ -23,8 +23,8 @@ from swarmbook.access.fleet import fan_out
 from swarmbook.base.activity import doing
 from swarmbook.machines.images.bases import Base, find_base
 from swarmbook.machines.images.contents import PACKAGES, read_contents
-from swarmbook.machines.images.labels import BASE, LABEL, PREFIX, RECIPE
-from swarmbook.machines.images.releases import dockerfile_of
+from swarmbook.machines.images.labels import BASE, CONSUL_VERSION, LABEL, PREFIX, RECIPE
+from swarmbook.machines.images.releases import build_of, consul_versions
 
 __all__ = ["LABEL", "Recipe", "carries", "ensure_image", "node_image", "rebuild_images", "remove_images"]
 
@@ -40,16 +40,21 @@ class Recipe:
         name: A folder of ``swarmbook/machines/images``.
         base: The base image, as the parameters name it.
         source: Where what is not of the distribution comes from, as the parameters say; of Consul's image alone.
+        version: The parameter ``consul_version``; for Consul's image only.
+        current: The cluster's current Consul version, which a build keeps if ``version`` is empty. Not part of the hash,
+            because only an engine can report it.
     """
 
     name: str
     base: str
     source: str = ""
+    version: str = ""
+    current: str = ""
 
     @property
     def hash(self) -> str:
         """The hash of it: an image of another recipe is another image."""
-        digest = hashlib.sha256(f"{self.base}\0{self.source}".encode())
+        digest = hashlib.sha256(f"{self.base}\0{self.source}{self.version}".encode())
         for file, content in _context(self.name).items():
             digest.update(file.encode() + b"\0" + content + b"\0")
         return digest.hexdigest()[:_DIGITS]
@@ -90,20 +95,20 @@ def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
     Raises:
         WorldError: The build failed; carries its last lines.
     """
+    versions = (None, *consul_versions(recipe.source, recipe.version or recipe.current))  # None: not Consul's image
     for image in labelled_images(engine, f"{RECIPE}={recipe.hash}"):
         for tag in image.tags:
-            if recipe.made(tag) and carries(engine, tag):
+            if recipe.made(tag) and image.labels.get(CONSUL_VERSION) in versions and carries(engine, tag):
                 return tag, False
     return _make(engine, recipe, find_base(engine, recipe.base), fresh=False), True
 
 
-def rebuild_images(engine: Engine, recipes: Mapping[str, Recipe], consul: str = "") -> dict[str, str]:
+def rebuild_images(engine: Engine, recipes: Mapping[str, Recipe]) -> dict[str, str]:
     """Build images again, on a base that is pulled or bootstrapped again, with the packages of today.
 
     Args:
         engine: The engine.
         recipes: By name.
-        consul: Where Consul is to come from, whatever its recipe says: from where it came last.
 
     Returns:
         The new tags, by name. Images that were there stay.
@@ -114,7 +119,7 @@ def rebuild_images(engine: Engine, recipes: Mapping[str, Recipe], consul: str = 
     bases = {base: find_base(engine, base, fresh=True) for base in {recipe.base for recipe in recipes.values()}}
 
     def one(recipe: Recipe) -> str:
-        return _make(engine, recipe, bases[recipe.base], fresh=True, source=consul or recipe.source)
+        return _make(engine, recipe, bases[recipe.base], fresh=True)
 
     return fan_out(one, recipes)
 
@@ -133,17 +138,17 @@ def remove_images(engine: Engine) -> list[str]:
     return sorted(removed)
 
 
-def _make(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool, source: str = "") -> str:
+def _make(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -> str:
     """Build an image, look what is in it, and give it the tag that says so."""
     aside = f"{PREFIX}{recipe.name}:building-{secrets.token_hex(4)}"  # another process may build the same
     labels = {LABEL: recipe.name, RECIPE: recipe.hash, BASE: base.reference}
-    dockerfile = dockerfile_of(recipe.name, source or recipe.source)
+    dockerfile, arguments = build_of(recipe.name, recipe.source, recipe.version or recipe.current)
     with doing("here", f"docker build -t {recipe.tag}") as say:
 
         def show(line: str) -> None:
             say(f"docker build -t {recipe.tag}: {line}")
 
-        _build(engine, recipe, aside, base.reference, dockerfile, labels, show, fresh=fresh)
+        _build(engine, recipe, aside, {"BASE": base.reference, **arguments}, dockerfile, labels, show, fresh=fresh)
         # The list of packages is a label: it goes with the image wherever that goes, and adds no layer to it.
         _label(engine, aside, {PACKAGES: read_contents(engine, aside)}, show)
     tag = f"{recipe.tag}-{engine.image_content(aside)[:_DIGITS]}"
@@ -156,7 +161,7 @@ def _build(
     engine: Engine,
     recipe: Recipe,
     tag: str,
-    base: str,
+    arguments: Mapping[str, str],
     dockerfile: str,
     labels: Mapping[str, str],
     say: Callable[[str], None],
@@ -164,9 +169,7 @@ def _build(
     fresh: bool,
 ) -> None:
     context = _context(recipe.name)
-    build_image(
-        engine, tag, _archive(context), dockerfile, arguments={"BASE": base}, labels=labels, say=say, fresh=fresh
-    )
+    build_image(engine, tag, _archive(context), dockerfile, arguments=arguments, labels=labels, say=say, fresh=fresh)
 
 
 def _label(engine: Engine, tag: str, labels: Mapping[str, str], say: Callable[[str], None]) -> None:

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from pathlib import Path
 
+from swarmbook.access.docker_api import Engine
 from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.words import typed
-from swarmbook.machines.images import Recipe
+from swarmbook.machines.images import Recipe, carries
+from swarmbook.machines.images.labels import CONSUL_VERSION
 from swarmbook.params import Params
 
-__all__ = ["ALWAYS", "kept", "pin", "pinned", "recipe_of"]
+__all__ = ["ALWAYS", "keeping_version", "kept", "pin", "pinned", "recipe_of"]
 
 #: What every cluster's services are made of.
 ALWAYS = ("consul", "galera")
@@ -28,8 +31,10 @@ def recipe_of(params: Params, name: str) -> Recipe:
         params: The parameters.
         name: A folder of ``swarmbook/machines/images``.
     """
+    if name == "consul":
+        return Recipe(name, params.lab_base_image, params.consul_source, params.consul_version)
     base = _BASES.get(params.mariadb_version, params.lab_base_image) if name == "galera" else params.lab_base_image
-    return Recipe(name, base, params.consul_source if name == "consul" else "")
+    return Recipe(name, base)
 
 
 def _all(folder: Path) -> dict[str, str]:
@@ -70,6 +75,21 @@ def kept(folder: Path, name: str) -> str:
         name: Of the image.
     """
     return _all(folder).get(name, "")
+
+
+def keeping_version(folder: Path, recipe: Recipe, engines: Iterable[Engine]) -> Recipe:
+    """Return a recipe that keeps the Consul version of the cluster's current image. Other recipes are returned unchanged.
+
+    Args:
+        folder: The cluster's folder.
+        recipe: The recipe that is about to be built.
+        engines: Where to look for the current image, in order. Read only as far as necessary.
+    """
+    if recipe.name != "consul" or recipe.version or recipe.source == "debian":
+        return recipe
+    tag = kept(folder, recipe.name)
+    carrier = next((engine for engine in engines if carries(engine, tag)), None) if tag else None
+    return replace(recipe, current=carrier.image_labels(tag).get(CONSUL_VERSION, "")) if carrier else recipe
 
 
 def pin(folder: Path, tags: Mapping[str, str]) -> None:

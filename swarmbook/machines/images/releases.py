@@ -1,7 +1,9 @@
-"""Where Consul comes from: HashiCorp's signed release, or the last package that Debian had of it."""
+"""Chooses the Consul version and where it comes from: HashiCorp's signed release, or Debian 11's package."""
 
 from __future__ import annotations
 
+import contextlib
+import queue
 import threading
 
 import requests
@@ -9,48 +11,72 @@ import requests
 from swarmbook.base.activity import doing
 from swarmbook.base.border import foreign
 
-__all__ = ["RELEASES", "dockerfile_of", "reachable"]
+__all__ = ["DEFAULT", "PACKAGED", "RELEASES", "build_of", "consul_versions", "reachable"]
 
 RELEASES = "https://releases.hashicorp.com"
-#: Seconds in which the releases have to answer, or Debian's package is taken. They are asked only before a build.
-_PATIENCE_S = 4.0
+#: The release that new clusters get.
+DEFAULT = "2.0.4"
+#: The version in Debian 11, the last Debian release with a Consul package.
+PACKAGED = "1.8.7"
+_TRIES = 3
 
 
-def dockerfile_of(name: str, source: str) -> str:
-    """Return the file that an image is built by.
+def consul_versions(source: str, version: str) -> tuple[str, ...]:
+    """List the Consul versions that an image may contain, the preferred one first.
+
+    Args:
+        source: The parameter ``consul_source``.
+        version: The parameter ``consul_version``, or else the cluster's current version. Empty for a new cluster.
+    """
+    if source == "debian":
+        return (PACKAGED,)
+    if source == "hashicorp" and version in ("", PACKAGED):
+        return (DEFAULT,)
+    return (version,) if version else (DEFAULT, PACKAGED)
+
+
+def build_of(name: str, source: str, version: str) -> tuple[str, dict[str, str]]:
+    """Return an image's Dockerfile and its build arguments, apart from the base image.
 
     Args:
         name: The image.
-        source: The parameter ``consul_source``: ``hashicorp``, ``debian``, or ``auto`` for what can be reached.
+        source: See :func:`consul_versions`.
+        version: See :func:`consul_versions`.
     """
     if name != "consul":
-        return "Dockerfile"
-    if source == "auto":
-        source = "hashicorp" if reachable(RELEASES) else "debian"
-    return "Dockerfile" if source == "hashicorp" else "Dockerfile.package"
+        return "Dockerfile", {}
+    chosen, *fallback = consul_versions(source, version)
+    if chosen == PACKAGED or (fallback and not reachable(RELEASES)):
+        return "Dockerfile.package", {}
+    return "Dockerfile", {"CONSUL_VERSION": chosen}
 
 
-def reachable(address: str, patience_s: float = _PATIENCE_S) -> bool:
-    """Tell whether a server answers, within some seconds whatever the network does: looking up a name has no limit of its own.
+def reachable(address: str, patience_s: float = 4.0) -> bool:
+    """Tell whether this computer can connect to a release server.
+
+    A slow or overloaded server counts as reachable: the download retries, and fails the build if it must.
+    The attempts overlap, so one lost packet does not decide the result. Each runs in a thread because DNS lookups have no timeout.
 
     Args:
-        address: Its URL.
-        patience_s: How long it may take.
+        address: The server's URL.
+        patience_s: Timeout for all attempts together, in seconds.
     """
-    answers = threading.Event()
+    results: queue.SimpleQueue[bool] = queue.SimpleQueue()
 
     def ask() -> None:
         try:
-            response = requests.head(f"{address}/consul/", timeout=patience_s, allow_redirects=False)
+            status = requests.head(f"{address}/consul/", timeout=patience_s / 2, allow_redirects=False).status_code
+            results.put(status < 400 or status == 429 or status >= 500)
+        except requests.ConnectTimeout:
+            pass
         except Exception as error:
             if not foreign(error):
                 raise
-            return
-        if response.status_code < 400:
-            answers.set()
+            results.put(isinstance(error, requests.ReadTimeout))
 
     with doing("here", f"curl -I {address}/consul/"):
-        thread = threading.Thread(target=ask, daemon=True)
-        thread.start()
-        thread.join(patience_s)
-    return answers.is_set()
+        for _ in range(_TRIES):
+            threading.Thread(target=ask, daemon=True).start()
+            with contextlib.suppress(queue.Empty):
+                return results.get(timeout=patience_s / _TRIES)
+    return False

@@ -40,6 +40,7 @@ class Wanted:
         private: Contents of the other files of each node.
         replacing: Whose authority is being replaced; Consul's, or none.
         open_raft: Whether the parameters accept that client agents can write raft, as before CVE-2021-37219 was fixed.
+        version_requested: Whether ``consul_version`` is set, which permits an upgrade.
         secrets: The swarm's secrets: contents by full name.
         tokens: By name.
         gossip: The key of the gossip.
@@ -54,6 +55,7 @@ class Wanted:
     gossip: Secret
     replacing: tuple[Purpose, ...] = ()
     open_raft: bool = False
+    version_requested: bool = False
 
 
 # -- what is wanted ----------------------------------------------------------------------------------------------------
@@ -242,4 +244,5 @@ def wanted(
         gossip,
         replacing(book, Purpose.CONSUL),
         params.consul_source == "debian",
+        bool(params.consul_version),
     )

@@ -1,4 +1,4 @@
-"""What an old Consul must not be given: CVE-2021-37219, and the leap from it to a new one; pure.
+"""Pure checks of Consul's version: CVE-2021-37219, and unsupported version changes.
 
 Before 1.8.15, 1.9.9 and 1.10.2 a server takes raft from everyone who has a certificate of Consul's authority, so a client
 agent's certificate is worth as much as a server's: it can write anything. No setting of that Consul changes it, and the
@@ -14,11 +14,15 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.words import subject
 from swarmbook.model.checks import Check
 
-__all__ = ["MODERN", "about_version", "raft_check", "refuse_leap", "refuse_open_raft", "takes_raft_from_all"]
+__all__ = ["MODERN", "about_version", "raft_check", "refuse_open_raft", "refuse_version_change", "takes_raft_from_all"]
 
 #: Of these versions on, TLS settings have a stanza of their own.
 MODERN = (1, 12)
 _FIXED: Mapping[tuple[int, ...], int] = {(1, 8): 15, (1, 9): 9, (1, 10): 2}
+#: From https://developer.hashicorp.com/consul/docs/upgrade/instructions
+_LONGEST_JUMP = 2
+#: 2.0 is the release after 1.22.
+_RELEASE_2_0 = 23
 _CVE = "CVE-2021-37219"
 
 
@@ -58,26 +62,46 @@ def refuse_open_raft(version: tuple[int, ...], configs: Mapping[str, Mapping[str
     )
 
 
-def refuse_leap(version: tuple[int, ...], running: Mapping[str, Mapping[str, Any]]) -> None:
-    """Refuse to change between a Consul before 1.12 and one after it under a cluster that runs.
+def refuse_version_change(version: tuple[int, ...], deployed: tuple[int, ...], requested: bool) -> None:
+    """Refuse a downgrade, an upgrade that skips too many releases, and a change that the operator did not request.
 
     Args:
-        version: Of the Consul that is to run.
-        running: The settings that agents run on now, by node; empty for those that have none.
+        version: The version in the cluster's image; empty if unknown.
+        deployed: The version that the servers run; empty if Consul is not deployed.
+        requested: Whether ``consul_version`` is set.
 
     Raises:
-        WorldError: The two are too far apart: HashiCorp wants versions between them.
+        WorldError: The change is one of those three.
     """
-    far = [name for name, config in running.items() if config and ("tls" in config) != (version >= MODERN)]
-    if not version or not far:
+    if not version or not deployed or version == deployed:
+        return
+    old, new = _text(deployed), _text(version)
+    keep = "set consul_source: debian and remove consul_version" if deployed < MODERN else f"set consul_version: {old}"
+    if version < MODERN <= deployed:
+        keep += " and consul_source: hashicorp"
+    other = "to start again and delete the databases' data: swarmbook rebuild PARAMS"
+    if version < deployed:
+        why = "Consul does not support downgrades"
+    elif _release(version) - _release(deployed) > _LONGEST_JUMP:
+        why = f"an upgrade may advance by at most {_LONGEST_JUMP} releases"
+        if deployed >= MODERN:
+            other = f"to upgrade in steps, first set a 2.{_release(deployed) + _LONGEST_JUMP - _RELEASE_2_0}.x version"
+    elif not requested:
+        why, other = "consul_version is not set", f"to upgrade, set consul_version: {new}"
+    else:
         return
     raise WorldError(
-        f"Consul cannot go {'up' if version >= MODERN else 'back'} to {_text(version)} in one step; nothing was touched",
-        where=", ".join(far),
-        wanted=f"a Consul {'from 1.12 on' if version < MODERN else 'before 1.12'}, as it runs now",
-        seen=f"Consul {_text(version)}",
-        next="set consul_source as it was; or, without the data of the databases: swarmbook rebuild PARAMS",
+        f"cannot change Consul from {old} to {new}: {why}; nothing was touched",
+        where="cluster",
+        wanted=f"Consul {old}",
+        seen=f"Consul {new} in the cluster's image",
+        next=f"{keep}, then: swarmbook run PARAMS; or, {other}",
     )
+
+
+def _release(version: tuple[int, ...]) -> int:
+    """Return the position of a version's release series in the sequence ... 1.21, 1.22, 2.0, 2.1 ..."""
+    return version[1] + (_RELEASE_2_0 if version[0] > 1 else 0)
 
 
 def raft_check(version: tuple[int, ...], configs: Mapping[str, Mapping[str, Any]], accepted: bool) -> list[Check]:

@@ -21,6 +21,7 @@ from swarmbook.book.asking import ask_lately
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.machines.images import carries
 from swarmbook.machines.images.labels import CONSUL_VERSION
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
@@ -30,7 +31,7 @@ from swarmbook.phases.consul import gossip
 from swarmbook.phases.consul.acl import begin, let_in
 from swarmbook.phases.consul.agents import wait_for_agents, wait_for_container, wait_for_updates
 from swarmbook.phases.consul.config import FOLDER, PUBLIC_CA, STACK, Wanted, wanted
-from swarmbook.phases.consul.fence import about_version, raft_check, refuse_leap, refuse_open_raft
+from swarmbook.phases.consul.fence import about_version, raft_check, refuse_open_raft, refuse_version_change
 from swarmbook.phases.consul.probe import NodeState, on_node
 from swarmbook.phases.support import stack
 from swarmbook.phases.support.authorities import advance, replacements
@@ -63,6 +64,7 @@ class Agents:
         keys: Marks of the gossip keys that agents accept; none while Consul does not say.
         managers: Nodes that are swarm managers, and so carry a server.
         version: Of the Consul that the image holds; empty while no node has it.
+        deployed: The version that the servers' service runs; empty if Consul is not deployed.
     """
 
     nodes: Mapping[str, NodeState]
@@ -74,6 +76,7 @@ class Agents:
     keys: frozenset[str] = frozenset()
     managers: tuple[str, ...] = ()
     version: tuple[int, ...] = ()
+    deployed: tuple[int, ...] = ()
 
 
 class Deploy(Step[Agents, Wanted]):
@@ -125,6 +128,7 @@ class Deploy(Step[Agents, Wanted]):
             keys,
             managers,
             _version(carrier, image) if carrier is not None else (),
+            _deployed_version(engines, manager),
         )
 
     def want(self, book: Book, seen: Agents) -> Wanted:
@@ -297,8 +301,15 @@ def _refuse_taken_ports(name: str, state: NodeState, config: Mapping[str, Any]) 
 
 def _refuse_version(wanted: Wanted, seen: Agents) -> None:
     refuse_open_raft(seen.version, wanted.configs, wanted.open_raft)
-    if seen.leader:
-        refuse_leap(seen.version, {name: state.config for name, state in seen.nodes.items()})
+    refuse_version_change(seen.version, seen.deployed, wanted.version_requested)
+
+
+def _deployed_version(engines: Mapping[str, Engine], manager: str) -> tuple[int, ...]:
+    """Return the version in the image of the servers' service; empty if there is no such service or no node has its image."""
+    service = engines[manager].stack_services(STACK).get("server")
+    image = service.labels.get("com.docker.stack.image", "") if service else ""
+    carrier = next((engine for engine in engines.values() if carries(engine, image)), None)
+    return _version(carrier, image) if carrier is not None else ()
 
 
 def _version(engine: Engine, image: str) -> tuple[int, ...]:

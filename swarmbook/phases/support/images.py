@@ -16,7 +16,7 @@ from swarmbook.book.book import Book
 from swarmbook.machines.host_engine import ensure_engine
 from swarmbook.machines.images import carries, ensure_image
 from swarmbook.machines.images.contents import image_sbom
-from swarmbook.machines.images.pins import kept, pin, pinned, recipe_of
+from swarmbook.machines.images.pins import keeping_version, kept, pin, pinned, recipe_of
 from swarmbook.model.material import Kind, Material, found
 from swarmbook.phases.support.engine_data import MOUNT_POINT
 from swarmbook.phases.support.preconditions import require_swarm
@@ -128,7 +128,9 @@ def _sources(book: Book, names: Iterable[str], engines: Mapping[str, Engine]) ->
             found[name] = tag, carrier
     if lost := {name: recipe for name, recipe in recipes.items() if name not in found}:
         local = here or ensure_engine()
-        made = fan_out(lambda recipe: ensure_image(local, recipe)[0], lost)
+        made = fan_out(
+            lambda recipe: ensure_image(local, keeping_version(book.cluster.folder, recipe, places))[0], lost
+        )
         found |= {name: (tag, local) for name, tag in made.items()}
     pin(book.cluster.folder, {name: tag for name, (tag, _) in found.items()})
     return found

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from swarmbook.access.docker_api import local_engine
+from collections.abc import Iterator
+
+from swarmbook.access.docker_api import Engine
 from swarmbook.book.book import Book
 from swarmbook.machines.host_engine import ensure_engine
-from swarmbook.machines.images import carries, rebuild_images
-from swarmbook.machines.images.labels import CONSUL_SOURCE
-from swarmbook.machines.images.pins import ALWAYS, kept, pin, recipe_of
-from swarmbook.phases.support.images import image_of
+from swarmbook.machines.images import rebuild_images
+from swarmbook.machines.images.pins import ALWAYS, keeping_version, kept, pin, recipe_of
 
 __all__ = ["images_of", "refresh_images"]
 
@@ -29,6 +29,7 @@ def refresh_images(book: Book) -> dict[str, str]:
     """Build a cluster's images again, with their base, from the packages of today.
 
     Services go on as they are until a run finds that their image is another one.
+    Consul keeps its version unless ``consul_version`` is set.
 
     Args:
         book: The open book.
@@ -41,21 +42,17 @@ def refresh_images(book: Book) -> dict[str, str]:
     """
     # The lab's machines have an image, too: those that are made from now on get it.
     names = (*images_of(book), *(("node",) if book.params.provider == "lab" else ()))
-    # An update is no change of Consul's make, which 04 would refuse under a cluster that runs.
-    source = _source_now(book) if book.params.consul_source == "auto" else ""
-    tags = rebuild_images(ensure_engine(), {name: recipe_of(book.params, name) for name in names}, source)
+    here = ensure_engine()
+    recipes = {
+        name: keeping_version(book.cluster.folder, recipe_of(book.params, name), _engines(book, here)) for name in names
+    }
+    tags = rebuild_images(here, recipes)
     if book.cluster.exists():
         pin(book.cluster.folder, {name: tag for name, tag in tags.items() if name != "node"})
     return tags
 
 
-def _source_now(book: Book) -> str:
-    """Return where the Consul that the cluster runs came from; empty where it runs none."""
-    tag = image_of(book, "consul")
-    here = local_engine()
-    if here is not None and carries(here, tag):
-        return here.image_labels(tag).get(CONSUL_SOURCE, "")
-    if not book.cluster.exists():
-        return ""
-    carrier = next((engine for engine in book.engines().values() if carries(engine, tag)), None)
-    return carrier.image_labels(tag).get(CONSUL_SOURCE, "") if carrier is not None else ""
+def _engines(book: Book, here: Engine) -> Iterator[Engine]:
+    """Yield the local engine first, so that the nodes are contacted only if it lacks an image."""
+    yield here
+    yield from book.engines().values()

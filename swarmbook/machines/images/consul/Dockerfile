@@ -1,7 +1,7 @@
 # Consul's agent as the book runs it, from HashiCorp's signed release, plus the tools the book's probes use (ping for the MTU, getent for DNS).
 ARG BASE=debian:trixie-slim
 FROM ${BASE} AS release
-ARG CONSUL_VERSION=1.22.5
+ARG CONSUL_VERSION
 RUN set -eu; \
     apt-get update; \
     DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ca-certificates curl gpg gpgv unzip
@@ -10,7 +10,7 @@ RUN bash /usr/local/bin/consul-release "$CONSUL_VERSION" /usr/local/bin
 # By which `swarmbook prune` finds this stage.
 LABEL swarmbook.image=consul-release
 FROM ${BASE}
-ARG CONSUL_VERSION=1.22.5
+ARG CONSUL_VERSION
 COPY --from=release /usr/local/bin/consul /usr/local/bin/consul
 RUN set -eu; \
     apt-get update; \

@@ -1,10 +1,11 @@
-case: agents run with settings of 1.12 or newer, and the image holds 1.8
+case: the servers run 1.22.5, and the image contains 1.8.7
 observed:
   nodes: {sw1: {config: wanted, files: wanted, label: server, image: true, running: consul_server}}
   specs: wanted
   secrets: wanted
   tokens: wanted
   leader: "10.9.0.1:8300"
+  deployed: [1, 22, 5]
   version: [1, 8, 7]
 error: WorldError
-says: [cannot go back to 1.8.7 in one step, sw1, swarmbook rebuild, nothing was touched]
+says: [from 1.22.5 to 1.8.7, does not support downgrades, swarmbook rebuild, nothing was touched]
