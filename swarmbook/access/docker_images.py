@@ -161,26 +161,31 @@ def _never_started(engine: Engine, image: str) -> Iterator[str]:
             engine.client.api.remove_container(container, v=True, force=True)
 
 
-def pull_image(engine: Engine, name: str, *, again: bool = False) -> bool:
+def _platform(architecture: str) -> str | None:
+    return f"linux/{architecture}" if architecture else None
+
+
+def pull_image(engine: Engine, name: str, *, again: bool = False, architecture: str = "") -> bool:
     """Make sure that an engine has an image from a registry; tell whether it does now.
 
     Args:
         engine: Where.
         name: Its name.
         again: Ask the registry also if an image of that name is there.
+        architecture: The CPU architecture, if it differs from the engine's.
     """
-    there = engine.has_image(name)
+    there = not architecture and engine.has_image(name)
     if there and not again:
         return True
     try:
         with engine.asked(f"docker pull {name}"):
-            engine.client.images.pull(name)
+            engine.client.images.pull(name, platform=_platform(architecture))
     except WorldError:  # no registry within reach is no error: there is another way to a base
         return there
     return True
 
 
-def import_image(engine: Engine, archive: Path, tag: str, label: str) -> None:
+def import_image(engine: Engine, archive: Path, tag: str, label: str, architecture: str = "") -> None:
     """Make an image of the archive of a file system.
 
     Args:
@@ -188,10 +193,16 @@ def import_image(engine: Engine, archive: Path, tag: str, label: str) -> None:
         archive: A tar file.
         tag: What the image is called.
         label: ``name=value``, put on it.
+        architecture: The CPU architecture, if it differs from the engine's.
     """
     repository, _, version = tag.rpartition(":")
-    with engine.asked(f"docker import {tag}"):
-        engine.client.api.import_image(src=str(archive), repository=repository, tag=version, changes=[f"LABEL {label}"])
+    options = {"fromSrc": "-", "repo": repository, "tag": version, "changes": f"LABEL {label}"}
+    api = engine.client.api
+    # The SDK's import_image cannot name a platform.
+    with engine.asked(f"docker import {tag}"), archive.open("rb") as data:
+        api._raise_for_status(
+            api._post(api._url("/images/create"), data=data, params={**options, "platform": _platform(architecture)})
+        )
 
 
 def commit_image(engine: Engine, container: str, tag: str, *, like: str, labels: Mapping[str, str]) -> None:
@@ -222,6 +233,7 @@ def build_image(
     labels: Mapping[str, str],
     say: Callable[[str], None],
     fresh: bool = False,
+    architecture: str = "",
 ) -> None:
     """Build an image.
 
@@ -234,6 +246,7 @@ def build_image(
         labels: For the image.
         say: Called with the first line of each of the engine's steps.
         fresh: Use nothing of earlier builds.
+        architecture: The CPU architecture, if it differs from the engine's.
 
     Raises:
         WorldError: The build failed (``build-failed``); carries its last lines.
@@ -248,6 +261,7 @@ def build_image(
             buildargs=dict(arguments),
             labels=dict(labels),
             nocache=fresh,
+            platform=_platform(architecture),
             rm=True,
             forcerm=True,
             decode=True,

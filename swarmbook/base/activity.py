@@ -41,7 +41,7 @@ def doing(where: str, what: str) -> Iterator[Callable[[str], None]]:
 def now() -> list[tuple[str, str]]:
     """List what is being done, and where; work that several do at once is listed once, with all their names."""
     with _guard:
-        all_of_it = list(_open.values())
+        all_of_it = [entry for entry in _open.values() if entry[1]]
     where: dict[str, list[str]] = {}
     for place, what in all_of_it:
         names = where.setdefault(what, [])

@@ -42,6 +42,7 @@ def wait_for(
     first_s: float = 0.05,
     slowest_s: float = 1.0,
     rest_s: float = 3.0,
+    works: bool = False,
     clock: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
 ) -> T:
@@ -62,6 +63,7 @@ def wait_for(
         first_s: First pause, seconds; each pause is half as long again as the one before, up to 0.2 s in the first 20 s.
         slowest_s: Longest pause, seconds. After the first 20 s, a slower probe is followed by a rest as long as it took.
         rest_s: Longest such rest, seconds; 0 for a probe that spares its hosts by itself.
+        works: The probe does the work itself once it can, so the progress line shows no wait while the probe runs.
 
     Returns:
         What the satisfied probe saw.
@@ -74,6 +76,8 @@ def wait_for(
     with doing("", f"waits: {what}") as say:
         while True:
             asked = clock()
+            if works:
+                say("")
             done, seen = probe()
             if done:
                 if rested:

@@ -118,6 +118,7 @@ def install_packages(names: list[str], timeout_s: float = 600) -> None:
                 where="this computer",
                 next="wait for that process, and run again",
                 code=Code.PACKAGES_LOCKED,
+                works=True,
             )
         if failed:
             raise EngineUnavailable(

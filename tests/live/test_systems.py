@@ -1,8 +1,13 @@
 """The matrix of node systems in docs/supported-systems.md, on lab hosts. ``make test-systems`` runs it."""
 
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 
 import pytest
+
+from swarmbook.access.docker_api import local_engine
+from swarmbook.machines.images import Recipe, ensure_image
+from swarmbook.machines.images.builder import foreign_architecture
 
 from .conftest import free_ports
 
@@ -166,3 +171,16 @@ echo 'deb [trusted=yes] file:/srv/repo ./' > /etc/apt/sources.list.d/test.list &
     )
     lab.book("run", "--to", "02", system_update=True).expect(0)
     assert on_all(lab, "cat /etc/kernel-new.conf /etc/kernel-meta.conf") == ["version 2\nedited"]
+
+
+def test_an_image_is_built_for_nodes_of_another_architecture(docker_engine):
+    """Requires qemu-user-static, registered with the kernel."""
+    engine = local_engine()
+    other = "arm64" if engine.about().architecture == "amd64" else "amd64"
+    recipe = Recipe("haproxy", "debian:trixie-slim")
+    foreign, _ = ensure_image(engine, replace(recipe, architecture=foreign_architecture(engine.about(), other)))
+    native, _ = ensure_image(engine, recipe)
+    for tag, architecture in ((foreign, other), (native, engine.about().architecture)):
+        assert docker_engine.api.inspect_image(tag)["Architecture"] == architecture
+        said = docker_engine.containers.run(tag, entrypoint=["dpkg", "--print-architecture"], remove=True)
+        assert said.decode().strip() == architecture

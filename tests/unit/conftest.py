@@ -20,6 +20,7 @@ from swarmbook.base import secrets
 from swarmbook.base.errors import EngineUnavailable
 from swarmbook.book.book import Book
 from swarmbook.machines import host_engine
+from swarmbook.machines.images import builder
 from swarmbook.machines.providers import lab
 from swarmbook.model.checks import Check
 from swarmbook.model.ledger import Ledger
@@ -59,6 +60,8 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(host_engine, "own_environment", dict)
     for starts in ("install_packages", "_start"):
         monkeypatch.setattr(host_engine, starts, _no_engine)
+    # Whether an engine could be started later depends on who runs the tests.
+    monkeypatch.setattr(builder, "engine_outlook", lambda: Check("here", "engine", "", "", True))
     return tmp_path
 
 

@@ -441,7 +441,7 @@ def _reachable(error: Exception, patch: pytest.MonkeyPatch, _: Any) -> Any:
 def _log_in(error: Exception, patch: pytest.MonkeyPatch) -> Session:
     patch.setattr("pymysql.connect", Broken(error)._raise)
     login = Login("app", Secret("pw", "Vo4ieghu8eeNgei"), "app")
-    return log_in("sw1", "127.0.0.1", 9, login, ssl.create_default_context())
+    return log_in("sw1", "127.0.0.1", 9, login, ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
 
 
 def _member(error: Exception, patch: pytest.MonkeyPatch, book: Book, *, connecting: bool) -> None:

@@ -77,3 +77,18 @@ def test_an_engine_gets_the_images_that_came_with_its_machine(
     assert seen == {"file": "its own"} | {f"{name}/file": "its own" for name in there} | packed
     assert not (data / "unpacking").exists()
     assert not gets or (data / "overlay2" / "diff").readlink() == layer
+
+
+def test_a_host_without_any_loop_device(tmp_path):
+    for name in ("mknod", "losetup"):
+        (tmp_path / name).write_text(f'#!/bin/sh\necho {name} "$@" >> {tmp_path}/calls\n')
+        (tmp_path / name).chmod(0o755)
+    command = [
+        "bash",
+        "-c",
+        PROGRAM.read_text().replace("/sys/block", str(tmp_path / "empty")),
+        "lab-machine",
+        "detach",
+    ]
+    subprocess.run(command, env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}, check=True, timeout=20)
+    assert "loop*" not in (tmp_path / "calls").read_text()

@@ -12,6 +12,7 @@ import pytest
 
 from swarmbook.access.commands import sh
 from swarmbook.access.probe import Refused
+from swarmbook.base import activity
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed
 from swarmbook.phases.support import passing
@@ -69,6 +70,13 @@ def test_one_who_came_between_the_look_and_the_command_is_waited_for_too() -> No
 def test_one_who_does_not_end_is_named_when_the_time_is_over(make: Callable[[], Any]) -> None:
     with raises(Code.PACKAGES_LOCKED, "sw1", "process", "wait_timeout"):
         run_with_packages(make(), INSTALL, 0.01)
+
+
+def test_no_wait_is_shown_while_our_own_command_runs():
+    host, shown = Host(["dpkg (process 500)", ""]), []
+    host.run = lambda *_, **__: shown.append(activity.now())
+    run_with_packages(host, INSTALL, 60)
+    assert shown == [[]]
 
 
 def test_another_failure_is_not_waited_for() -> None:

@@ -255,7 +255,9 @@ def test_swarm(file: Path) -> None:
         }
         routes = {name: tuple(found) for name, found in seen.get("routes", {}).items()}
         local = {
-            name: Local(SwarmState.read(state), id, routes=routes.get(name, ()))
+            name: Local(
+                SwarmState.read(state), id, routes=routes.get(name, ()), foreign=name in seen.get("foreign", ())
+            )
             for name, (state, id) in seen["local"].items()
         }
         kept = {"heartbeat_s": 20.0} | {

@@ -62,6 +62,16 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
     "without systemd": ({"init": "runit"}, "system", "its first process is runit"),
     "no overlay": ({"kernel": frozenset({"VXLAN"})}, "kernel", "without overlay; modprobe overlay"),
     "no VXLAN": ({"kernel": frozenset({"overlay"})}, "kernel", "without VXLAN; modprobe vxlan"),
+    "Docker 24": ({"engine": "24.0.7"}, "Docker version", "docker_source: docker"),
+    "Debian 12 without package lists": (
+        {"release": {"ID": "debian", "VERSION_ID": "12"}},
+        "Docker version",
+        "docker_source: docker",
+    ),
+    "Rocky": ({"release": {"ID": "rocky", "VERSION_ID": "10"}}, "Docker version", "docker_source: docker"),
+    "no xt_addrtype": ({"netfilter": frozenset({"modules"})}, "packet filtering", "kernel-modules-extra"),
+    "no nftables for IPv4": ({"netfilter": frozenset({"iptables-nft"})}, "packet filtering", "iptables-legacy"),
+    "a node of another cluster": ({"owner": "shop"}, "cluster on this host", "shop"),
     "a full disk": ({"free": 2**29}, "free disk", "0.5 GiB; make room"),
     "another name": ({"hostname": "db-a.example.com"}, "hostname", "nodes: [db-a, s2]"),
     "a clone": ({"machine": "ms2"}, "a machine of its own", "the same as s2"),
@@ -104,6 +114,9 @@ def test_what_is_wrong_is_told_with_its_mend(changes: dict[str, Any], name: str,
 
 FINE_CASES: dict[str, dict[str, Any]] = {
     "the book's own": {"ours": True, "listeners": (Listener("tcp", "*", 2376, "dockerd"), Listener("udp", "0.0.0.0", 4789, ""), Listener("tcp", "10.0.0.1", 8501, "consul"))},
+    "Ubuntu's lists before their first update": {"release": {"ID": "ubuntu", "VERSION_ID": "22.04"}, "candidate": "20.10.12-0ubuntu4"},
+    "Debian 12 with a newer engine": {"release": {"ID": "debian", "VERSION_ID": "12"}, "engine": "28.5.2"},
+    "no inet tables, and no firewall": {"netfilter": frozenset({"nftables"})},
     "a hostname in capitals, with a domain": {"hostname": "S1.Example.COM"},
     "systemd-resolved": {"listeners": (Listener("udp", "127.0.0.53", 53, "systemd-resolve"),)},
     "another address of the node": {"listeners": (Listener("tcp", "10.8.0.1", 2377, "vpn"),)},
@@ -222,6 +235,7 @@ def test_an_answer_is_read() -> None:
     assert facts.listeners[2] == Listener("udp", "0.0.0.0", 4789, "") and facts.release["ID"] == "ubuntu"
     assert facts.admits == {"10.0.0.1", "10.0.0.2"} and facts.unanswered == ("s3",)
     assert facts.packages == "unattended-upgr (process 431)"
+    assert (facts.netfilter, facts.architecture, facts.host_firewall) == ({"nftables"}, "arm64", "ufw")
 
 
 ANSWER = """now
@@ -246,6 +260,16 @@ mtu
 kernel
  overlay
  device-mapper
+netfilter
+ nftables
+architecture
+ aarch64
+engine
+candidate
+ 20.10.24+dfsg1-1+deb12u1
+owner
+host_firewall
+ ufw
 listeners
  udp 127.0.0.53%lo:53 users:(("systemd-resolve",pid=1,fd=3))
  tcp [::]:22 users:(("sshd",pid=9,fd=4),("systemd",pid=1,fd=5))
@@ -279,6 +303,19 @@ def test_a_node_that_lies_is_refused() -> None:
     for cut in (0, 40, 200):
         with pytest.raises(Refused):
             probe.answer(ANSWER[:cut], "s1")
+
+
+def test_all_nodes_need_the_same_architecture():
+    seen = {"s1": replace(SEEN["s1"], architecture="amd64"), "s2": replace(SEEN["s2"], architecture="arm64")}
+    wrong = [(check.host, check.name) for check in judge(PARAMS.view("01"), NODES, seen, HEARD) if not check.ok]
+    assert wrong == [("s2", "CPU architecture")]
+
+
+@pytest.mark.parametrize(("firewall", "passes"), [("always", True), ("never", False)])
+def test_ports_that_ufw_closes_pass_only_if_swarmbook_will_open_them(firewall, passes):
+    heard = {**HEARD, "s2": replace(HEARD["s2"], closed={"s1": (Port("tcp", 2377, "swarm"),)})}
+    checks = rows(heard, PARAMS.model_copy(update={"firewall": firewall}), host_firewall="ufw")
+    assert all(check.ok for check in checks) is passes
 
 
 def test_one_node_alone() -> None:

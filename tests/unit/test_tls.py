@@ -14,6 +14,8 @@ from pathlib import Path
 import pytest
 import requests
 
+from swarmbook.access.docker_api import connect
+from swarmbook.access.node import Endpoint
 from swarmbook.access.pki import Authority, Leaf, Purpose, Use, operator
 from swarmbook.access.tls import NamedAdapter, NamedContext
 
@@ -49,7 +51,7 @@ def serve(tmp_path: Path) -> Serve:
     """Serves HTTP over TLS on the loopback, by OpenSSL's own rules for who may show what."""
 
     @contextlib.contextmanager
-    def serving(leaf: Leaf, clients: bytes | None = None) -> Iterator[int]:
+    def serving(leaf: Leaf, clients: bytes | None = None, headers: bytes = b"") -> Iterator[int]:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         chain = tmp_path / "server.pem"
         chain.write_bytes(leaf.key + leaf.certificate)
@@ -65,7 +67,9 @@ def serve(tmp_path: Path) -> Serve:
                         raw, _ = listener.accept()
                         with contextlib.suppress(OSError), raw, context.wrap_socket(raw, server_side=True) as client:
                             client.recv(4096)
-                            client.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok")
+                            client.sendall(
+                                b"HTTP/1.1 200 OK\r\n%bContent-Length: 2\r\nConnection: close\r\n\r\nok" % headers
+                            )
 
             threading.Thread(target=answer, daemon=True).start()
             yield int(listener.getsockname()[1])
@@ -126,3 +130,12 @@ def test_no_server_passes_for_one_of_another_purpose(
 ) -> None:
     with serve(leaves[shown]) as port, pytest.raises(requests.exceptions.SSLError):
         get(port, "sw1", authorities[at])
+
+
+@pytest.mark.parametrize(("offered", "used"), [(b"1.45", "1.45"), (b"1.52", "1.51"), (b"1.100", "1.51")])
+def test_the_engines_api_version_is_negotiated(serve, authorities, leaves, offered, used):
+    authority = authorities[Purpose.ENGINE]
+    with serve(leaves[Purpose.ENGINE], headers=b"Api-Version: %b\r\n" % offered) as port:
+        engine = connect("sw1", Endpoint("127.0.0.1", port), authority.file, operator(authority))
+        assert engine.client.api.api_version == used
+        engine.close()

@@ -23,7 +23,7 @@ from swarmbook.access.fleet import fan_out
 from swarmbook.base.activity import doing
 from swarmbook.machines.images.bases import Base, find_base
 from swarmbook.machines.images.contents import PACKAGES, read_contents
-from swarmbook.machines.images.labels import BASE, CONSUL_VERSION, LABEL, PREFIX, RECIPE
+from swarmbook.machines.images.labels import ARCHITECTURE, BASE, CONSUL_VERSION, LABEL, PREFIX, RECIPE
 from swarmbook.machines.images.releases import build_of, consul_versions
 
 __all__ = ["LABEL", "Recipe", "carries", "ensure_image", "node_image", "rebuild_images", "remove_images"]
@@ -43,6 +43,8 @@ class Recipe:
         version: The parameter ``consul_version``; for Consul's image only.
         current: The cluster's current Consul version, which a build keeps if ``version`` is empty. Not part of the hash,
             because only an engine can report it.
+        architecture: The nodes' CPU architecture, if it differs from the building engine's. Not part of the hash, so that
+            operators on different computers agree on a cluster's images.
     """
 
     name: str
@@ -50,6 +52,7 @@ class Recipe:
     source: str = ""
     version: str = ""
     current: str = ""
+    architecture: str = ""
 
     @property
     def hash(self) -> str:
@@ -97,10 +100,12 @@ def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
     """
     versions = (None, *consul_versions(recipe.source, recipe.version or recipe.current))  # None: not Consul's image
     for image in labelled_images(engine, f"{RECIPE}={recipe.hash}"):
+        if image.labels.get(ARCHITECTURE, "") != recipe.architecture:
+            continue
         for tag in image.tags:
             if recipe.made(tag) and image.labels.get(CONSUL_VERSION) in versions and carries(engine, tag):
                 return tag, False
-    return _make(engine, recipe, find_base(engine, recipe.base), fresh=False), True
+    return _make(engine, recipe, find_base(engine, recipe.base, architecture=recipe.architecture), fresh=False), True
 
 
 def rebuild_images(engine: Engine, recipes: Mapping[str, Recipe]) -> dict[str, str]:
@@ -116,10 +121,11 @@ def rebuild_images(engine: Engine, recipes: Mapping[str, Recipe]) -> dict[str, s
     Raises:
         WorldError: A build failed; carries its last lines.
     """
-    bases = {base: find_base(engine, base, fresh=True) for base in {recipe.base for recipe in recipes.values()}}
+    needed = {(recipe.base, recipe.architecture) for recipe in recipes.values()}
+    bases = {key: find_base(engine, key[0], fresh=True, architecture=key[1]) for key in needed}
 
     def one(recipe: Recipe) -> str:
-        return _make(engine, recipe, bases[recipe.base], fresh=True)
+        return _make(engine, recipe, bases[recipe.base, recipe.architecture], fresh=True)
 
     return fan_out(one, recipes)
 
@@ -142,6 +148,8 @@ def _make(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -> str:
     """Build an image, look what is in it, and give it the tag that says so."""
     aside = f"{PREFIX}{recipe.name}:building-{secrets.token_hex(4)}"  # another process may build the same
     labels = {LABEL: recipe.name, RECIPE: recipe.hash, BASE: base.reference}
+    if recipe.architecture:
+        labels[ARCHITECTURE] = recipe.architecture
     dockerfile, arguments = build_of(recipe.name, recipe.source, recipe.version or recipe.current)
     with doing("here", f"docker build -t {recipe.tag}") as say:
 
@@ -150,7 +158,7 @@ def _make(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -> str:
 
         _build(engine, recipe, aside, {"BASE": base.reference, **arguments}, dockerfile, labels, show, fresh=fresh)
         # The list of packages is a label: it goes with the image wherever that goes, and adds no layer to it.
-        _label(engine, aside, {PACKAGES: read_contents(engine, aside)}, show)
+        _label(engine, aside, {PACKAGES: read_contents(engine, aside)}, show, recipe.architecture)
     tag = f"{recipe.tag}-{engine.image_content(aside)[:_DIGITS]}"
     tag_image(engine, aside, tag)
     untag_image(engine, aside)
@@ -169,12 +177,22 @@ def _build(
     fresh: bool,
 ) -> None:
     context = _context(recipe.name)
-    build_image(engine, tag, _archive(context), dockerfile, arguments=arguments, labels=labels, say=say, fresh=fresh)
+    build_image(
+        engine,
+        tag,
+        _archive(context),
+        dockerfile,
+        arguments=arguments,
+        labels=labels,
+        say=say,
+        fresh=fresh,
+        architecture=recipe.architecture,
+    )
 
 
-def _label(engine: Engine, tag: str, labels: Mapping[str, str], say: Callable[[str], None]) -> None:
+def _label(engine: Engine, tag: str, labels: Mapping[str, str], say: Callable[[str], None], architecture: str) -> None:
     context = _archive({"Dockerfile": f"FROM {tag}\n".encode()})
-    build_image(engine, tag, context, "Dockerfile", arguments={}, labels=labels, say=say)
+    build_image(engine, tag, context, "Dockerfile", arguments={}, labels=labels, say=say, architecture=architecture)
 
 
 def _archive(context: Mapping[str, bytes]) -> bytes:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from swarmbook.access.docker_api import Engine
-from swarmbook.access.docker_images import import_image, pull_image, tag_image
+from swarmbook.access.docker_images import import_image, pull_image, tag_image, untag_image
 from swarmbook.base.activity import doing
 from swarmbook.base.errors import EngineUnavailable, WorldError
 from swarmbook.machines.host_engine import install_packages
@@ -46,28 +46,33 @@ class Base:
     pulled: bool
 
 
-def find_base(engine: Engine, wanted: str, *, fresh: bool = False) -> Base:
+def find_base(engine: Engine, wanted: str, *, fresh: bool = False, architecture: str = "") -> Base:
     """Get a base image.
 
     Args:
         engine: Where.
         wanted: The base image; pulled where that works, else a Debian base is bootstrapped in its place.
         fresh: Pull or bootstrap it also if it is there.
+        architecture: The CPU architecture, if it differs from the engine's.
 
     Raises:
         EngineUnavailable: It can be neither pulled nor bootstrapped.
         WorldError: The bootstrap failed.
     """
     with _guard:
-        if pull_image(engine, wanted, again=fresh):
+        pulled = pull_image(engine, wanted, again=fresh, architecture=architecture)
+        if pulled and not architecture:
             return Base(engine.image_digest(wanted) or wanted, True)
         suite = suite_of(wanted)
-        latest = f"{_NAME}:{suite}"
-        if fresh or not engine.has_image(latest):
-            _bootstrap(engine, suite, latest)
+        latest = "-".join(filter(None, (f"{_NAME}:{suite}", architecture)))
+        if pulled:  # under its own name, it would be taken for the engine's native image
+            tag_image(engine, wanted, latest)
+            untag_image(engine, wanted)
+        elif fresh or not engine.has_image(latest):
+            _bootstrap(engine, suite, latest, architecture)
         tag = f"{latest}-{engine.image_content(latest)[:12]}"
         tag_image(engine, latest, tag)
-        return Base(tag, False)
+        return Base(tag, pulled)
 
 
 def suite_of(wanted: str) -> str:
@@ -83,7 +88,7 @@ def suite_of(wanted: str) -> str:
     return next((suite for suite in _SUITES if suite in wanted.rpartition(":")[2]), _SUITE)
 
 
-def _bootstrap(engine: Engine, suite: str, tag: str) -> None:
+def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "") -> None:
     """Build a Debian base from the mirror that this computer's own apt uses."""
     if shutil.which("mmdebstrap") is None:
         if os.geteuid() != 0 or shutil.which("apt-get") is None:
@@ -93,11 +98,13 @@ def _bootstrap(engine: Engine, suite: str, tag: str) -> None:
                 next=f"pull debian:{suite}-slim by hand, or apt-get install mmdebstrap",
             )
         install_packages(["mmdebstrap"])
+    # require_builder has checked the emulation; mmdebstrap's own check needs another package.
+    foreign = [f"--architectures={architecture}", "--skip=check/qemu"] if architecture else []
     with tempfile.TemporaryDirectory() as folder:
         tar = Path(folder) / "base.tar"
         with doing("here", f"mmdebstrap --variant=minbase {suite}   # the base image"):
             done = subprocess.run(
-                ["mmdebstrap", "--variant=minbase", *_SLIM, suite, str(tar)],
+                ["mmdebstrap", "--variant=minbase", *_SLIM, *foreign, suite, str(tar)],
                 capture_output=True,
                 text=True,
                 check=False,
@@ -113,4 +120,4 @@ def _bootstrap(engine: Engine, suite: str, tag: str) -> None:
                 # Without these it finds no way to make files that belong to root.
                 else "apt-get install uidmap, which lets mmdebstrap work without root; or once as root: swarmbook images PARAMS --refresh",
             )
-        import_image(engine, tar, tag, f"{LABEL}=base")
+        import_image(engine, tar, tag, f"{LABEL}=base", architecture)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-__all__ = ["BASE", "CONSUL_SOURCE", "CONSUL_VERSION", "LABEL", "PREFIX", "RECIPE"]
+__all__ = ["ARCHITECTURE", "BASE", "CONSUL_SOURCE", "CONSUL_VERSION", "LABEL", "PREFIX", "RECIPE"]
 
 #: Before an engine starts a service's container, it asks the registry in the image's name for it, and takes what comes. A name without a
 #: registry means Docker Hub, where anyone may publish an image of that name. Port 1 of the node itself is root's, and nothing listens there.
@@ -16,3 +16,5 @@ BASE = "swarmbook.base"
 #: Of Consul's image: ``hashicorp`` or ``debian``, and which Consul it is.
 CONSUL_SOURCE = "swarmbook.consul.source"
 CONSUL_VERSION = "swarmbook.consul.version"
+#: The CPU architecture of an image that was built under emulation.
+ARCHITECTURE = "swarmbook.architecture"

@@ -12,7 +12,7 @@ from swarmbook.access.node import Endpoint, Node
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.params import Params
-from swarmbook.phases.support.engine_data import MOUNT_POINT
+from swarmbook.phases.support.engine_data import MOUNT_POINT, OLDEST_ENGINE
 from swarmbook.phases.support.resolver import for_containers
 
 __all__ = [
@@ -55,7 +55,9 @@ def refuse_driver(host: str, driver: str, under: Sequence[str]) -> None:
     if not under:
         return
     filesystem = under[0]
-    if driver == "btrfs":
+    if driver == "devicemapper":
+        wanted, fine, seen = "overlay2 or btrfs", False, f"devicemapper, which Docker {OLDEST_ENGINE} removed"
+    elif driver == "btrfs":
         wanted, fine, seen = "btrfs", filesystem == "btrfs", filesystem
     else:
         wanted, fine = (

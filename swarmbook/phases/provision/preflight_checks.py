@@ -13,6 +13,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.words import gib, many
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
+from swarmbook.machines.images.builder import require_builder
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.params import Params
 from swarmbook.params.kinds import near_name
@@ -21,6 +22,7 @@ from swarmbook.phases.provision.netfilter import netfilter_problems
 from swarmbook.phases.provision.preflight_probe import RESOLVES_S, Facts, about_node
 from swarmbook.phases.provision.tried import Heard
 from swarmbook.phases.support.engine_data import OLDEST_ENGINE, engine_too_old
+from swarmbook.phases.support.images import images_to_build
 from swarmbook.phases.support.outside import outside_checks
 from swarmbook.phases.support.passing import await_start
 from swarmbook.phases.support.ports import Port, Users, wanted_ports
@@ -391,6 +393,8 @@ def preflight(book: Book) -> CheckTable:
     """
     nodes = book.nodes
     seen = book.fleet.each(lambda host: _ask(host, nodes, book.params))
+    if images_to_build(book):
+        require_builder(seen[nodes[0].name].architecture)
     ports = _among_nodes(book.params)
     busy = {node.name: frozenset(held(ports, seen[node.name], node.private_address)) for node in nodes}
     mtu = {

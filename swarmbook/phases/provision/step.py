@@ -28,11 +28,13 @@ from swarmbook.base.words import many
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
+from swarmbook.machines.images.builder import require_builder
 from swarmbook.machines.providers import costs_money, provider_for
 from swarmbook.machines.providers.base import Found
 from swarmbook.machines.providers.own_keys import key_checks
 from swarmbook.model.change import NEW_NODE, Action, Change, Todo, Word
 from swarmbook.model.checks import Check, CheckTable, Table, equal
+from swarmbook.phases.support.images import images_to_build
 
 __all__ = ["cancel", "doomed", "key", "machines", "price", "reach"]
 
@@ -211,6 +213,8 @@ class ProvideMachines(Step[Machines, Wanted]):
 
     def apply(self, book: Book, wanted: Wanted, seen: Machines, changes: list[Change]) -> None:
         provider = provider_for(book)
+        if any(change.action in NEW_NODE for change in changes) and images_to_build(book):
+            require_builder(provider.architecture())
         provider.provision([c for c in changes if c.action not in (Action.INVENTORY, Action.PIN)])
         nodes = provider.wait(book.params.nodes)
         if not provider.logs_in:  # what is known of the cluster is not given up for machines that let no one in

@@ -4,30 +4,35 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 
 from swarmbook.access.commands import sh
 from swarmbook.access.docker_api import Engine, local_engine
+from swarmbook.access.docker_types import docker_architecture
 from swarmbook.access.fleet import HOSTS_AT_ONCE, fan_out
 from swarmbook.access.image_sending import send_images
-from swarmbook.access.probe import Probe, number
+from swarmbook.access.probe import Probe, number, word
 from swarmbook.base.activity import doing
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.machines.host_engine import ensure_engine
-from swarmbook.machines.images import carries, ensure_image
+from swarmbook.machines.images import Recipe, carries, ensure_image
+from swarmbook.machines.images.builder import foreign_architecture
 from swarmbook.machines.images.contents import image_sbom
-from swarmbook.machines.images.pins import keeping_version, kept, pin, pinned, recipe_of
+from swarmbook.machines.images.pins import ALWAYS, keeping_version, kept, pin, pinned, recipe_of
 from swarmbook.model.material import Kind, Material, found
 from swarmbook.phases.support.engine_data import MOUNT_POINT
 from swarmbook.phases.support.preconditions import require_swarm
 from swarmbook.phases.support.relay import relay
 
 __all__ = [
+    "architecture_to_emulate",
     "ensure_images",
     "image_materials",
     "image_of",
     "image_sboms",
     "image_there",
+    "images_to_build",
     "missing_images",
     "nodes_without_image",
 ]
@@ -38,6 +43,9 @@ _Archive = tuple[str, ...]
 _FREE_MIB: Probe[int] = Probe(
     sh("df --output=avail -B1M @{at} | tail -n 1 | as free", at=MOUNT_POINT),
     lambda facts: number("".join(facts["free"]).strip()),
+)
+_ARCHITECTURE: Probe[str] = Probe(
+    sh("uname -m | as machine"), lambda facts: docker_architecture(word("".join(facts["machine"])))
 )
 
 
@@ -111,6 +119,22 @@ def image_sboms(engine: Engine, tags: Iterable[str]) -> dict[str, str]:
     return {f"sbom/{tag.rpartition('/')[2].partition(':')[0]}.cdx.json": bill for tag, bill in bills.items() if bill}
 
 
+def images_to_build(book: Book) -> bool:
+    """Tell whether this computer still has to build the first images for nodes that are not in a lab."""
+    return book.params.provider != "lab" and not all(kept(book.cluster.folder, name) for name in ALWAYS)
+
+
+def architecture_to_emulate(book: Book, builder: Engine) -> str:
+    """Return the nodes' CPU architecture if it differs from the building engine's; otherwise an empty string.
+
+    Raises:
+        WorldError: The engine cannot emulate it.
+    """
+    if not book.cluster.exists() or all(node.here for node in book.nodes):
+        return ""
+    return foreign_architecture(builder.about(), next(iter(book.fleet)).ask(_ARCHITECTURE, quiet=True))
+
+
 def _sources(book: Book, names: Iterable[str], engines: Mapping[str, Engine]) -> dict[str, tuple[str, Engine]]:
     """Find, or build, each image: its tag, and an engine that has it.
 
@@ -128,9 +152,13 @@ def _sources(book: Book, names: Iterable[str], engines: Mapping[str, Engine]) ->
             found[name] = tag, carrier
     if lost := {name: recipe for name, recipe in recipes.items() if name not in found}:
         local = here or ensure_engine()
-        made = fan_out(
-            lambda recipe: ensure_image(local, keeping_version(book.cluster.folder, recipe, places))[0], lost
-        )
+        architecture = architecture_to_emulate(book, local)
+
+        def build(recipe: Recipe) -> str:
+            recipe = keeping_version(book.cluster.folder, recipe, places)
+            return ensure_image(local, replace(recipe, architecture=architecture))[0]
+
+        made = fan_out(build, lost)
         found |= {name: (tag, local) for name, tag in made.items()}
     pin(book.cluster.folder, {name: tag for name, (tag, _) in found.items()})
     return found

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 from swarmbook.access.commands import Script, sh
 from swarmbook.access.hosts import Host
 from swarmbook.access.probe import Facts, Probe, line, number
@@ -13,8 +11,6 @@ from swarmbook.base.known import recognise
 from swarmbook.base.wait import wait_for
 
 __all__ = ["STARTING", "USERS_OF_PACKAGES", "USERS_SCRIPT", "await_start", "run_with_packages"]
-
-_RETRY_S = 0.2
 
 #: Who has a lock of apt, dpkg or rpm open; the kernel's own list of locks names other inodes where a file lies on an overlay.
 USERS_SCRIPT = sh("""find /proc/[0-9]*/fd -maxdepth 1 \\( -lname /var/lib/dpkg/lock -o -lname /var/lib/dpkg/lock-frontend -o -lname /var/lib/apt/lists/lock \\
@@ -75,21 +71,24 @@ def run_with_packages(host: Host, command: Script, timeout_s: float) -> None:
         WaitTimeout: Someone works with it all the time.
         CommandFailed: It failed for another reason.
     """
-    deadline = time.monotonic() + timeout_s
-    while True:
-        # The command runs outside the wait, so that the progress line shows the command while it runs.
-        wait_for(
-            f"the package manager of {host.name} is free",
-            lambda: (not (users := host.ask(USERS_OF_PACKAGES, quiet=True)), f"{users} at work"),
-            timeout_s=timeout_s,
-            where=host.name,
-            next=f"wait for it, or look what it does: swarmbook ssh {host.name} ps -ef; then run again, or raise wait_timeout in the parameters",
-            code=Code.PACKAGES_LOCKED,
-        )
+
+    def attempt() -> tuple[bool, str]:
+        if users := host.ask(USERS_OF_PACKAGES, quiet=True):
+            return False, f"{users} at work"
         try:
             host.run(command, timeout_s=timeout_s)
-            return
-        except CommandFailed as error:  # another process may have taken the lock in between
-            if recognise(error.seen or "") is not Code.PACKAGES_LOCKED or time.monotonic() > deadline:
+        except CommandFailed as error:
+            if recognise(error.seen or "") is not Code.PACKAGES_LOCKED:
                 raise
-        time.sleep(_RETRY_S)
+            return False, error.seen or ""
+        return True, ""
+
+    wait_for(
+        f"the package manager of {host.name} is free",
+        attempt,
+        timeout_s=timeout_s,
+        where=host.name,
+        next=f"wait for it, or look what it does: swarmbook ssh {host.name} ps -ef; then run again, or raise wait_timeout in the parameters",
+        code=Code.PACKAGES_LOCKED,
+        works=True,
+    )

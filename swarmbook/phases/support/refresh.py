@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from swarmbook.access.docker_api import Engine
 from swarmbook.book.book import Book
 from swarmbook.machines.host_engine import ensure_engine
 from swarmbook.machines.images import rebuild_images
 from swarmbook.machines.images.pins import ALWAYS, keeping_version, kept, pin, recipe_of
+from swarmbook.phases.support.images import architecture_to_emulate
 
 __all__ = ["images_of", "refresh_images"]
 
@@ -46,7 +48,8 @@ def refresh_images(book: Book) -> dict[str, str]:
     recipes = {
         name: keeping_version(book.cluster.folder, recipe_of(book.params, name), _engines(book, here)) for name in names
     }
-    tags = rebuild_images(here, recipes)
+    architecture = architecture_to_emulate(book, here)
+    tags = rebuild_images(here, {name: replace(recipe, architecture=architecture) for name, recipe in recipes.items()})
     if book.cluster.exists():
         pin(book.cluster.folder, {name: tag for name, tag in tags.items() if name != "node"})
     return tags

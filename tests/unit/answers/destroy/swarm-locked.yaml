@@ -18,4 +18,5 @@ answer: |
    /var/lib/docker
   wall
   engine
+   absent
 gives: {swarm: true}

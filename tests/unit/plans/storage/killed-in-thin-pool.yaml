@@ -1,6 +1,6 @@
 case: killed while the pool was put together
 params: {storage_layout: lvm-thin, storage_driver: devicemapper}
 observed:
-  sw1: {content: ["gpt:swarmbook-docker", "LVM2_member", "vg:docker", "lv:thinpool (unfinished)"], engine: 24.0.7}
+  sw1: {content: ["gpt:swarmbook-docker", "LVM2_member", "vg:docker", "lv:thinpool (unfinished)"]}
 changes:
   - {host: sw1, action: lay-out, things: [/dev/disk/second, lvm-thin, 'lv:thinpool'], because: finished}

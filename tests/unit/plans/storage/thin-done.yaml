@@ -1,5 +1,5 @@
 case: a thin pool, second run
 params: {storage_layout: lvm-thin, storage_driver: devicemapper}
 observed:
-  sw1: {content: LVM lv:thinpool, engine: 20.10.24}
+  sw1: {content: LVM lv:thinpool}
 changes: []
