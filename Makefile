@@ -139,6 +139,11 @@ bench-ratio: $(DEV) ## detect speed regressions against a raw Docker script (REP
 	@tools/needs.sh root docker mmdebstrap
 	@$(BIN)/python -m tools.ratio $(if $(REPEAT),--repeat $(REPEAT)) $(if $(KEEP),--keep)
 
+.PHONY: bench-idle
+bench-idle: $(DEV) ## compare an idle lab's CPU use and failover time with an earlier commit (AGAINST=COMMIT REPEAT=3)
+	@tools/needs.sh root docker
+	@$(BIN)/python -m tools.idle $(or $(AGAINST),2463755) $(if $(REPEAT),--repeat $(REPEAT))
+
 .PHONY: bench-operate
 bench-operate: $(DEV) ## measure rolling restarts, scaling and endpoint overhead; writes bench-results/ (ONLY=roll or ONLY=calm, REPEAT=5)
 	@tools/needs.sh root docker sysbench stress-ng

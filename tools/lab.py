@@ -78,18 +78,18 @@ def _unbroken(doing: str) -> Iterator[None]:
 
 
 class Lab:
-    """A lab of the benchmark's own: a name, a folder, and the command line on it."""
+    """A lab of the benchmark's own: a name, a folder, and the command line of the checkout ``source`` on it."""
 
-    def __init__(self, nodes: int) -> None:
-        self.nodes, self.managers = nodes, managers_for(nodes)
+    def __init__(self, nodes: int, source: Path = ROOT) -> None:
+        self.nodes, self.managers, self._source = nodes, managers_for(nodes), source
         self.name = f"bench-{secrets.token_hex(3)}"
         self.home = Path(tempfile.mkdtemp(prefix="swarmbook-bench-"))
-        (self.home / "notebooks").symlink_to(ROOT / "notebooks")
+        (self.home / "notebooks").symlink_to(source / "notebooks")
         (self.home / "params").mkdir()
         self.params = self.home / "params" / "bench.yaml"
         #: The calls of the last command: see :mod:`swarmbook.base.calls`.
         self.calls = self.home / "calls.jsonl"
-        base = yaml.safe_load((ROOT / "params" / "lab.yaml").read_text("utf-8"))
+        base = yaml.safe_load((source / "params" / "lab.yaml").read_text("utf-8"))
         names = [f"sw{i}" for i in range(1, nodes + 1)]
         # The same Consul on every computer; with client agents, Debian's has to be asked for by name.
         own = {"cluster": self.name, "nodes": names, "swarm_managers": self.managers, "consul_source": "debian"}
@@ -103,6 +103,7 @@ class Lab:
         """
         program = Path(sys.executable).with_name("swarmbook")
         environment = {key: value for key, value in os.environ.items() if not key.startswith("SWARMBOOK_")}
+        environment["PYTHONPATH"] = str(self._source)
         log = self.home / "output.txt"
         self.calls.write_text("")
         began = time.monotonic()
@@ -171,9 +172,9 @@ class Lab:
 
 
 @contextlib.contextmanager
-def a_lab(nodes: int) -> Iterator[Lab]:
+def a_lab(nodes: int, source: Path = ROOT) -> Iterator[Lab]:
     """Yield a lab, and take it away at the end, come what may; a second Ctrl-C does not stop that."""
-    lab = Lab(nodes)
+    lab = Lab(nodes, source)
     try:
         yield lab
     finally:
