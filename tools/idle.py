@@ -43,7 +43,7 @@ def _idle_cores(labs: Sequence[Lab]) -> list[float]:
 
 def _gap(lab: Lab, fault: str, seed: int) -> float:
     """Inject a fault, and return the longest time without a commit."""
-    lab.command("drill", fault, "--seed", str(seed))
+    lab.command("drill", "--fault", fault, "--seed", str(seed))
     return float(json.loads((lab.newest / "drill.json").read_text("utf-8"))["gap_s"])
 
 
