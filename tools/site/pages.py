@@ -72,7 +72,9 @@ def _cast(recorded: bytes) -> str:
 def _page(text: str) -> str:
     """Let a page name its places as Sphinx knows them, not by ``<a id>``; the list of decisions also leads the way to them."""
     if text.startswith("# Decisions\n"):
-        text += "\n```{toctree}\n:hidden:\n:glob:\n\n0*\n```\n"
+        text += "\n```{toctree}\n:hidden:\n:glob:\n\n[a-z]*\n```\n"
+    if re.match(r"# Decision \d+\n", text):  # a pointer from an old address, which the navigation leaves out
+        text = f"---\norphan: true\n---\n{text}"
     return re.sub(r'^<a id="([^"]+)"></a>$', r"(\1)=", text, flags=re.MULTILINE)
 
 
@@ -100,10 +102,10 @@ def notebook(path: Path, runs: Sequence[Path]) -> str:
 
 def _said_of(run: Path | None, name: str) -> str:
     if run is None:
-        return "```{note}\nThe [runs that this site shows](../run.md) did not include this notebook: here it is without results.\n```"
+        return "```{note}\nThis notebook is shown without results, because the [recorded runs](../run.md) did not include it.\n```"
     at = f"../{place(run)}"
-    files = f'<a href="{at}/report.html">the report</a>, <a href="{at}/{name}">the notebook itself</a>'
-    return f"```{{note}}\nWith the results of [a real run](../run.md) of {run.name[:10]}: {files}.\n```"
+    files = f'<a href="{at}/report.html">the report</a> and <a href="{at}/{name}">the notebook itself</a>'
+    return f"```{{note}}\nThe results on this page come from [a real run](../run.md) on {run.name[:10]}. See also {files}.\n```"
 
 
 def _code(cell: Mapping[str, object]) -> str:
@@ -128,7 +130,7 @@ def _fenced(kind: str, text: str) -> str:
 def _commands() -> str:
     """Render what each command says of itself."""
     context = click.Context(command, info_name="swarmbook")
-    parts = ["# Every command and its options", "What `swarmbook COMMAND --help` prints."]
+    parts = ["# Command options", "This page shows the output of `swarmbook COMMAND --help` for every command."]
     for name in command.list_commands(context):
         found = command.get_command(context, name)
         if found is not None and not found.hidden:
@@ -141,9 +143,7 @@ def _commands() -> str:
 
 def _api() -> str:
     """Render the page that Sphinx fills from the docstrings."""
-    head = (
-        "# The library\n\nWhat your own notebooks, phases, providers and programs import; written from the docstrings."
-    )
+    head = "# Python API\n\nYour own notebooks, phases, providers and programs can import these modules."
     return (
         "\n\n".join(
             [head, *(f"## {name}\n\n```{{eval-rst}}\n.. automodule:: {name}\n   :members:\n```" for name in MODULES)]
