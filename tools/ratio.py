@@ -4,7 +4,7 @@ Usage: python -m tools.ratio [--repeat 1] [--keep]
 
 Builds three machines by the book and by the fewest raw commands (``tools/floor.py``), divides the two times, and compares the quotient
 with those kept in ``docs/speed.json``. If the book has become slower, this says so and still exits with 0. --keep adds the new
-quotient to that file and draws all of them in ``docs/speed.svg``.
+quotient to that file and draws all of them in ``bench-results/speed.svg``.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ NOTABLE = 0.15
 #: With how many of the last ones a new one is compared.
 LAST = 5
 _KEPT = ROOT / "docs" / "speed.json"
-_PICTURE = _KEPT.with_suffix(".svg")
+_PICTURE = ROOT / "bench-results" / "speed.svg"
 
 
 @dataclass(frozen=True)
@@ -101,7 +101,11 @@ def main(arguments: Sequence[str]) -> int:
     """Measure, compare, tell; keep it, if asked."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--repeat", type=int, default=1, metavar="N", help="how often each is built (default: 1)")
-    parser.add_argument("--keep", action="store_true", help="add it to docs/speed.json, and draw docs/speed.svg of all")
+    parser.add_argument(
+        "--keep",
+        action="store_true",
+        help="add it to docs/speed.json, and chart all results in bench-results/speed.svg",
+    )
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
     kept = [Measured(**each) for each in json.loads(_KEPT.read_text("utf-8"))] if _KEPT.exists() else []
@@ -117,6 +121,7 @@ def main(arguments: Sequence[str]) -> int:
         kept.append(now)
         write_atomic(_KEPT, json.dumps([asdict(each) for each in kept], indent=1) + "\n")
         if len(kept) > 1:
+            _PICTURE.parent.mkdir(exist_ok=True)
             write_atomic(_PICTURE, drawn(kept))
     return 0
 

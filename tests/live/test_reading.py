@@ -48,7 +48,7 @@ def test_it_opens_at_the_first_notebook(home: Path, address: str, page: Any) -> 
 
 
 @pytest.mark.parametrize(
-    ("link", "said"), [("limits.md", "What it does not do yet"), ("troubleshooting.md", "Troubleshooting")]
+    ("link", "said"), [("limits.md", "Limits and known problems"), ("troubleshooting.md", "Troubleshooting")]
 )
 def test_a_notebooks_links_open_the_pages(home: Path, address: str, page: Any, link: str, said: str) -> None:
     Notebook(page, address, home, FIRST)
@@ -80,4 +80,4 @@ def test_notebook_7_opens_the_same(address: str, page: Any) -> None:
     page.goto(address.format(f"notebooks/notebooks/{FIRST}"))
     with page.expect_popup() as opened:
         page.locator('.jp-RenderedMarkdown a[href*="limits.md"]').first.click()
-    opened.value.get_by_text("What it does not do yet").first.wait_for()
+    opened.value.get_by_text("Limits and known problems").first.wait_for()

@@ -101,8 +101,8 @@ def test_what_is_lost_cannot_be_overlooked() -> None:
     )
     assert rows([good])[1][-1] == "none" and rows([good, bad])[1][-1] == "SOME"
     text = page([good, bad], MACHINE, "2026-11-28")
-    assert "1 not there" in text and "Nothing that was acknowledged" not in text
-    assert "1000 of 1000 commits" in page([good], MACHINE, "2026-11-28")
+    assert "1 not there" in text and "Data lost" in text
+    assert "Data lost" not in page([good], MACHINE, "2026-11-28")
 
 
 def test_a_cluster_that_never_became_whole_is_said_to_be_so() -> None:

@@ -1,4 +1,4 @@
-"""The page about faults: what a person is to know of each, and what was measured when it was done."""
+"""Generate docs/what-happens-when.md: the measured effect of each fault, and what to do about it."""
 
 from __future__ import annotations
 
@@ -12,27 +12,31 @@ from swarmbook.phases.drill.faults import FAULTS, NOT_HERE, Fault
 __all__ = ["page", "rows"]
 
 _HEAD = """<!-- Written by tools/drills from docs/drills.json: make drills. Do not edit. -->
-# What happens when
+# Failure behaviour
 
-Each of these faults was done to a lab of three nodes, while the application of [09](../notebooks/09_use_it.ipynb) worked at the
-endpoint of [20](../notebooks/20_endpoint.ipynb). Afterwards every commit that had been acknowledged was looked for on every member.
-`make drills` does it again.
+Each fault below was injected into a three-node lab while the [sample application](using-the-cluster.md#test-with-the-sample-application) wrote through the endpoint.
+Afterwards, every acknowledged commit was checked on every member.
+Other failure sequences [can lose data](limits.md#data-safety).
 
-{machine}
+To inject one fault into a lab that has the endpoint, run `swarmbook drill params/lab.yaml --fault kill`.
+`make drills` runs all faults and regenerates this page.
 
-- **Noticed**: until a member that was not hit saw that the cluster had changed.
-- **Gap**: the longest time in which no transfer was acknowledged. It is what an application waits.
-- **Slowest transfer**: one that was under way, its second try included; with a time limit of 15 s for each answer. A client
-  that had come by way of a machine that is cut off waits for as long as that: give yours a limit, too.
-- **Whole**: until all members served again.
-- **Lost**: commits that were acknowledged and were not there afterwards, on any member.
+## Results
 
-{seeds}.
+Measured with {machine}
+{seeds}
+
+- **Detected**: the time until an unaffected member saw the membership change.
+- **Write pause**: the longest time without an acknowledged commit.
+- **Slowest transaction**: includes the retry. The client waits up to 15 s for each response.
+- **Recovered**: the time until all members served again.
+- **Lost**: acknowledged commits that were missing from any member.
 
 {table}
 
-{faults}
-## What was not tried
+## Faults in detail
+
+{faults}## Faults not covered
 
 {not_here}{not_yet}
 """
@@ -45,7 +49,17 @@ def rows(results: Sequence[Result]) -> list[list[str]]:
         results: In any order.
     """
     found = [
-        ["fault", "noticed", "gap", "slowest transfer", "whole", "commits", "at a second try", "stale reads", "lost"]
+        [
+            "Fault",
+            "Detected",
+            "Write pause",
+            "Slowest transaction",
+            "Recovered",
+            "Commits",
+            "Retried",
+            "Stale reads",
+            "Lost",
+        ]
     ]
     for name, fault in FAULTS.items():
         tries = [one for one in results if one.fault == name]
@@ -78,17 +92,19 @@ def page(results: Sequence[Result], machine: Mapping[str, Any], date: str) -> st
     table = rows(results)
     seeds = len({one.seed for one in results})
     late = [fault.what for name, fault in FAULTS.items() if name not in {one.fault for one in results}]
-    beside = f"; {machine['beside']}" if "beside" in machine else ""
+    beside = "; other processes were running during some measurements" if "beside" in machine else ""
     about = f"{machine['cores']} cores, {machine['memory_gib']:.0f} GiB, Linux {machine['kernel']}, {date}{beside}."
     return _HEAD.format(
         machine=about,
-        seeds=f"{'One try' if seeds == 1 else f'Median and worst of {seeds} tries'} of each; a try's seed draws when it begins, whom it hits and how long it lasts",
+        seeds="Each fault was run once."
+        if seeds == 1
+        else f"Times are the median and the worst of {seeds} runs, with varying start, target and duration.",
         table="\n".join([_line(table[0]), _line(["---"] * len(table[0])), *map(_line, table[1:])]),
         faults="".join(
             _section(fault, [one for one in results if one.fault == name]) for name, fault in FAULTS.items()
         ),
         not_here="\n".join(f"- {what}. {why}" for what, why in NOT_HERE.items()),
-        not_yet="".join(f"\n- {what}. Not yet, on this occasion." for what in late),
+        not_yet="".join(f"\n- {what}. Not yet measured." for what in late),
     )
 
 
@@ -99,19 +115,9 @@ def _line(cells: Sequence[str]) -> str:
 def _section(fault: Fault, tries: Sequence[Result]) -> str:
     if not tries:
         return ""
-    acknowledged = sum(one.acknowledged for one in tries)
-    lost = (
-        f"Nothing that was acknowledged: {acknowledged} of {acknowledged} commits were there, once, on every member."
-        if all(one.kept for one in tries)
-        else "; ".join(word for one in tries for word in one.wrong)
-    )
-    double = max(one.double_s for one in tries)
-    more = f" Two members took writes at once for {double:.1f} s." if double else ""
-    return f"""## {fault.what}
-
-- What you see: {fault.seen}
-- What the cluster does: {fault.book}
-- What you do: {fault.you}
-- What can be lost: {lost}{more}
-
-"""
+    lines = [f"- Symptoms: {fault.seen}", f"- Automatic response: {fault.book}", f"- Your action: {fault.you}"]
+    if not all(one.kept for one in tries):
+        lines.append(f"- **Data lost:** {'; '.join(word for one in tries for word in one.wrong)}")
+    if double := max(one.double_s for one in tries):
+        lines.append(f"- **Two members accepted writes at the same time for {double:.1f} s.**")
+    return "\n".join([f"### {fault.what}", "", *lines, "", ""])
