@@ -24,8 +24,8 @@ _NOT_SHOWN = """<!doctype html>
 """
 _NONE = """# A real run
 
-This site was built without a run, so the notebooks stand here without results.
-To see them with results, let swarmbook build a cluster on your own computer, and build the site again:
+This site was built without a run, so the notebooks are shown without results.
+To include results, build a lab cluster and then rebuild the site:
 
 ```sh
 make run
@@ -49,14 +49,14 @@ def run_page(runs: Sequence[Path]) -> str:
         return _NONE
     parts = [
         "# A real run",
-        "The notebooks of this site show what they showed when they were executed, and nothing was executed for the site.\n"
-        "Each run left a record, which was audited before it was put here.",
+        "The notebook output on this site comes from the runs below.\n"
+        "Each run's record passed an audit when the site was built.",
     ]
     parts += [_told(run) for run in runs]
     parts.append(
         "## Check it yourself\n\n"
-        "Unpack a folder, and swarmbook says whether anything in it was changed since it was signed: `swarmbook audit FOLDER`.\n"
-        "[Verify a run with your own tools](docs/verifying.md) does it without swarmbook."
+        "Download and unpack a run, then check that it is unchanged with `swarmbook audit FOLDER`.\n"
+        "You can also [verify a run without swarmbook](docs/verifying.md)."
     )
     return "\n\n".join(parts) + "\n"
 
@@ -70,7 +70,7 @@ def _told(run: Path) -> str:
         "result": f"{record.status} in {span(record.seconds)}",
         "recorded": f"{many(len(record.commands), 'command')}, {many(len(record.checks), 'check')}, {many(report.files, 'file')}",
         "signed by": "{0}<br>`{2}`".format(*report.signature.partition(", as ")[0].removeprefix("by ").partition(", ")),
-        "to read": f'<a href="{at}/report.html">its report</a>, <a href="{at}.zip">the whole folder</a> (zip)',
+        "files": f'<a href="{at}/report.html">report</a>, <a href="{at}.zip">run directory</a> (zip)',
     }
     return f"## Run of {utc(record.began)}\n\n| | |\n|---|---|\n" + "\n".join(
         f"| {key} | {value} |" for key, value in rows.items()
