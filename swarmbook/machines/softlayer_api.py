@@ -31,7 +31,7 @@ __all__ = [
 T = TypeVar("T")
 _INSTANCE = (
     "mask[id,hostname,domain,primaryIpAddress,primaryBackendIpAddress,provisionDate,powerState[keyName],"
-    "activeTransaction[id,transactionStatus[name,friendlyName]],tagReferences[tag[name]],userData[value]]"
+    "activeTransaction[id,transactionStatus[name,friendlyName]],tagReferences[tag[name]],userData[value],sshKeys[fingerprint]]"
 )
 _KEY = "mask[id,label,fingerprint,key,notes]"
 _PAUSES_S = (0.5, 1.0, 2.0, 4.0)

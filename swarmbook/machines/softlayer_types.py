@@ -115,6 +115,7 @@ class Instance:
         transaction: What is being done with it; empty when nothing is.
         tags: Its tags.
         marks: What was kept with its order.
+        keys: Fingerprints of the SSH keys that it was ordered with.
     """
 
     id: int
@@ -127,6 +128,7 @@ class Instance:
     transaction: str
     tags: tuple[str, ...]
     marks: tuple[str, ...]
+    keys: tuple[str, ...] = ()
 
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> Instance:
@@ -149,6 +151,7 @@ class Instance:
             transaction=said(doing.get("friendlyName") or doing.get("name") or busy),
             tags=tuple(said(reference["tag"]["name"]) for reference in _bounded(entry.get("tagReferences"))),
             marks=tuple(said(data.get("value", "")) for data in _bounded(entry.get("userData"))),
+            keys=tuple(said(key.get("fingerprint", "")) for key in _bounded(entry.get("sshKeys"))),
         )
 
     @property

@@ -164,7 +164,7 @@ def test_ordered_once_with_every_setting(
         "hourlyBillingFlag": False, "localDiskFlag": False, "networkComponents": [{"maxSpeed": 1000}], "sshKeys": [{"id": key["id"]}],
         "blockDevices": [{"device": "0", "diskImage": {"capacity": "100"}}, {"device": "2", "diskImage": {"capacity": "200"}}],
         "primaryNetworkComponent": {"networkVlan": {"id": 2000001}}, "primaryBackendNetworkComponent": {"networkVlan": {"id": 2000002}},
-        "supplementalCreateObjectOptions": {"bootMode": None}, "userData": [{"value": "swarmbook-lab sw2"}],
+        "supplementalCreateObjectOptions": {"bootMode": None}, "userData": [{"value": f"swarmbook-lab sw2 {key['fingerprint']}"}],
     }  # fmt: skip
     assert {tuple(guest.tags) for guest in cloud.guests.values()} == {("swarmbook-lab", "extra")}
     again = provider(**settings)
@@ -343,12 +343,30 @@ def test_a_lost_answer_to_an_order_that_was_not_taken(provider: Callable[..., So
     assert ordered(cloud) == ["sw1", "sw1"] and len(cloud.guests) == 1, "the next run looks first, and finds none"
 
 
+@pytest.mark.parametrize("kind", ["refused", "http-500", "rate-limit"])
+def test_tagging_is_retried(provider: Callable[..., SoftLayerProvider], cloud: Cloud, kind: Any) -> None:
+    cloud.faults.add(Fault(kind, "Virtual_Guest::setTags", times=3))
+    provider().provision([Change("sw1", Action.ORDER)])
+    assert [guest.tags for guest in cloud.guests.values()] == [["swarmbook-lab"]] and ordered(cloud) == ["sw1"]
+
+
+def test_tagging_is_not_retried_with_bad_credentials(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
+    cloud.faults.add(Fault("bad-credentials", "Virtual_Guest::setTags", times=1))
+    with raises(Code.CREDENTIALS_REFUSED):
+        provider().provision([Change("sw1", Action.ORDER)])
+
+
 def test_a_run_that_was_killed_before_its_tags(
-    up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
+    up: Callable[..., Any],
+    provider: Callable[..., SoftLayerProvider],
+    cloud: Cloud,
+    params: Callable[..., Params],
+    home: Path,
 ) -> None:
     cloud.faults.add(Fault("rate-limit", "Virtual_Guest::setTags"))
-    with pytest.raises(ProviderError, match="tagging instance"):
-        up()
+    impatient = Book("01", params().model_copy(update={"sl_wait_timeout": 0}), cluster=Cluster("lab", home))
+    with pytest.raises(WaitTimeout, match=r"(?s)tagging instance.*Rate limit.*swarmbook run PARAMS"):
+        up(book=impatient)
     assert [guest.tags for guest in cloud.guests.values()] == [[], [], []]
     cloud.faults.clear()
     one = provider()
@@ -397,6 +415,63 @@ def test_a_lost_answer_does_not_make_a_strangers_instance_ours(
     assert {id: guest.tags for id, guest in cloud.guests.items()} == {theirs: ["theirs"]}
     provider(phase="91").destroy()
     assert list(cloud.guests) == [theirs]
+
+
+def test_an_instance_ordered_by_someone_else_during_a_lost_order_is_not_adopted(
+    provider: Callable[..., SoftLayerProvider], cloud: Cloud
+) -> None:
+    one = provider(settle_s=0)
+    theirs = dataclasses.replace(one._spec("sw1"), mark="their own")
+    one._api.order(theirs, [])
+    cloud.faults.add(Fault("http-500", ORDER, times=1))
+    with pytest.raises(OrderUncertain):
+        one._orders.place(one._spec("sw1"), one._key, one._key.ensure(), [], before=())
+
+
+@pytest.mark.parametrize("has_key", [False, True])
+def test_a_cluster_of_the_same_name_in_another_folder_removes_nothing(
+    provider: Callable[..., SoftLayerProvider],
+    params: Callable[..., Params],
+    cloud: Cloud,
+    tmp_path: Path,
+    has_key: bool,
+) -> None:
+    cluster = Cluster("lab", tmp_path / "another")
+    cluster.folder.mkdir(parents=True)
+    if has_key:
+        generate_key(cluster.key_file, "another")
+    other = provider(book=Book("91", params(), cluster=cluster))
+    provider()._key.ensure()
+    assert other.destroy() == [] and len(cloud.keys) == 1
+    provider().provision([Change("sw1", Action.ORDER)])
+    with pytest.raises(ForeignData, match=r"(?s)another SSH key.*slcli vs cancel"):
+        other.destroy()
+    other.remove(["sw1"])
+    assert other.parts(["sw1"]) == [] and len(cloud.keys) == 1
+    assert [guest.ending for guest in cloud.guests.values()] == [False]
+
+
+@pytest.mark.parametrize("proof", ["mark", "key", "inventory"])
+def test_one_proof_of_ownership_is_enough(
+    up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud, home: Path, proof: str
+) -> None:
+    """Without tags, as after an interrupted run. Earlier releases wrote a mark without a fingerprint."""
+    up(nodes=["sw1"], swarm_managers=1)
+    (guest,) = cloud.guests.values()
+    guest.tags.clear()
+    if proof != "mark":
+        guest.spec = {**guest.spec, "userData": [{"value": "swarmbook-lab sw1"}]}
+    if proof != "key":
+        guest.spec = {**guest.spec, "sshKeys": []}
+    if proof != "inventory":
+        Cluster("lab", home).save_nodes([], "softlayer")
+    assert [machine.name for machine in provider().machines()] == ["sw1"]
+    provider(phase="91").destroy()
+    assert cloud.guests == {} and cloud.keys == {}
+
+
+def test_the_architecture_needs_no_call(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
+    assert provider().architecture() == "amd64" and cloud.calls == []
 
 
 def test_two_of_one_name(up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:

@@ -59,6 +59,10 @@ class Provider(Protocol):
     def prerequisites(self) -> list[Check]:
         """Check what it needs of this computer; nothing is installed, started or sent."""
 
+    def architecture(self) -> str:
+        """Return Docker's name for the CPU architecture of new machines (``amd64``, ``arm64``); empty if unknown. Orders nothing."""
+        return ""
+
     def offers(self, names: Sequence[str]) -> list[Offer]:
         """Describe what the machines would be and cost; nothing is ordered."""
 

@@ -1,8 +1,8 @@
 """The softlayer provider: instances of IBM Cloud Classic, ordered through the SoftLayer client.
 
-An instance is this cluster's when it carries the tag ``swarmbook-CLUSTER``, or the mark that its order kept with it: tags are
-a second call, which a run may not live to make. It is looked for before it is ordered, and after an order whose answer was
-lost, and is never ordered twice.
+A cluster's name does not prove ownership, because two users of one account can choose the same name. Each order therefore
+carries a mark with the fingerprint of the cluster's SSH key. Tags need a second call, which an interrupted run may never make.
+The provider looks for an instance before ordering it and after a lost response, so nothing is ordered twice.
 """
 
 from __future__ import annotations
@@ -87,7 +87,7 @@ class SoftLayerProvider:
         return f"swarmbook-{self._book.cluster.name}"
 
     def _mark(self, name: str) -> str:
-        return f"{self._tag} {name}"
+        return f"{self._tag} {name} {self._key.fingerprint()}"
 
     def _tags(self) -> list[str]:
         return [self._tag, *(tag for tag in self._book.params.sl_tags if tag != self._tag)]
@@ -95,8 +95,19 @@ class SoftLayerProvider:
     def _instances(self) -> list[Instance]:
         return self._api.instances(self._book.params.sl_domain, self._tag)
 
+    def _has_our_name(self, instance: Instance) -> bool:
+        """Tell whether an instance's tag or mark names this cluster. Marks of earlier releases have no fingerprint."""
+        marked = any(mark.split()[:2] == [self._tag, instance.hostname] for mark in instance.marks)
+        return marked or self._tag in instance.tags
+
+    def _has_our_key(self, instance: Instance) -> bool:
+        """Tell whether an instance was ordered with this cluster's SSH key, or is in its inventory."""
+        key = self._key.fingerprint()
+        ordered = bool(key) and (key in instance.keys or self._mark(instance.hostname) in instance.marks)
+        return ordered or self._shown_id(instance) in [node.id for node in self._book.cluster.nodes]
+
     def _is_ours(self, instance: Instance) -> bool:
-        return self._tag in instance.tags or self._mark(instance.hostname) in instance.marks
+        return self._has_our_name(instance) and self._has_our_key(instance)
 
     def _ours(self) -> dict[str, Instance]:
         """Return this cluster's instances by name.
@@ -155,6 +166,9 @@ class SoftLayerProvider:
             return [Check("here", "credentials", "of an account", f"{error.what}; {error.next}", False)]
         return [Check("here", "credentials", "of an account", seen, True)]
 
+    def architecture(self) -> str:
+        return "amd64"
+
     def offers(self, names: Sequence[str]) -> list[Offer]:
         spec, price = self._priced
         return [Offer(name, self._shown(spec.what()), price.hourly, price.monthly) for name in names]
@@ -187,9 +201,9 @@ class SoftLayerProvider:
                 raise ForeignData(
                     f"there is an instance {instance.fqdn} that is not this cluster's",
                     where=f"{self._api.endpoint}, id {instance.id}",
-                    wanted=f"the tag {self._tag}, or none of that name",
+                    wanted=f"the tag {self._tag} and the cluster's SSH key, or no instance of that name",
                     seen=f"tags: {', '.join(instance.tags) or 'none'}",
-                    next=f"choose other names in `nodes`, or another sl_domain; if it is yours all the same: slcli vs edit {instance.id} --tag {self._tag}",
+                    next=f"choose other names in `nodes`, or another sl_domain; if it has the cluster's SSH key and only lacks the tag: slcli vs edit {instance.id} --tag {self._tag}",
                 )
         return [
             Found(
@@ -238,7 +252,10 @@ class SoftLayerProvider:
 
     @property
     def _orders(self) -> Orders:
-        return Orders(self._api, self._instances, self._book.transcript, self._wait_for, self._settle_s)
+        def listed() -> list[Instance]:
+            return [instance for instance in self._instances() if self._has_our_key(instance)]
+
+        return Orders(self._api, listed, self._book.transcript, self._wait_for, self._settle_s)
 
     @cached_property
     def _key(self) -> RegisteredKey:
@@ -253,17 +270,18 @@ class SoftLayerProvider:
         key = self._key.ensure() if orders else 0
         before = {instance.id for instance in self._instances()}
         have = self._ours()
+        timeout_s = self._book.params.sl_wait_timeout
 
         def one(change: Change) -> None:
             instance = have.get(change.host)
             if instance is None:
                 made = self._orders.place(self._spec(change.host), self._key, key, self._tags(), before)
-                self._api.tag(made, self._tags())
+                self._orders.tag(made, self._tags(), timeout_s)
                 return
             if change.action is Action.START_MACHINE:
                 self._api.power_on(instance.id)
             if not set(self._tags()) <= set(instance.tags):
-                self._api.tag(instance.id, [*instance.tags, *(tag for tag in self._tags() if tag not in instance.tags)])
+                self._orders.tag(instance.id, list(dict.fromkeys([*instance.tags, *self._tags()])), timeout_s)
 
         fan_out(one, {change.host: change for change in changes})
 
@@ -331,7 +349,16 @@ class SoftLayerProvider:
     # -- the end -----------------------------------------------------------------------------------------------
 
     def doomed(self) -> list[str]:
-        found = [thing for _, thing in self.parts([instance.hostname for instance in self._instances()])]
+        named = [instance for instance in self._instances() if self._has_our_name(instance)]
+        found = [thing for _, thing in self.parts([instance.hostname for instance in named])]
+        if named and not found:  # they may be this cluster's, with its folder lost; never report them as gone
+            raise ForeignData(
+                f"the instances of a cluster {self._book.cluster.name} were ordered with another SSH key; nothing was removed",
+                where=self._api.endpoint,
+                wanted=f"instances ordered with {self._book.cluster.key_file}",
+                seen=", ".join(f"{instance.fqdn} (id {instance.id})" for instance in named),
+                next="run swarmbook cancel PARAMS in the folder that created them; if they are yours and that folder is lost: slcli vs cancel ID",
+            )
         return sorted(found) + [
             self._shown(f"SSH key {key.label} (id {key.id}) in the account") for key in self._key.own()
         ]

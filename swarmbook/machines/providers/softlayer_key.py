@@ -34,6 +34,10 @@ class RegisteredKey:
         path = self._cluster.key_file.with_suffix(".pub")
         return path.read_text(encoding="utf-8").strip() if path.exists() else ""
 
+    def fingerprint(self) -> str:
+        """Return the fingerprint of the cluster's public key; empty while it has none."""
+        return fingerprint(public) if (public := self._public()) else ""
+
     def find(self) -> AccountKey | None:
         """Find the key as it is registered; None if it is not.
 
@@ -78,5 +82,8 @@ class RegisteredKey:
             raise
 
     def own(self) -> list[AccountKey]:
-        """List the key that this cluster registered; one that others registered stays, even if the cluster uses it."""
-        return [key for key in self._api.keys(self.label) if key.notes == self._notes]
+        """List the key that this cluster registered. Another cluster of the same name has the same label and notes, but another key."""
+        ours = self.fingerprint()
+        return [
+            key for key in self._api.keys(self.label) if ours and (key.fingerprint, key.notes) == (ours, self._notes)
+        ]

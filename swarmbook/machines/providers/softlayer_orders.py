@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from typing import Protocol, TypeVar
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, WaitTimeout
 from swarmbook.machines.providers.softlayer_key import RegisteredKey
 from swarmbook.machines.softlayer_api import SoftLayerApi
@@ -112,6 +113,31 @@ class Orders:
             raise error from None
         assert found is not None
         return found.id
+
+    def tag(self, id: int, tags: Sequence[str], timeout_s: float) -> None:
+        """Set an instance's tags, and retry on errors: SoftLayer cannot tag a new instance for the first few seconds.
+
+        Raises:
+            ProviderError: The credentials were refused.
+            WaitTimeout: No attempt succeeded within ``timeout_s`` seconds.
+        """
+
+        def attempt() -> tuple[bool, str]:
+            try:
+                self._api.tag(id, tags)
+            except (OrderUncertain, ProviderError) as error:
+                if error.code == Code.CREDENTIALS_REFUSED:
+                    raise
+                return False, error.seen or error.what
+            return True, ""
+
+        self._wait_for(
+            f"tagging instance {id}",
+            attempt,
+            timeout_s=timeout_s,
+            where=self._api.endpoint,
+            next="the instance exists and is billed; to retry: swarmbook run PARAMS; to remove it: swarmbook cancel PARAMS",
+        )
 
     def cancel(self, instance: Instance, timeout_s: float, progress: Progress) -> None:
         """Cancel until it is gone: an instance that is being worked on may refuse. A lost answer shows in the next look.

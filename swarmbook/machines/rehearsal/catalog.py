@@ -61,6 +61,7 @@ class Item:
 def _items() -> Iterator[Item]:
     systems = {
         "DEBIAN_12_64": "Debian GNU/Linux 12 Minimal (64 bit)", "UBUNTU_22_64": "Ubuntu Linux 22.04 LTS Minimal (64 bit)",
+        "UBUNTU_24_64": "Ubuntu Linux 24.04 LTS Minimal (64 bit)",
         "UBUNTU_20_64": "Ubuntu Linux 20.04 LTS Minimal (64 bit)", "UBUNTU_LATEST": "Ubuntu Linux 22.04 LTS Minimal (64 bit)",
     }  # fmt: skip
     rows: list[tuple[str, str, str, str, str, str]] = []
