@@ -10,7 +10,7 @@ import base64
 import contextlib
 import re
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from types import SimpleNamespace
 from typing import Any, TypeVar
@@ -23,7 +23,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
 from swarmbook.base.secrets import mask
 from swarmbook.machines.aws_credentials import credentials
-from swarmbook.machines.ec2_types import CLUSTER, Image, Instance, Kind, Spec
+from swarmbook.machines.ec2_types import CLUSTER, Image, Instance, Kind, Spec, Subnet
 
 __all__ = ["Ec2Api", "installed"]
 
@@ -41,11 +41,11 @@ _NOT_TOLD = ("UnsupportedOperation", "InvalidAction", "UnknownOperation")
 _NEXT = {
     "InvalidAMIID": "correct ec2_image in the parameters: each region has images of its own",
     "InvalidInstanceType": "correct ec2_type in the parameters: not every region has every type",
-    "InvalidSubnet": "correct ec2_subnet in the parameters: it belongs to one region",
+    "InvalidSubnet": "correct ec2_subnet or ec2_subnets in the parameters: a subnet belongs to one region",
     "InvalidGroup": "correct ec2_security_groups in the parameters: they belong to the subnet's network",
     "VcpuLimitExceeded": "ask AWS for a higher quota (Service Quotas, Amazon EC2), or name a smaller ec2_type; then run again",
     "InstanceLimitExceeded": "ask AWS for a higher quota (Service Quotas, Amazon EC2), or name fewer nodes; then run again",
-    "Insufficient": "EC2 has none left there: name another ec2_type, or an ec2_subnet in another zone; or run again later",
+    "Insufficient": "EC2 has none left there: name another ec2_type, or ec2_subnets in other zones; or run again later",
     "UnauthorizedOperation": "let these credentials do it (docs/rented-machines.md lists what is needed), then run again",
     "OperationNotPermitted": "is it protected from termination? aws ec2 modify-instance-attribute --no-disable-api-termination --instance-id ID",
 }
@@ -139,7 +139,12 @@ class Ec2Api:
         """
         found = self._described(f"the image {id}", "DescribeImages", {"ImageId.1": id}, "imagesSet/item")
         with self._understood():
-            return Image(name(found("imageId")), line(found("name")), device(found("rootDeviceName")))
+            return Image(
+                name(found("imageId")),
+                line(found("name")),
+                device(found("rootDeviceName")),
+                line(found("architecture")),
+            )
 
     def kind(self, type: str) -> Kind:
         """Look a type of instance up.
@@ -151,7 +156,32 @@ class Ec2Api:
         found = self._described(f"the type {type}", "DescribeInstanceTypes", asked, "instanceTypeSet/item")
         with self._understood():
             cpus, memory = number(found("vCpuInfo/defaultVCpus")), number(found("memoryInfo/sizeInMiB"))
-            return Kind(name(found("instanceType")), cpus, memory, found("ebsInfo/nvmeSupport") == "required")
+            nvme = found("ebsInfo/nvmeSupport") == "required"
+            architectures = line(found("processorInfo/supportedArchitectures/item")).split()
+            return Kind(name(found("instanceType")), cpus, memory, nvme, tuple(architectures))
+
+    def subnets(self, ids: Sequence[str]) -> list[Subnet]:
+        """Look up subnets by ID; without IDs, list the default subnets of the region.
+
+        The default subnets are optional: the list is empty if the credentials or the service do not allow the call.
+
+        Raises:
+            ProviderError: The region lacks one of the IDs.
+        """
+        asked = {f"SubnetId.{place}": id for place, id in enumerate(ids, 1)} or _filter("default-for-az", "true")
+        found = self._items("the subnets", "DescribeSubnets", asked, "subnetSet/item", optional=not ids)
+        with self._understood():
+            return [
+                Subnet(*(name(_text(each, key)) for key in ("subnetId", "availabilityZone", "vpcId"))) for each in found
+            ]
+
+    def zones(self, type: str) -> set[str]:
+        """List the availability zones that offer an instance type; empty if the credentials or the service do not allow the call."""
+        asked = {"LocationType": "availability-zone", **_filter("instance-type", type)}
+        action, path = "DescribeInstanceTypeOfferings", "instanceTypeOfferingSet/item"
+        return {
+            _text(each, "location") for each in self._items(f"the zones of {type}", action, asked, path, optional=True)
+        }
 
     def instances(self, cluster: str) -> list[Instance]:
         """List the instances that carry a cluster's tag, also those that ended lately, in the order of their ids."""
@@ -181,14 +211,25 @@ class Ec2Api:
 
     def _described(self, what: str, action: str, asked: dict[str, str], path: str) -> Callable[[str], str]:
         """Ask for one thing that libcloud has no call for; return what reads its fields."""
-        answer = self._ask(
-            what, lambda ec2: ec2.connection.request(ec2.path, params={"Action": action, **asked}).object
-        )
+        found = self._items(what, action, asked, path)
         with self._understood():
-            found = answer.find(_path(path))
-            if found is None:
+            if not found:
                 raise ValueError(f"{what}: not in the answer")
-            return lambda field: _text(found, field)
+            return lambda field: _text(found[0], field)
+
+    def _items(self, what: str, action: str, asked: dict[str, str], path: str, *, optional: bool = False) -> list[Any]:
+        """Call an action and return the XML elements at a path. An ``optional`` call that is not allowed returns none."""
+
+        def read(ec2: Any) -> list[Any]:
+            try:
+                answer = ec2.connection.request(ec2.path, params={"Action": action, **asked}).object
+            except Exception as error:
+                if optional and _code(error) in ("UnauthorizedOperation", *_NOT_TOLD):
+                    return []
+                raise
+            return list(answer.findall(_path(path)))
+
+        return self._ask(what, read)
 
     def _understood(self) -> contextlib.AbstractContextManager[None]:
         return understood("EC2", f"look at what answers at {self.endpoint}; then run it again")
@@ -333,8 +374,13 @@ def _path(path: str) -> str:
     return "/".join(f"{{*}}{part}" for part in path.split("/"))
 
 
+def _filter(key: str, value: str) -> dict[str, str]:
+    return {"Filter.1.Name": key, "Filter.1.Value.1": value}
+
+
 def _text(found: Any, field: str) -> str:
-    return str(found.findtext(_path(field)) or "").strip()
+    """Return a field's text; the items of a list are separated by spaces."""
+    return " ".join(str(each.text or "").strip() for each in found.findall(_path(field)))
 
 
 def _code(error: Exception) -> str:

@@ -9,7 +9,7 @@ from typing import Any
 
 from swarmbook.access.probe import address, line, name, word
 
-__all__ = ["CLUSTER", "NODE", "SECOND_DISK", "Image", "Instance", "Kind", "Spec"]
+__all__ = ["CLUSTER", "NODE", "SECOND_DISK", "Image", "Instance", "Kind", "Spec", "Subnet"]
 
 #: Tags by which the book knows its instances; ``Name`` is for people, who may change it.
 CLUSTER, NODE = "swarmbook-cluster", "swarmbook-node"
@@ -26,21 +26,33 @@ class Kind:
         cpus: Virtual cores.
         memory_mb: Memory, MB.
         nvme: Whether its disks are NVMe's (Nitro).
+        architectures: The CPU architectures that it runs, in EC2's names.
     """
 
     name: str
     cpus: int
     memory_mb: int
     nvme: bool
+    architectures: tuple[str, ...]
 
 
 @dataclass(frozen=True)
 class Image:
-    """What a disk begins with; ``root`` is that disk's name in an order."""
+    """A machine image; ``root`` is the device name of its disk, and ``architecture`` is ``x86_64``, ``arm64`` or the like."""
 
     id: str
     name: str
     root: str
+    architecture: str
+
+
+@dataclass(frozen=True)
+class Subnet:
+    """A subnet, with its availability zone and its VPC."""
+
+    id: str
+    zone: str
+    vpc: str
 
 
 @dataclass(frozen=True)
@@ -58,6 +70,7 @@ class Spec:
         public: Whether it gets a public address in a subnet that gives none by itself.
         disks_gb: Sizes, the system's first.
         disk_type: Of both.
+        encrypted: Whether to encrypt both disks. If false, the image and the account's default decide.
     """
 
     cluster: str
@@ -70,6 +83,7 @@ class Spec:
     public: bool
     disks_gb: tuple[int, int]
     disk_type: str
+    encrypted: bool
 
     @property
     def tags(self) -> dict[str, str]:
@@ -78,11 +92,11 @@ class Spec:
 
     def disks(self) -> list[dict[str, Any]]:
         """Return its disks as an order names them; they go with the instance."""
+        options = {"VolumeType": self.disk_type, "DeleteOnTermination": "true"}
+        if self.encrypted:  # EC2 rejects Encrypted=false for an encrypted image
+            options["Encrypted"] = "true"
         return [
-            {
-                "DeviceName": device,
-                "Ebs": {"VolumeSize": size, "VolumeType": self.disk_type, "DeleteOnTermination": "true"},
-            }
+            {"DeviceName": device, "Ebs": {"VolumeSize": size, **options}}
             for device, size in zip((self.image.root, SECOND_DISK), self.disks_gb)
         ]
 
@@ -126,6 +140,7 @@ class Instance:
         public_address: Empty while it has none.
         private_address: Likewise.
         volume: Id of its second disk; empty while it has none.
+        zone: Its availability zone.
     """
 
     id: str
@@ -137,6 +152,7 @@ class Instance:
     public_address: str
     private_address: str
     volume: str
+    zone: str
 
     @classmethod
     def from_libcloud(cls, found: Any) -> Instance:
@@ -157,6 +173,7 @@ class Instance:
             public_address=next((address(each) for each in found.public_ips), ""),
             private_address=next((address(each) for each in found.private_ips), ""),
             volume=name(volumes[SECOND_DISK]) if volumes.get(SECOND_DISK) else "",
+            zone=line(more["availability"] or ""),
         )
 
     @property

@@ -96,7 +96,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             0,
             "sl_os",
             f"{p.sl_os}: CentOS is discontinued, and the book supports Debian and Ubuntu",
-            "a current one, such as UBUNTU_22_64 or DEBIAN_12_64",
+            "a current one, such as UBUNTU_24_64",
         )
     if p.sl_public_vlan and p.sl_public_vlan == p.sl_private_vlan:
         yield Mistake(
@@ -238,12 +238,14 @@ def _check_ec2(p: Params, bad: set[str]) -> Iterator[Mistake]:
             "the ec2 provider needs the id of an image",
             "Debian's for your region: https://wiki.debian.org/Cloud/AmazonEC2Image",
         )
-    if p.ec2_security_groups and not p.ec2_subnet and not bad & {"ec2_security_groups", "ec2_subnet"}:
+    if p.ec2_subnet and p.ec2_subnets:
+        yield Mistake(0, "ec2_subnets", "ec2_subnet is set as well", "move its value into ec2_subnets")
+    if p.ec2_security_groups and not (p.ec2_subnet or p.ec2_subnets or bad & {"ec2_subnet", "ec2_subnets"}):
         yield Mistake(
             0,
             "ec2_security_groups",
             "security groups belong to a network, and no subnet of it is named",
-            "ec2_subnet: one of those of aws ec2 describe-subnets",
+            "set ec2_subnets or ec2_subnet; to list the subnets: aws ec2 describe-subnets",
         )
 
 

@@ -15,7 +15,7 @@ from pydantic import BeforeValidator, Field, StringConstraints
 from swarmbook.base.secrets import REFERENCE
 
 __all__ = [
-    "WORDS", "Address", "AddressEntry", "ConsulVersion", "Database", "DiskDevice", "Domain", "Endpoint", "HookTarget", "HostEntry", "HostFolder", "HostLogin", "Image", "Kept", "Label", "LocalPath", "MachineImage", "MachineType", "Moment", "Name", "Network", "Package", "Port", "RentedDomain", "Repository", "Rotates", "SecretReference", "SecurityGroup", "Series", "ServiceUrl", "Size", "SnapshotId", "Subnet", "SystemCode", "SystemUser", "User", "Word", "kind", "near_name",
+    "WORDS", "Address", "AddressEntry", "ConsulVersion", "Database", "DiskDevice", "Domain", "Endpoint", "HookTarget", "HostEntry", "HostFolder", "HostLogin", "Image", "Kept", "Label", "LocalPath", "MachineImage", "MachineType", "Moment", "Name", "Network", "Package", "Port", "RentedDomain", "Repository", "Rotates", "SecretReference", "SecurityGroup", "Series", "ServiceUrl", "Size", "SnapshotId", "Subnet", "SubnetId", "SystemCode", "SystemUser", "User", "Word", "kind", "near_name",
 ]  # fmt: skip
 
 #: What is wanted, by the pattern that says so to a program.
@@ -165,6 +165,7 @@ MachineImage = Annotated[str, kind("^(ami-[0-9a-f]{8,17})?$", "the id of an imag
 Subnet = Annotated[
     str, kind("^(subnet-[0-9a-f]{8,17})?$", "the id of a subnet such as subnet-0123456789abcdef0, or empty", 24)
 ]
+SubnetId = Annotated[str, kind("^subnet-[0-9a-f]{8,17}$", "the id of a subnet such as subnet-0123456789abcdef0", 24)]
 SecurityGroup = Annotated[
     str, kind("^sg-[0-9a-f]{8,17}$", "the id of a security group such as sg-0123456789abcdef0", 20)
 ]

@@ -18,7 +18,7 @@ from swarmbook.params.guarded import Guarded
 from swarmbook.params.kinds import (
     Address, AddressEntry, ConsulVersion, Database, DiskDevice, Domain, Endpoint, HookTarget, HostEntry, HostFolder, HostLogin, Image, Kept, Label, LocalPath, MachineImage, MachineType,
     Moment, Name, NameOrNone, Network, Package, Port, RentedDomain, Repository, Rotates, SecretReference, SecurityGroup, Series, ServiceUrl, Setting, Size, SnapshotId,
-    StoreAddress, Subnet, SystemCode, SystemUser, Table, User, Word,
+    StoreAddress, Subnet, SubnetId, SystemCode, SystemUser, Table, User, Word,
 )  # fmt: skip
 # isort: on
 
@@ -118,7 +118,9 @@ class Params(BaseModel):
     ec2_os_disk: int = _p(20, "01", "size of the system disk, GB", ge=8, le=16384)
     ec2_docker_disk: int = _p(100, "01", "size of the second disk, for Docker, GB", ge=10, le=16384)
     ec2_disk_type: Name = _p("gp3", "01", "type of both disks (EBS volumes)")
+    ec2_encrypted: bool = _p(True, "01", "encrypt the volumes of new instances with the account's default EBS key")
     ec2_subnet: Subnet = _p("", "01", "id of the subnet of the instances; empty: one of the account's default network")
+    ec2_subnets: list[SubnetId] = _p([], "01", "IDs of subnets in one VPC; instances are spread over their zones; empty: the default subnets")
     ec2_security_groups: list[SecurityGroup] = _p([], "01", "ids of the instances' security groups, which stay as they are; none: the network's default one")
     ec2_ssh_interface: Literal["public", "private"] = _p("public", "01 22", "address at which this computer reaches the instances: public or private")
     # fmt: on

@@ -14,8 +14,9 @@ from typing import Any
 import pytest
 import requests
 from libcloud.http import LibcloudConnection
+from moto.core import DEFAULT_ACCOUNT_ID
 from moto.core.exceptions import ServiceException
-from moto.ec2.models import EC2Backend
+from moto.ec2.models import EC2Backend, ec2_backends
 
 from swarmbook.access.cluster import Cluster
 from swarmbook.base.codes import Code
@@ -35,11 +36,12 @@ from swarmbook.machines.providers import costs_money
 from swarmbook.machines.providers.ec2 import Ec2Provider
 from swarmbook.model.change import Action, Change
 from swarmbook.model.plan import read_plan
+from swarmbook.params.reading import mistakes_in
 from swarmbook.phases.planner import make_plan
 from swarmbook.show.changes import plan_text
 from swarmbook.testing.errors import raises
 
-from .ec2 import Account
+from .ec2 import IMAGE, REGION, Account
 
 ORDER = [Change("n1", Action.ORDER)]
 
@@ -150,7 +152,7 @@ def test_what_an_order_says(account: Account) -> None:
     words = shlex.split(command.text)
     assert (
         words[words.index("--client-token") + 1] == instance["ClientToken"]
-        and "DeviceName=/dev/sdf,Ebs={VolumeSize=100,VolumeType=gp3,DeleteOnTermination=true}" in words
+        and "DeviceName=/dev/sdf,Ebs={VolumeSize=100,VolumeType=gp3,DeleteOnTermination=true,Encrypted=true}" in words
     )
 
 
@@ -167,6 +169,106 @@ def test_network_and_groups_are_used_as_they_are(account: Account) -> None:
     assert (instance["SubnetId"], node.public_address) == (subnet["SubnetId"], instance["PublicIpAddress"])
     assert account.ec2.describe_security_groups()["SecurityGroups"] == before
 
+
+@pytest.mark.parametrize(("options", "encrypted"), [({}, True), ({"ec2_encrypted": False}, False)])
+def test_volumes_are_encrypted_by_default(account: Account, options: dict[str, Any], encrypted: bool) -> None:
+    account.provider(**options).provision(ORDER)
+    assert [volume["Encrypted"] for volume in account.ec2.describe_volumes()["Volumes"]] == [encrypted] * 2
+
+
+# -- zones and architectures -------------------------------------------------------------------------------------------
+
+
+def grow(account: Account, *names: str, **options: Any) -> str:
+    """Order the missing nodes; return the last letter of each node's zone."""
+    provider = account.provider(**options)
+    provider.provision(provider.plan(names, provider.machines()))
+    zones = {each["InstanceId"]: each["Placement"]["AvailabilityZone"] for each in account.instances()}
+    return "".join(zones[account.id_of(name)][-1] for name in names)
+
+
+def subnets_in(account: Account, letters: str) -> list[str]:
+    """Create a VPC with one subnet for each zone letter."""
+    vpc = account.ec2.create_vpc(CidrBlock="10.1.0.0/16")["Vpc"]["VpcId"]
+    made = (
+        account.ec2.create_subnet(VpcId=vpc, CidrBlock=f"10.1.{place}.0/24", AvailabilityZone=f"{REGION}{letter}")
+        for place, letter in enumerate(letters)
+    )
+    return [each["Subnet"]["SubnetId"] for each in made]
+
+
+def test_nodes_are_spread_and_a_replacement_goes_to_the_least_used_zone(account: Account) -> None:
+    subnets_in(account, "a")  # not a default subnet, so it is not used
+    assert grow(account, "n1", "n2", "n3") == "abc"
+    default = {each["SubnetId"] for each in account.ec2.describe_subnets()["Subnets"] if each["DefaultForAz"]}
+    assert {each["SubnetId"] for each in account.instances()} == default
+    account.provider().remove(["n2"])
+    assert grow(account, "n1", "n2", "n3") == "abc"
+
+
+def test_a_list_of_subnets_is_balanced_by_zone(account: Account) -> None:
+    subnets = subnets_in(account, "cbb")
+    assert grow(account, "n1", "n2", "n3", "n4", ec2_subnets=subnets) == "bcbc"
+    assert {each["SubnetId"] for each in account.instances()} <= set(subnets)
+
+
+def test_a_cluster_in_one_zone_stays_there_and_grows_into_others(account: Account) -> None:
+    subnets = subnets_in(account, "ab")
+    assert grow(account, "n1", "n2", ec2_subnet=subnets[0], ec2_encrypted=False) == "aa"
+    provider = account.provider(ec2_subnets=subnets)
+    assert provider.plan(["n1", "n2"], provider.machines()) == []
+    assert grow(account, "n1", "n2", "n3", ec2_subnets=subnets) == "aab" and len(account.instances()) == 3
+
+
+def test_a_zone_without_the_instance_type_is_skipped_or_refused(
+    account: Account, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    offered = EC2Backend.describe_instance_type_offerings
+    monkeypatch.setattr(
+        EC2Backend,
+        "describe_instance_type_offerings",
+        lambda *given: [each for each in offered(*given) if each["Location"] != f"{REGION}a"],
+    )
+    with pytest.raises(UsageError, match=r"zones that offer t3\.medium"):
+        account.provider(ec2_subnets=subnets_in(account, "ab")).offers(["n1"])
+    assert grow(account, "n1", "n2", "n3") == "bcb"
+
+
+def test_unusable_subnets_are_refused_before_ordering(account: Account) -> None:
+    with pytest.raises(UsageError, match="one VPC"):
+        grow(account, "n1", ec2_subnets=[*subnets_in(account, "a"), *subnets_in(account, "b")])
+    with raises(Code.PROVIDER_SAYS_NO, "subnet-00000000"):
+        grow(account, "n1", ec2_subnets=["subnet-00000000"])
+    assert account.instances() == [] and account.ec2.describe_key_pairs()["KeyPairs"] == []
+    both = {"ec2_subnet": "subnet-00000000", "ec2_subnets": ["subnet-11111111"]}
+    assert [each.key for each in mistakes_in({**account.params().model_dump(), **both})] == ["ec2_subnets"]
+
+
+def test_credentials_that_cannot_list_subnets_still_order(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*_: Any, **__: Any) -> None:
+        raise ServiceException("UnauthorizedOperation", "You are not authorized to perform this operation.")
+
+    assert account.provider().offers(["n1"])[0].what.endswith("(3 zones)")
+    monkeypatch.setattr("moto.ec2.responses.subnets.Subnets.describe_subnets", refuse)
+    monkeypatch.setattr(EC2Backend, "describe_instance_type_offerings", refuse)
+    assert account.provider().offers(["n1"])[0].what.endswith("(not spread over zones)")
+    assert len(grow(account, "n1")) == 1
+
+
+def test_the_architecture_is_the_images_and_must_suit_the_type(
+    account: Account, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert account.provider().architecture() == "amd64"
+    graviton = account.provider(ec2_type="t4g.medium")
+    for call in (graviton.architecture, lambda: graviton.offers(["n1"]), lambda: graviton.provision(ORDER)):
+        with pytest.raises(UsageError, match=r"t4g\.medium cannot run the image"):
+            call()
+    monkeypatch.setattr(ec2_backends[DEFAULT_ACCOUNT_ID][REGION].amis[IMAGE], "architecture", "arm64")
+    assert account.provider(ec2_type="t4g.medium").architecture() == "arm64"
+    assert account.instances() == [] and account.ec2.describe_key_pairs()["KeyPairs"] == []
+
+
+# -- refusals ----------------------------------------------------------------------------------------------------------
 
 REFUSALS = {
     "VcpuLimitExceeded": (
@@ -247,10 +349,31 @@ def test_a_cluster_of_the_same_name_is_someone_elses(account: Account, tmp_path:
     assert len(account.instances("running")) == 1
 
 
+def test_a_copy_of_a_node_and_an_attached_volume_are_never_removed(account: Account) -> None:
+    """The run stopped right after the order, so there is no inventory."""
+    provider = account.provider()
+    provider.provision(ORDER)
+    (ours,) = account.instances()
+    volume = account.ec2.create_volume(Size=1, AvailabilityZone=ours["Placement"]["AvailabilityZone"])["VolumeId"]
+    account.ec2.attach_volume(VolumeId=volume, InstanceId=ours["InstanceId"], Device="/dev/sdg")
+    tags = [{"ResourceType": "instance", "Tags": ours["Tags"]}]
+    made = account.ec2.run_instances(
+        ImageId=IMAGE, MinCount=1, MaxCount=1, KeyName=ours["KeyName"], TagSpecifications=tags
+    )
+    copy = made["Instances"][0]["InstanceId"]
+    with pytest.raises(ForeignData, match=f"delete-tags --tags Key=swarmbook-cluster --resources {copy}"):
+        provider.destroy()
+    provider.remove(["n1"])
+    account.ec2.delete_tags(Resources=[copy], Tags=[{"Key": "swarmbook-cluster"}])
+    provider.destroy()
+    assert [each["InstanceId"] for each in account.instances("running")] == [copy]
+    assert volume in [each["VolumeId"] for each in account.ec2.describe_volumes()["Volumes"]]
+
+
 def test_two_instances_of_one_name(account: Account) -> None:
     provider = account.provider()
     provider.provision(ORDER)
-    provider._api.order(provider._spec("n1"), "by-hand")
+    provider._api.order(provider._spec("n1", ""), "0" * 32)
     with raises(Code.INSTANCE_TWICE):
         provider.machines()
     assert len(provider.doomed()) == 3 and len(provider.destroy()) == 3 and provider.doomed() == []

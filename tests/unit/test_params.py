@@ -89,7 +89,7 @@ MISTAKES = {
         "provider: ec2\nec2_image: ami-0123456789abcdef0\nec2_security_groups: [sg-0123456789abcdef0]", 3, "no subnet of it is named", "describe-subnets",
     ),
     "a domain that is none": ("sl_domain: Example", 1, "sl_domain", "such as example.com"),
-    "CentOS": ("sl_os: CENTOS_LATEST", 1, "CentOS is discontinued", "UBUNTU_22_64"),
+    "CentOS": ("sl_os: CENTOS_LATEST", 1, "CentOS is discontinued", "UBUNTU_24_64"),
     "one VLAN for both": ("sl_public_vlan: 5\nsl_private_vlan: 5", 2, "are the same", "slcli vlan list"),
     "hosts that are not named": ("provider: generic\nssh_key_file: key", 1, "no host for sw1, sw2, sw3", "add sw1=USER@ADDRESS"),
     "a host too few": ("provider: generic\nssh_key_file: key\nhosts: [sw1=a.example, sw3=root@10.0.0.3:22]", 3, "no host for sw2", "add sw2=USER@ADDRESS"),

@@ -1,7 +1,7 @@
 """The ec2 provider: instances of Amazon EC2, or of a service that speaks its API, ordered through libcloud.
 
-An instance is this cluster's when it carries the cluster's tag and was ordered with the cluster's SSH key. Tags come with the
-order, so there is no moment without them. Security groups, networks and their rules are the account's: none is made or changed.
+An instance belongs to the cluster if it has the cluster's tag and swarmbook ordered it with the cluster's SSH key. The order
+includes the tags, so they are never missing. Security groups, networks and their rules are the account's: none is made or changed.
 """
 
 from __future__ import annotations
@@ -9,7 +9,8 @@ from __future__ import annotations
 import hashlib
 import re
 import time
-from collections.abc import Callable, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from functools import cache, cached_property, partial
 from typing import Any
 
@@ -26,10 +27,11 @@ from swarmbook.base.errors import (
     WorldError,
 )
 from swarmbook.base.wait import wait_for
+from swarmbook.base.words import many
 from swarmbook.book.book import Book
 from swarmbook.machines.aws_credentials import credentials
 from swarmbook.machines.ec2_api import Ec2Api, installed
-from swarmbook.machines.ec2_types import Image, Instance, Kind, Spec
+from swarmbook.machines.ec2_types import CLUSTER, Image, Instance, Kind, Spec, Subnet
 from swarmbook.machines.providers.arrival import host_key, until_all_run
 from swarmbook.machines.providers.base import Found, Offer
 from swarmbook.machines.providers.ec2_orders import Orders
@@ -43,6 +45,10 @@ __all__ = ["Ec2Provider"]
 _STATES = {"pending": MachineState.COMING_UP, "stopping": MachineState.HALTED, "stopped": MachineState.HALTED}
 #: What cloud-init writes on the console when an instance has started for the first time.
 _HOST_KEYS = re.compile(r"-----BEGIN SSH HOST KEY KEYS-----(.*?)-----END SSH HOST KEY KEYS-----", re.DOTALL)
+#: The client token of swarmbook's orders, or none on a service that does not report tokens. Other tools use other formats.
+_TOKEN = re.compile("([0-9a-f]{32})?")
+#: Docker's names for EC2's architectures.
+_ARCHITECTURES = {"x86_64": "amd64", "arm64": "arm64"}
 
 
 class Ec2Provider:
@@ -104,9 +110,15 @@ class Ec2Provider:
         """List what carries the cluster's tag, also what ends or has ended."""
         return self._api.instances(self._book.cluster.name)
 
+    def _is_ours(self, instance: Instance) -> bool:
+        """Tell whether swarmbook ordered an instance for this cluster. A copy has the same tags and key, but another client token."""
+        return instance.key == self._key_name and (
+            bool(_TOKEN.fullmatch(instance.token)) or instance.id in [node.id for node in self._book.cluster.nodes]
+        )
+
     def _living(self) -> list[Instance]:
         """List this cluster's instances that are there to stay."""
-        return [each for each in self._instances() if each.key == self._key_name and not each.ending]
+        return [each for each in self._instances() if self._is_ours(each) and not each.ending]
 
     def _ours(self) -> dict[str, Instance]:
         """Return this cluster's instances by name.
@@ -134,15 +146,16 @@ class Ec2Provider:
         Raises:
             ForeignData: There are some; or they are this one's, and its key is lost.
         """
-        others = [each for each in self._instances() if not each.ending and each.key != self._key_name]
+        others = [each for each in self._instances() if not each.ending and not self._is_ours(each)]
         if others:
             ids = " ".join(each.id for each in others)
             raise ForeignData(
-                f"there are instances of a cluster {self._book.cluster.name} that were ordered with another SSH key",
+                f"there are instances of a cluster {self._book.cluster.name} that were ordered with another SSH key or another tool",
                 where=f"{self._api.endpoint}, region {self._api.region}",
                 wanted=f"the key pair {self._key_name}, or none of that cluster",
                 seen=", ".join(f"{each.id} ({each.node}): {each.key or 'no key pair'}" for each in others),
-                next=f"choose another name for `cluster`; if they are yours and their key is lost: aws ec2 terminate-instances --instance-ids {ids}",
+                next=f"choose another name for `cluster`; if they are copies: aws ec2 delete-tags --tags Key={CLUSTER} --resources {ids}; "
+                f"if they are yours and their key is lost: aws ec2 terminate-instances --instance-ids {ids}",
             )
 
     # -- what it would be, and the plan ------------------------------------------------------------------------
@@ -159,12 +172,56 @@ class Ec2Provider:
                 rows.append(Check("here", what, wanted, f"{error.what}; {error.next}", False))
         return rows
 
-    def offers(self, names: Sequence[str]) -> list[Offer]:
+    def architecture(self) -> str:
+        """Return the image's CPU architecture.
+
+        Raises:
+            UsageError: The instance type cannot run the image.
+        """
         p = self._book.params
+        kind, image = self._kind(p.ec2_type), self._image(p.ec2_image)
+        if kind.architectures and image.architecture and image.architecture not in kind.architectures:
+            raise UsageError(
+                f"the instance type {kind.name} cannot run the image {image.id}; nothing was ordered",
+                where="ec2_image and ec2_type",
+                wanted=f"an image for {' or '.join(kind.architectures)}",
+                seen=f"an image for {image.architecture}",
+                next="correct ec2_image or ec2_type, then: swarmbook plan PARAMS --only 01",
+            )
+        return _ARCHITECTURES.get(image.architecture, image.architecture)
+
+    @cached_property
+    def _subnets(self) -> list[Subnet]:
+        """The subnets over which new instances are spread, sorted by zone. Empty if ``ec2_subnet`` is set or EC2 must choose.
+
+        Raises:
+            UsageError: ``ec2_subnets`` spans several VPCs, or includes a zone without the instance type.
+        """
+        p = self._book.params
+        if p.ec2_subnet:
+            return []
+        subnets, zones = self._api.subnets(p.ec2_subnets), self._api.zones(p.ec2_type)
+        usable = [subnet for subnet in subnets if not zones or subnet.zone in zones]
+        if p.ec2_subnets and (usable != subnets or len({subnet.vpc for subnet in subnets}) > 1):
+            raise UsageError(
+                f"ec2_subnets must be in one VPC, in zones that offer {p.ec2_type}; nothing was ordered",
+                where="ec2_subnets",
+                wanted=f"subnets of one VPC in {', '.join(sorted(zones)) or p.ec2_region}",
+                seen="; ".join(f"{subnet.id}: {subnet.vpc}, {subnet.zone}" for subnet in subnets),
+                next="correct ec2_subnets or ec2_type, then: swarmbook plan PARAMS --only 01",
+            )
+        return sorted(usable, key=lambda subnet: (subnet.zone, subnet.id))
+
+    def offers(self, names: Sequence[str]) -> list[Offer]:
+        self.architecture()
+        p = self._book.params
+        zones = (
+            many(len({subnet.zone for subnet in self._subnets}), "zone") if self._subnets else "not spread over zones"
+        )
         kind, image = self._kind(p.ec2_type), self._image(p.ec2_image)
         what = (
             f"{kind.name}: {kind.cpus} cores, {kind.memory_mb} MB, {p.ec2_os_disk} + {p.ec2_docker_disk} GB {p.ec2_disk_type}, "
-            f"{image.name or image.id}, {p.ec2_region}"
+            f"{image.name or image.id}, {p.ec2_region} ({zones})"
         )
         # EC2 does not say what it costs; libcloud's own list is old, and has zeros for what is not free.
         return [Offer(name, what, 0.0, priced=False) for name in names]
@@ -204,7 +261,17 @@ class Ec2Provider:
 
     # -- ordering ----------------------------------------------------------------------------------------------
 
-    def _spec(self, name: str) -> Spec:
+    def _specs(self, names: Sequence[str], existing: Iterable[Instance]) -> dict[str, Spec]:
+        """Describe the new instances, placing each in the zone with the fewest of the cluster's instances."""
+        used = Counter(instance.zone for instance in existing)
+        specs = {}
+        for name in names:
+            subnet = min(self._subnets, key=lambda each: used[each.zone], default=None)
+            used.update([subnet.zone] if subnet else [])
+            specs[name] = self._spec(name, subnet.id if subnet else self._book.params.ec2_subnet)
+        return specs
+
+    def _spec(self, name: str, subnet: str) -> Spec:
         p = self._book.params
         return Spec(
             cluster=self._book.cluster.name,
@@ -212,11 +279,12 @@ class Ec2Provider:
             image=self._image(p.ec2_image),
             kind=p.ec2_type,
             key=self._key_name,
-            subnet=p.ec2_subnet,
+            subnet=subnet,
             groups=tuple(p.ec2_security_groups),
-            public=bool(p.ec2_subnet) and p.ec2_ssh_interface == "public",
+            public=bool(subnet) and p.ec2_ssh_interface == "public",
             disks_gb=(p.ec2_os_disk, p.ec2_docker_disk),
             disk_type=p.ec2_disk_type,
+            encrypted=p.ec2_encrypted,
         )
 
     def _register_key(self) -> None:
@@ -229,13 +297,16 @@ class Ec2Provider:
                 raise
 
     def provision(self, changes: Sequence[Change]) -> None:
-        if any(change.action is Action.ORDER for change in changes):
-            self._register_key()
         have = self._ours() if changes else {}
+        new = [change.host for change in changes if change.action is Action.ORDER and change.host not in have]
+        specs = self._specs(new, have.values())
+        if specs:
+            self.architecture()
+            self._register_key()
 
         def one(change: Change) -> None:
-            if change.action is Action.ORDER and change.host not in have:
-                self._orders.place(self._spec(change.host))
+            if change.host in specs:
+                self._orders.place(specs[change.host])
             elif change.action is Action.START_MACHINE:
                 self._orders.start(have[change.host], self._book.params.wait_timeout)
 
