@@ -1,24 +1,26 @@
-# Rented machines: three instances of Amazon EC2, and the whole book on them. This costs money.
-# It needs: pip install 'swarmbook[ec2]'
-# Credentials are not parameters: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write ~/.aws/credentials (aws configure).
-# Every parameter, its default and its meaning: swarmbook params
+# A cluster on three Debian 13 instances in Amazon EC2. The instances cost money.
+# Install the provider first: pip install 'swarmbook[ec2]'
+# Set your credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in ~/.aws/credentials (aws configure).
+# To list all parameters with their defaults: swarmbook params
 cluster: aws
 provider: ec2
 
 nodes: [sw1, sw2, sw3]
 ec2_region: eu-central-1
-# Put the id of Debian's image for your region here: https://wiki.debian.org/Cloud/AmazonEC2Image
+# Replace this placeholder with the ID of the Debian 13 (amd64) image in your region: https://wiki.debian.org/Cloud/AmazonEC2Image
 ec2_image: ami-0123456789abcdef0
 ec2_user: admin
 ec2_type: t3.medium
 ec2_os_disk: 20
 ec2_docker_disk: 100
 
-# A network that you have, and a security group in it that lets this computer in at port 22, and the instances into each other's ports:
-# ec2_subnet: subnet-0123456789abcdef0
+# By default, the instances are spread over the zones of the default VPC and use its default security group.
+# To use your own network, list one subnet for each zone.
+# The security group must allow SSH from this computer, and all traffic between the instances.
+# ec2_subnets: [subnet-0123456789abcdef0, subnet-0123456789abcdef1, subnet-0123456789abcdef2]
 # ec2_security_groups: [sg-0123456789abcdef0]
 
-# public: swarmbook reaches the nodes over the Internet. private: over a VPN into their network.
+# public: connect over the Internet. private: connect over a VPN into the VPC.
 ec2_ssh_interface: public
 
 swarm_managers: 3

@@ -1,28 +1,28 @@
-# Hosts that you already have: three machines, named by address, and the whole book on them. swarmbook creates and removes none of them.
-# Every parameter, its default and its meaning: swarmbook params
+# A cluster on three Debian 13 hosts that you already have. swarmbook does not create or delete the hosts.
+# To list all parameters with their defaults: swarmbook params
 #
-# As it stands, it names machines on this computer. To try it, create them: swarmbook lab-hosts params/generic.yaml
-# They accept one user, `deploy`, who has sudo, and only SSH reaches them. Put your own hosts in their place.
+# The addresses below belong to test hosts on this computer. To create them: swarmbook lab-hosts params/generic.yaml
+# The test hosts are reachable only over SSH, as the sudo user `deploy`. Replace them with your own hosts.
 cluster: own
 provider: generic
 
-# NAME=[USER@]ADDRESS[:PORT]. The names are what the hosts call themselves (hostnamectl).
+# NAME=[USER@]ADDRESS[:PORT]. Each name must match the host's hostname (hostnamectl).
 nodes: [sw1, sw2, sw3]
 hosts:
   - sw1=deploy@127.0.0.1:2201
   - sw2=deploy@127.0.0.1:2202
   - sw3=deploy@127.0.0.1:2203
 
-# The private key that they accept. swarmbook copies it into the cluster's folder; a relative path starts at the book's folder.
+# The private SSH key, relative to the project folder. swarmbook copies the key into the cluster's folder.
 ssh_key_file: hosts/id_ed25519
 
-# The addresses at which the hosts reach each other, if they are not the ones that the hosts send from: [sw1=10.0.0.11, ...].
+# Addresses for traffic between the hosts, such as [sw1=10.0.0.11, ...]. Empty: detect them.
 private_addresses: []
 
-# A jump host, if they are behind one: [USER@]ADDRESS[:PORT].
+# An optional jump host: [USER@]ADDRESS[:PORT].
 ssh_jump: ""
 
-# The second disk; it must be empty.
+# The second disk, which must be empty.
 docker_disk: /dev/disk/by-id/lab-second-disk
 
 swarm_managers: 3

@@ -1,22 +1,23 @@
-# The lab: three machines on this computer, and the whole book on them.
-# Every parameter, its default and its meaning: swarmbook params
+# A lab cluster: three Debian 13 machines that run as containers on this computer.
+# To list all parameters with their defaults: swarmbook params
 cluster: lab
 provider: lab
 
-# The machines. Add a name and run again: only that one is added.
+# To add a machine, add its name and run again.
 nodes: [sw1, sw2, sw3]
+lab_base_image: debian:trixie-slim
 lab_disk_gb: 10
 
-# The swarm: the first swarm_managers of the nodes are managers, the rest workers.
+# The first swarm_managers nodes are managers. The others are workers.
 swarm_managers: 3
 datacenter: lab1
 instance_type: lab
 
-# The network over which the database's members talk.
+# The overlay network that connects the Galera members.
 overlay_network: backend
 overlay_subnet: 10.200.0.0/24
 
-# The database. mariadb_port publishes each member on its node; 0 keeps it inside.
+# mariadb_port publishes each member on its node. Set it to 0 to publish no port.
 mariadb_cluster_name: galera
 mariadb_port: 3306
 mariadb_database: app

@@ -1,6 +1,6 @@
-# Rented machines: three instances on IBM Cloud Classic (SoftLayer), and the whole book on them. This costs money.
-# Credentials are not parameters: set SL_USERNAME and SL_API_KEY, or write ~/.softlayer (slcli config setup).
-# Every parameter, its default and its meaning: swarmbook params
+# A cluster on three Ubuntu 24.04 instances in IBM Cloud Classic (SoftLayer). The instances cost money.
+# Set your credentials in SL_USERNAME and SL_API_KEY, or in ~/.softlayer (slcli config setup).
+# To list all parameters with their defaults: swarmbook params
 cluster: cloud
 provider: softlayer
 
@@ -10,7 +10,7 @@ sl_region: dal10
 sl_cpu: 2
 sl_memory: 4096
 sl_billing: hourly
-sl_os: UBUNTU_22_64
+sl_os: UBUNTU_24_64
 sl_os_disk: 25
 sl_docker_disk: 100
 sl_local_disk: true
@@ -19,7 +19,7 @@ sl_public_vlan: 0
 sl_private_vlan: 0
 sl_tags: []
 
-# public: swarmbook reaches the nodes over the Internet. private: over the account's VPN; nothing has to be open to the world.
+# public: connect over the Internet. private: connect over the account's VPN, so no public port needs to be open.
 sl_ssh_interface: public
 
 swarm_managers: 3
