@@ -37,143 +37,147 @@ class Params(BaseModel):
 
     model_config = ConfigDict(frozen=True, strict=True, extra="forbid")
 
-    cluster: Name = _p("lab", _ALL, "name of the cluster; also names its folder and labels everything in it")
+    cluster: Name = _p("lab", _ALL, "name of the cluster; also used for its folder and its labels")
     nodes: list[Name] = _p(["sw1", "sw2", "sw3"], _ALL, "names of the nodes, in order", min_length=1, max_length=100)
     without: list[Name] = _p(
         [],
         "02 03 04 05 06 07 08 09 20 21 22 23 24 25 26 27 28 29 30 90",
-        "nodes that are gone: everything goes on without them, and what is on them stays; set by --without, which takes them out of nodes",
+        "unavailable nodes to skip; their data is left untouched; set by --without, which also removes them from nodes",
     )
     provider: Literal["lab", "generic", "softlayer", "ec2"] = _p(
         "lab",
         "00 01 02 03 05 21 22 23 30 90 91",
-        "where the machines come from: lab (this computer), generic (your own hosts), softlayer or ec2 (rented, cost money)",
+        "source of the machines: lab (this computer), generic (your own hosts), softlayer or ec2 (cloud, billed)",
     )
     wait_timeout: int = _p(
         300,
         "01 02 03 04 05 06 07 08 09 20 21 22 23 24 25 26 27 28 29 30 90 91",
-        "maximum seconds for any single wait",
+        "timeout for each wait, in seconds",
         ge=10,
         le=7200,
     )
-    lab_disk_gb: int = _p(10, "00 01 22", "size of a lab machine's second disk, GiB (a sparse file)", ge=1, le=2000)
+    lab_disk_gb: int = _p(10, "00 01 22", "size of a lab machine's second disk, in GiB (a sparse file)", ge=1, le=2000)
     lab_hourly_cost: float = _p(
         0.0,
         "00 01",
-        "pretend hourly price of a lab machine; above 0, creating one must be confirmed with ORDER, like renting one",
+        "simulated hourly price of a lab machine; above 0, creating a machine requires the confirmation ORDER",
         ge=0,
         le=1000,
     )
     lab_base_image: Image = _p(
         "debian:trixie-slim",
         "01 03 04 05 06 07 20 21 22 23 24 25 26 27 91",
-        "base of the images; mmdebstrap builds one if pulling fails",
+        "base image for all images; built with mmdebstrap if it cannot be pulled",
     )
     ssh_key_file: LocalPath = _p(
         "",
         "00 01",
-        "private SSH key for the nodes, without a passphrase; a relative path starts at the book's folder; empty: swarmbook generates a key",
+        "private SSH key for the nodes, without a passphrase, relative to the project folder; empty: generate a key",
     )
     hosts: list[HostEntry] = _p(
         [],
         "00 01",
-        "your own hosts, NAME=[USER@]ADDRESS[:PORT] for each node; a user other than root needs sudo without a password",
+        "your own hosts, each as NAME=[USER@]ADDRESS[:PORT]; users other than root need passwordless sudo",
     )
     private_addresses: list[AddressEntry] = _p(
-        [], "01", "NAME=ADDRESS where other nodes reach a host; default: its address in hosts, or the one it sends from"
+        [],
+        "01",
+        "addresses for traffic between nodes, each as NAME=ADDRESS; default: the address in hosts, or the host's source address",
     )
-    ssh_jump: HostLogin = _p("", "00 01", "jump host on the way to the hosts, [USER@]ADDRESS[:PORT]; empty: none")
+    ssh_jump: HostLogin = _p("", "00 01", "SSH jump host, as [USER@]ADDRESS[:PORT]; empty: connect directly")
     ssh_config: LocalPath = _p(
         "",
         "00 01",
-        "SSH configuration in which hosts and ssh_jump are looked up by name, such as ~/.ssh/config; empty: they are addresses",
+        "SSH configuration file that resolves the names in hosts and ssh_jump, such as ~/.ssh/config; empty: none",
     )
     ssh_agent: LocalPath = _p(
-        "", "00 01", "agent whose keys log in to your own hosts: SSH_AUTH_SOCK, or the path of its socket; empty: none"
+        "", "00 01", "SSH agent for your own hosts: SSH_AUTH_SOCK or a socket path; empty: no agent"
     )
     # Of rented machines, a line each.
     # fmt: off
-    sl_endpoint: Endpoint = _p("", "00 01 21 22 23 91", "URL of SoftLayer's API; empty: the one in ~/.softlayer, or else the public one; rehearsal: lab machines, nothing is rented")
+    sl_endpoint: Endpoint = _p("", "00 01 21 22 23 91", "URL of the SoftLayer API, or rehearsal to simulate it locally; empty: the URL in ~/.softlayer, or the public API")
     sl_domain: RentedDomain = _p("", "01 21 22 23 91", "domain of the instances, such as example.com")
-    sl_region: Name = _p("dal10", "01", "datacenter in which the instances are ordered")
-    sl_cpu: int = _p(2, "01", "cores per instance", ge=1, le=64)
-    sl_memory: int = _p(4096, "01", "memory per instance, MB", ge=1024, le=262144)
-    sl_billing: Literal["hourly", "monthly"] = _p("hourly", "01", "how instances are billed: hourly or monthly")
-    sl_os: SystemCode = _p("UBUNTU_22_64", "01", "reference code of the operating system; checked against what the account offers")
-    sl_os_disk: int = _p(25, "01", "size of the system disk, GB", ge=25, le=2000)
-    sl_docker_disk: int = _p(100, "01", "size of the second disk, for Docker, GB", ge=10, le=2000)
-    sl_local_disk: bool = _p(True, "01", "true: disks local to the instance's machine; false: disks on the SAN")
-    sl_network_speed: int = _p(100, "01", "speed of the network ports, Mbps", ge=10, le=10000)
-    sl_public_vlan: int = _p(0, "01", "id (not number) of the public VLAN; 0: the service chooses", ge=0)
-    sl_private_vlan: int = _p(0, "01", "id (not number) of the private VLAN; 0: the service chooses", ge=0)
-    sl_tags: list[Name] = _p([], "01 22", "tags for the instances, in addition to the cluster's own")
-    sl_ssh_interface: Literal["public", "private"] = _p("public", "01 22", "address at which this computer reaches the nodes: public or private")
+    sl_region: Name = _p("dal10", "01", "datacenter for new instances")
+    sl_cpu: int = _p(2, "01", "number of cores per instance", ge=1, le=64)
+    sl_memory: int = _p(4096, "01", "memory per instance, in MB", ge=1024, le=262144)
+    sl_billing: Literal["hourly", "monthly"] = _p("hourly", "01", "billing period: hourly or monthly")
+    sl_os: SystemCode = _p("UBUNTU_22_64", "01", "reference code of the operating system; the account must offer it")
+    sl_os_disk: int = _p(25, "01", "size of the system disk, in GB", ge=25, le=2000)
+    sl_docker_disk: int = _p(100, "01", "size of the second disk, which Docker uses, in GB", ge=10, le=2000)
+    sl_local_disk: bool = _p(True, "01", "use local disks (true) or SAN disks (false)")
+    sl_network_speed: int = _p(100, "01", "speed of the network ports, in Mbps", ge=10, le=10000)
+    sl_public_vlan: int = _p(0, "01", "ID (not the number) of the public VLAN; 0: SoftLayer chooses", ge=0)
+    sl_private_vlan: int = _p(0, "01", "ID (not the number) of the private VLAN; 0: SoftLayer chooses", ge=0)
+    sl_tags: list[Name] = _p([], "01 22", "additional tags for the instances")
+    sl_ssh_interface: Literal["public", "private"] = _p("public", "01 22", "address used for SSH connections to the instances: public or private")
     sl_ssh_key_label: Label = _p("", "01 21 22 23 91", "label of the SSH key in the account; empty: swarmbook-CLUSTER")
-    sl_wait_timeout: int = _p(1800, "01 21 22 23 91", "time limit for an order or a cancellation to complete, seconds", ge=10, le=14400)
-    ec2_endpoint: ServiceUrl = _p("", "01 21 22 23 91", "URL of a service that speaks EC2's API; empty: Amazon's own in ec2_region")
-    ec2_region: Name = _p("us-east-1", "01 21 22 23 91", "region in which the instances are ordered")
-    ec2_image: MachineImage = _p("", "01", "id of the image (AMI) that the instances begin with: Debian or Ubuntu; each region has ids of its own")
-    ec2_user: SystemUser = _p("admin", "01 22", "the image's user, who has sudo: admin on Debian, ubuntu on Ubuntu")
-    ec2_type: MachineType = _p("t3.medium", "01", "type of the instances")
-    ec2_os_disk: int = _p(20, "01", "size of the system disk, GB", ge=8, le=16384)
-    ec2_docker_disk: int = _p(100, "01", "size of the second disk, for Docker, GB", ge=10, le=16384)
-    ec2_disk_type: Name = _p("gp3", "01", "type of both disks (EBS volumes)")
+    sl_wait_timeout: int = _p(1800, "01 21 22 23 91", "timeout for provisioning, tagging or cancelling an instance, in seconds", ge=10, le=14400)
+    ec2_endpoint: ServiceUrl = _p("", "01 21 22 23 91", "URL of an EC2-compatible API; empty: Amazon's endpoint for ec2_region")
+    ec2_region: Name = _p("us-east-1", "01 21 22 23 91", "AWS region of the instances")
+    ec2_image: MachineImage = _p("", "01", "ID of a Debian or Ubuntu image (AMI) in ec2_region")
+    ec2_user: SystemUser = _p("admin", "01 22", "login user of the image, with sudo: admin on Debian, ubuntu on Ubuntu")
+    ec2_type: MachineType = _p("t3.medium", "01", "instance type; must match the image's CPU architecture")
+    ec2_os_disk: int = _p(20, "01", "size of the system disk, in GB", ge=8, le=16384)
+    ec2_docker_disk: int = _p(100, "01", "size of the second disk, which Docker uses, in GB", ge=10, le=16384)
+    ec2_disk_type: Name = _p("gp3", "01", "EBS volume type of both disks")
     ec2_encrypted: bool = _p(True, "01", "encrypt the volumes of new instances with the account's default EBS key")
-    ec2_subnet: Subnet = _p("", "01", "id of the subnet of the instances; empty: one of the account's default network")
-    ec2_subnets: list[SubnetId] = _p([], "01", "IDs of subnets in one VPC; instances are spread over their zones; empty: the default subnets")
-    ec2_security_groups: list[SecurityGroup] = _p([], "01", "ids of the instances' security groups, which stay as they are; none: the network's default one")
-    ec2_ssh_interface: Literal["public", "private"] = _p("public", "01 22", "address at which this computer reaches the instances: public or private")
+    ec2_subnet: Subnet = _p("", "01", "ID of a single subnet for all new instances; empty: use ec2_subnets")
+    ec2_subnets: list[SubnetId] = _p([], "01", "IDs of subnets in one VPC; new instances are spread over their zones; empty: the region's default subnets")
+    ec2_security_groups: list[SecurityGroup] = _p([], "01", "IDs of existing security groups for the instances; empty: the VPC's default group")
+    ec2_ssh_interface: Literal["public", "private"] = _p("public", "01 22", "address used for SSH connections to the instances: public or private")
     # fmt: on
-    system_update: bool = _p(False, "02", "upgrade the system's packages first")
-    packages: list[Package] = _p([], "02", "packages to install in addition to those that the storage layout needs")
+    system_update: bool = _p(False, "02", "upgrade the system's packages before installing anything")
+    packages: list[Package] = _p([], "02", "additional packages to install on every node")
     storage_layout: Literal["auto", "lvm-btrfs", "btrfs", "lvm-xfs", "lvm-thin", "existing"] = _p(
         "auto",
         "02",
-        "layout of the second disk: lvm-btrfs, btrfs, lvm-xfs, lvm-thin, existing (leave it alone); auto: chosen by what the kernel supports",
+        "layout of the second disk; auto: chosen by kernel support; existing: left as it is; lvm-thin is refused, because swarmbook needs Docker 25 or later",
     )
     docker_disk: DiskDevice = _p(
         "auto",
         "02 90",
-        "device of the second disk on every node; auto: the one that the provider names, or else the only empty one",
+        "device of the second disk on every node; auto: the provider's device, or else the only empty disk",
     )
-    wipe_disks: list[Name] = _p([], "02", "nodes whose second disk may be wiped even if it holds foreign data")
+    wipe_disks: list[Name] = _p([], "02", "nodes whose second disk may be erased even if it contains other data")
     firewall: Literal["auto", "always", "never"] = _p(
         "auto",
         "01 02 03 05",
-        "a wall of nftables on every node, which lets the nodes alone into the cluster's ports: always, never, or auto (on your own hosts and rented ones, not in the lab)",
+        "restrict the cluster's ports to its nodes with nftables: always, never, or auto (everywhere except in the lab)",
     )
-    datacenter: Name = _p("lab1", "03 04 24", "value of the engine label dc=, and name of Consul's datacenter")
-    instance_type: Name = _p("lab", "03", "value of the engine label instance_type=")
+    datacenter: Name = _p("lab1", "03 04 24", "name of the Consul datacenter, and value of the Docker engine label dc")
+    instance_type: Name = _p("lab", "03", "value of the Docker engine label instance_type")
     docker_source: Literal["system", "docker"] = _p(
-        "system", "02 03", "where the engine comes from: the system's package (system) or Docker's repository (docker)"
+        "system", "02 03", "source of the Docker packages: system (the distribution) or docker (Docker's repository)"
     )
     storage_driver: Literal["btrfs", "devicemapper", "overlay2"] = _p(
-        "overlay2", "03", "the engine's storage driver; devicemapper and the layout lvm-thin require each other"
+        "overlay2", "03", "Docker storage driver; devicemapper is refused, because swarmbook needs Docker 25 or later"
     )
-    dns_primary: Address = _p("", "03 04", "upstream name server; empty: those that the node itself uses")
-    dns_secondary: Address = _p("", "03 04", "second upstream name server; empty: none")
-    dns_search_domain: Domain = _p("service.consul", "03", "search domain of the containers; empty: none")
-    log_max_size: Size = _p("10m", "03", "size at which a container's log is rotated")
+    dns_primary: Address = _p("", "03 04", "upstream DNS server; empty: the node's own DNS servers")
+    dns_secondary: Address = _p("", "03 04", "second upstream DNS server; empty: none")
+    dns_search_domain: Domain = _p("service.consul", "03", "DNS search domain of the containers; empty: none")
+    log_max_size: Size = _p("10m", "03", "size at which a container's log file is rotated")
     log_max_files: int = _p(3, "03", "maximum number of log files per container", ge=1, le=100)
     docker_api_port: Port = _p(
-        2376, "01 03 04 05 06 07 08 20 21 22 23 24 25 26 27 28 29 30 90", "port of the engine's API (mutual TLS)"
+        2376, "01 03 04 05 06 07 08 20 21 22 23 24 25 26 27 28 29 30 90", "port of the Docker API (mutual TLS)"
     )
     swarm_managers: int = _p(
-        3, "00 03 04 05 06 07 08 20 21 22 23 24 25 27 29 30", "number of managers: 1, 3, 5 or 7; the rest are workers"
+        3,
+        "00 03 04 05 06 07 08 20 21 22 23 24 25 27 29 30",
+        "number of swarm managers: 1, 3, 5 or 7; the other nodes are workers",
     )
     swarm_autolock: bool = _p(
         False,
         "03 05 22 25 27 29",
-        "whether managers ask for a key, kept in the cluster's folder, whenever their engine starts",
+        "require an unlock key whenever Docker starts on a manager; the key is stored in the cluster's folder",
     )
-    swarm_address_pool: Network = _p("10.201.0.0/16", "03", "address pool for the swarm's networks that name no subnet")
-    certificate_days: int = _p(365, "03 04 05 07 08", "lifetime of a certificate, days", ge=1, le=365)
+    swarm_address_pool: Network = _p("10.201.0.0/16", "03", "address pool for swarm networks that specify no subnet")
+    certificate_days: int = _p(365, "03 04 05 07 08", "validity of new certificates, in days", ge=1, le=365)
     certificate_renew_days: int = _p(
-        30, "03 04 05 07 08 24", "renew a certificate this many days before it expires", ge=0
+        30, "03 04 05 07 08 24", "number of days before expiry at which a certificate is renewed", ge=0
     )
     consul_https_port: Port = _p(8501, "01 03 04 05 07 21 22 24 30 90", "port of Consul's HTTPS API on every node")
     consul_gossip_key: SecretReference = _p(
-        "generate", "04 29", "gossip encryption key: generate, env:NAME or file:PATH"
+        "generate", "04 29", "Consul's gossip encryption key: generate, env:NAME or file:PATH"
     )
     consul_management_token: SecretReference = _p(
         "generate", "04 07 21 22 24 29 30 90", "Consul's management token (a UUID): generate, env:NAME or file:PATH"
@@ -181,189 +185,207 @@ class Params(BaseModel):
     consul_source: Literal["auto", "hashicorp", "debian"] = _p(
         "auto",
         "01 03 04 05 06",
-        "where Consul comes from: hashicorp (signed release), debian (1.8.7, no security updates), auto: the release if it can be reached",
+        "source of Consul: hashicorp (signed release), debian (1.8.7, no security updates), or auto (hashicorp if reachable)",
     )
     consul_version: ConsulVersion = _p(
         "",
         "01 03 04 05 06",
-        "Consul release to run; empty: an existing cluster keeps its version, a new cluster gets 2.0.4",
+        "Consul version to run; empty: an existing cluster keeps its version, and a new cluster gets 2.0.4",
     )
     overlay_network: Name = _p("backend", "06 07 20 24 90", "name of the overlay network")
     overlay_subnet: Network = _p("10.200.0.0/24", "06 07 24", "subnet of the overlay network")
     overlay_mtu: int = _p(
         0,
         "01 06",
-        "MTU of the overlay, bytes; 0: the smallest MTU of the nodes, minus 50 for VXLAN and 26 for ESP where it is encrypted",
+        "MTU of the overlay network, in bytes; 0: the nodes' smallest MTU, minus 50 for VXLAN and another 26 if encrypted",
         ge=0,
         le=9000,
     )
     overlay_encrypted: Literal["auto", "always", "never"] = _p(
         "auto",
         "06",
-        "whether the overlay is encrypted (ESP): always, never, or auto (a new one is where every node's kernel has ESP)",
+        "encrypt the overlay network with IPsec ESP: always, never, or auto (a new network, if every kernel supports ESP)",
     )
     mariadb_cluster_name: Name = _p(
         "galera",
         "07 08 09 20 21 22 23 24 25 26 27 28 29 30 90",
-        "name of the Galera cluster, its services and its secrets",
+        "name of the Galera cluster; also used for its services and secrets",
     )
     galera_nodes: list[Name] = _p(
-        [], "00 03 07 08 09 20 21 22 23 24 25 26 27 28 30", "nodes that run a Galera member; empty: all"
+        [], "00 03 07 08 09 20 21 22 23 24 25 26 27 28 30", "nodes that run a Galera member; empty: all nodes"
     )
     mariadb_version: Series = _p(
         "11.8",
         "01 03 07 26 27",
-        "MariaDB's series: Debian 13's or Debian 12's; a later one upgrades a running cluster, member after member, and none leads back",
+        "MariaDB release series; a later series starts a rolling upgrade; downgrades are refused",
     )
-    mariadb_port: int = _p(0, "01 03 05 07 08 22", "port of each member on its host; 0: not published", ge=0, le=65535)
+    mariadb_port: int = _p(
+        0, "01 03 05 07 08 22", "port that publishes each member on its node; 0: not published", ge=0, le=65535
+    )
     mariadb_clients: list[Network] = _p(
         ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"],
         "01 03 05",
-        "networks whose hosts the wall lets into mariadb_port, besides the nodes; default: all private ones",
+        "client networks that the firewall allows to reach mariadb_port; default: all private networks",
     )
     mariadb_data_path: HostFolder = _p(
-        "", "03 07 08 21 22 23 25 26 27 28 30 90", "folder for the data on the node; empty: a named volume"
+        "", "03 07 08 21 22 23 25 26 27 28 30 90", "data directory on each node; empty: a named Docker volume"
     )
     mariadb_init_scripts: LocalPath = _p(
         "",
         "07",
-        "local folder of *.sql (also .gz, .xz, .zst, .bz2) and *.sh, run once on the first member; what they source lies beside them",
+        "local folder of *.sql (also .gz, .xz, .zst, .bz2) and *.sh scripts and the files they source; run once on the first member",
     )
     mariadb_unreplicated: list[Table] = _p(
-        [], "08", "tables, as DATABASE.TABLE, that need not be replicated: 08 passes over their engine and primary key"
+        [], "08", "tables, each as DATABASE.TABLE, that are exempt from the storage engine and primary key checks"
     )
     mariadb_buffer_pool: Size = _p("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _p(
         [],
         "07",
-        "settings of your own for each server, NAME=VALUE or file:my.cnf; what would break the cluster is refused",
+        "additional server settings, each as NAME=VALUE or file:my.cnf; settings that would break the cluster are refused",
     )
     mariadb_binlog_days: int = _p(
         0,
         "07",
-        "days for which each member keeps its binary log, from which 26 archives and 27 restores to a moment; 0: none is written",
+        "number of days to keep binary logs, which point-in-time restore requires; 0: binary logging is off",
         ge=0,
         le=99,
     )
-    mariadb_database: Database = _p("app", "07 08 09 30", "database created at the bootstrap")
-    mariadb_user: User = _p("app", "07 08 09 29 30", "user of mariadb_database")
+    mariadb_database: Database = _p("app", "07 08 09 30", "database to create at bootstrap")
+    mariadb_user: User = _p("app", "07 08 09 29 30", "user with access to mariadb_database")
     mariadb_password: SecretReference = _p(
-        "generate", "07 09 29 30", "mariadb_user's password: generate, env:NAME or file:PATH"
+        "generate", "07 09 29 30", "password of mariadb_user: generate, env:NAME or file:PATH"
     )
     mariadb_password_plugin: Literal["ed25519", "mysql_native_password"] = _p(
         "ed25519",
         "07",
-        "how the server keeps mariadb_user's password: ed25519; or mysql_native_password, for clients that know nothing else (PHP's mysqlnd, MySQL's own)",
+        "authentication plugin of mariadb_user; PHP's mysqlnd and MySQL's clients need mysql_native_password",
     )
     mariadb_admin: User = _p(
         "",
         "07",
-        "an administrator who logs in over the network by a certificate, pki/database/MARIADB_CLUSTER_NAME.NAME; empty: none",
+        "remote administrator account, authenticated by the certificate pki/database/MARIADB_CLUSTER_NAME.NAME; empty: none",
     )
     roll: Literal["", "members", "engines", "system"] = _p(
         "",
         "22",
-        "what is restarted or renewed node after node: members, engines, or system (packages brought up to date, reboot); empty: nothing",
+        "what to restart, one node at a time: members, engines, or system (upgrade packages and reboot); empty: nothing",
     )
     replace: list[Name] = _p(
         [],
         "23",
-        "nodes whose machine is gone for good, or should be: it is removed, and 01 makes another one of the same name",
+        "nodes whose machines are removed and created again under the same name",
     )
     recover_member: NameOrNone = _p(
         "",
         "25",
-        "the node whose member goes on after an outage of all, chosen by hand: what others have beyond it is lost; empty: the one that is right for certain",
+        "node to bootstrap from after a full outage; later transactions on other members are lost; empty: choose only if provably safe",
     )
     backup_repository: Repository = _p(
         "",
         "26 27",
-        "where backups are: a folder of this computer, sftp:, rest: or s3: as restic writes them; empty: backups/CLUSTER in the book's folder",
+        "restic repository: a local folder, or an sftp:, rest: or s3: address; empty: backups/CLUSTER in the project folder",
     )
     backup_password: SecretReference = _p(
         "generate",
         "26 27",
-        "the repository's password, without which no backup can be read: generate, env:NAME or file:PATH",
+        "repository password, required to read any backup: generate, env:NAME or file:PATH",
     )
     backup_keep: Kept = _p(
-        "3 last, 7 daily, 4 weekly, 6 monthly", "26", "which backups are kept when another one was taken; empty: all"
+        "3 last, 7 daily, 4 weekly, 6 monthly",
+        "26",
+        "retention policy, applied after each backup; empty: keep all backups",
     )
-    backup_verify: bool = _p(False, "26", "whether 26 restores the backup for a trial, and reads every table")
-    archive_days: int = _p(7, "26", "days for which the archive of binary logs is kept", ge=1, le=99)
-    backup_timeout: int = _p(14400, "26 27", "maximum seconds for a backup or a restore", ge=60, le=604800)
-    restore_snapshot: SnapshotId = _p(
-        "latest", "27", "the snapshot that is restored: latest, or the beginning of its id"
-    )
+    backup_verify: bool = _p(False, "26", "run a test restore after the backup and read every table")
+    archive_days: int = _p(7, "26", "number of days to keep archived binary logs", ge=1, le=99)
+    backup_timeout: int = _p(14400, "26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800)
+    restore_snapshot: SnapshotId = _p("latest", "27", "snapshot to restore: latest, or a prefix of its ID")
     restore_to: Moment = _p(
         "",
         "27",
-        "the moment that is restored: a time, UTC, as YYYY-MM-DD HH:MM:SS, or a GTID; empty: that of the snapshot",
+        "point in time to restore, as YYYY-MM-DD HH:MM:SS in UTC or as a GTID; empty: the time of the snapshot",
     )
     restore_cluster: NameOrNone = _p(
-        "", "27", "the cluster whose snapshot may be restored here; empty: this one's own alone"
+        "", "27", "name of another cluster whose snapshots may be restored here; empty: only this cluster's snapshots"
     )
-    standby_of: LocalPath = _p("", "07 28", "parameters file of the cluster that this one follows; empty: none")
-    takeover: Literal["no", "switch", "lost"] = _p("no", "28", "whether 28 takes its place: no, switch, or lost")
+    standby_of: LocalPath = _p(
+        "", "07 28", "parameter file of the primary cluster that this standby replicates from; empty: not a standby"
+    )
+    takeover: Literal["no", "switch", "lost"] = _p(
+        "no", "28", "promote this standby: no, switch (planned switchover), or lost (the primary is gone)"
+    )
     rotate: list[Rotates] = _p(
         [],
         "29",
-        "what to replace: engine, consul, replication, database, swarm (authorities), gossip-key, consul-tokens, password, watch-password, join-tokens, unlock-key; or all",
+        "what to rotate: a CA (engine, consul, replication, database, swarm), gossip-key, consul-tokens, password, watch-password, join-tokens, unlock-key, or all",
     )
     galera_network: Literal["lan", "fast", "wan"] = _p(
         "lan",
         "07",
-        "how soon a silent member is suspected: lan (2 s), fast (1 s, for machines that are never short of CPU), both 5 s while members come or go, and 10 s with more than seven members; or wan (half a minute, for links between sites)",
+        "time until an unresponsive member is suspected: lan (2 s), fast (1 s; needs spare CPU) or wan (30 s); lan and fast use 5 s during membership changes, and 10 s above seven members",
     )
-    galera_gcache_mb: int = _p(128, "07", "MiB of transactions kept for members that were away", ge=16, le=99999)
+    galera_gcache_mb: int = _p(
+        128, "07", "size of the Galera write-set cache (gcache) for rejoining members, in MiB", ge=16, le=99999
+    )
     with_endpoint: bool = _p(
         False,
         "20",
-        "whether swarmbook run ends with 20: the names MARIADB_CLUSTER_NAME-writer and -reader for applications",
+        "make swarmbook run deploy the application endpoints MARIADB_CLUSTER_NAME-writer and -reader (notebook 20)",
     )
     endpoint_writer_port: int = _p(
-        0, "01 03 05 09 20 30", "port on every node that leads to the writer; 0: on the overlay alone", ge=0, le=65535
+        0,
+        "01 03 05 09 20 30",
+        "port on every node that forwards to the writer; 0: reachable only on the overlay network",
+        ge=0,
+        le=65535,
     )
     endpoint_reader_port: int = _p(
         0,
         "01 03 05 09 20 30",
-        "port on every node that leads to the members that are Synced; 0: on the overlay alone",
+        "port on every node that forwards to the Synced members; 0: reachable only on the overlay network",
         ge=0,
         le=65535,
     )
-    use_seconds: int = _p(10, "09", "how long the application works, seconds", ge=1, le=3600)
-    use_connections: int = _p(4, "09 30", "connections by which the application writes; half as many read", ge=1, le=64)
-    use_keep: bool = _p(False, "09", "whether the application's tables stay when it has ended")
+    use_seconds: int = _p(10, "09", "run time of the sample application, in seconds", ge=1, le=3600)
+    use_connections: int = _p(
+        4, "09 30", "number of write connections of the sample application; half as many connections read", ge=1, le=64
+    )
+    use_keep: bool = _p(False, "09", "keep the sample application's tables after it exits")
     drill_fault: Literal[
         "switch", "stop", "kill", "kill-reader", "pause", "two", "all", "machine", "power", "cut",
         "deaf", "mute", "flap", "leader", "consul", "consul-leader", "disk", "joiner", "donor", "schema", "big",
-    ] = _p("kill", "30", "what is done to the lab while the application works")  # fmt: skip
-    drill_seed: int = _p(1, "30", "draws when a drill's fault begins, whom it hits and how long it lasts", ge=0)
+    ] = _p("kill", "30", "fault to inject into the lab while the sample application runs")  # fmt: skip
+    drill_seed: int = _p(1, "30", "random seed for the fault's start time, target and duration", ge=0)
     with_watch: bool = _p(
         False,
         "24 29",
-        "whether swarmbook run ends with 24: Prometheus on the swarm, and alerts for what should wake a person",
+        "make swarmbook run deploy monitoring with Prometheus and alerts (notebook 24)",
     )
-    watch_interval: int = _p(10, "24", "seconds from one look of Prometheus's to the next", ge=1, le=60)
-    watch_alert_for: int = _p(30, "24", "seconds that something has to be wrong before an alert fires", ge=0, le=3600)
+    watch_interval: int = _p(10, "24", "Prometheus scrape interval, in seconds", ge=1, le=60)
+    watch_alert_for: int = _p(
+        30, "24", "time that a problem must last before its alert fires, in seconds", ge=0, le=3600
+    )
     on_finish: HookTarget = _p(
         "",
         "",
-        "who hears how a run of the swarmbook command ended: a program, which reads a JSON summary, a webhook's URL, or env:NAME or file:PATH of one; empty: no one",
+        "hook that receives a JSON summary after each command-line run: a program, a webhook URL, or env:NAME or file:PATH of a URL; empty: none",
     )
-    on_failure: HookTarget = _p("", "", "the same, only when a run did not end well")
-    runs_store: StoreAddress = _p("", "", "where ended runs are copied, such as s3://BUCKET/runs; empty: nowhere")
+    on_failure: HookTarget = _p("", "", "like on_finish, but called only when a run does not succeed")
+    runs_store: StoreAddress = _p(
+        "", "", "location that finished runs are copied to, such as s3://BUCKET/runs; empty: none"
+    )
     undo_storage: bool = _p(
-        False, "90", "also remove the second disk's layout: mount, fstab line, volumes, partition table"
+        False, "90", "also remove the second disk's mount, fstab entry, volumes and partition table"
     )
     undo_packages: Literal["always", "never", "auto"] = _p(
         "auto",
         "90",
-        "also remove the packages that the book has installed, but for those that something needs: always, never, or auto (on your own hosts)",
+        "also remove the packages that swarmbook installed, unless other packages need them: always, never, or auto (on your own hosts)",
     )
     confirm: Word = _p(
         "",
         "01 02 21 23 25 27 28 90 91",
-        "confirms what costs money or destroys data: ORDER (01), DESTROY (02, 90), CANCEL (21, 23, 91), LOSE and the number of transactions (25), RESTORE (27), PROMOTE (28)",
+        "confirmation for steps that cost money or destroy data: ORDER (01), DESTROY (02, 90), CANCEL (21, 23, 91), LOSE and the number of transactions (25), RESTORE (27), PROMOTE (28)",
     )
 
     def managers(self) -> list[str]:

@@ -86,7 +86,7 @@ def test_it_says_what_is_wrong_as_one_types(form: Form) -> None:
     form.fields["wait_timeout"].value = "soon"
     assert (
         "SW2" in form.notes["nodes"].value
-        and "maximum seconds for any single wait" in form.notes["wait_timeout"].value
+        and "timeout for each wait, in seconds" in form.notes["wait_timeout"].value
         and "✘" in form.status.value
     )
     form.write()

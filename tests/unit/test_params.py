@@ -48,7 +48,7 @@ OWN = "provider: generic\nssh_key_file: key"
 MISTAKES = {
     "unknown key": ("clutser: x", 1, "clutser", "did you mean cluster?"),
     "unknown key, nothing near": ("zzzzzz: 1", 1, "no such parameter", "swarmbook params"),
-    "number as text": ("\nwait_timeout: '300'", 2, "wait_timeout", "maximum seconds for any single wait"),
+    "number as text": ("\nwait_timeout: '300'", 2, "wait_timeout", "timeout for each wait, in seconds"),
     "text as number": ("cluster: 5", 1, "cluster: input should be a valid string (seen: 5)", "default 'lab'"),
     "yes as text": ("system_update: 'yes'", 1, "system_update", "default False"),
     "a scalar for a list": ("nodes: sw1", 1, "nodes", "names of the nodes"),
@@ -104,7 +104,7 @@ MISTAKES = {
         f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0.1, sw2=10.0.0.1]", 4, "sw1 and sw2 are both 10.0.0.1", "a host of its own",
     ),
     "a jump host with a shell in it": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c]\nssh_jump: \"a;b\"", 4, "ssh_jump", "[USER@]ADDRESS[:PORT]"),
-    "another provider": ("provider: aws", 1, "provider", "where the machines come from"),
+    "another provider": ("provider: aws", 1, "provider", "source of the machines"),
     "a list": ("- a\n- b", 1, "not a mapping", "'name: value'"),
     "not YAML": ("cluster: lab\nnodes: [sw1\n", 3, "not YAML", "'name: value'"),
     "python object": ("cluster: !!python/object:os.system {}", 1, "cluster", "plain scalars"),
