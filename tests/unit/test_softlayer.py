@@ -37,7 +37,7 @@ from swarmbook.machines.softlayer_api import SoftLayerApi
 from swarmbook.machines.softlayer_types import Instance
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.plan import Plan, PlannedStep
-from swarmbook.params import Params
+from swarmbook.params import Params, load_params
 from swarmbook.phases.planner import make_plan
 from swarmbook.phases.provision import step as provision
 from swarmbook.show.changes import plan_text
@@ -468,6 +468,12 @@ def test_one_proof_of_ownership_is_enough(
     assert [machine.name for machine in provider().machines()] == ["sw1"]
     provider(phase="91").destroy()
     assert cloud.guests == {} and cloud.keys == {}
+
+
+@pytest.mark.parametrize("file", ["softlayer.yaml", "rehearsal.yaml"])
+def test_the_shipped_files_order_ubuntu_24(provider: Callable[..., SoftLayerProvider], root: Path, file: str) -> None:
+    (offer,) = provider(sl_os=load_params(root / "params" / file).sl_os).offers(["sw1"])
+    assert "UBUNTU_24_64" in offer.what
 
 
 def test_the_architecture_needs_no_call(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
