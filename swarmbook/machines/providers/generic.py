@@ -28,7 +28,7 @@ from swarmbook.base.files import write_private
 from swarmbook.base.wait import wait_for
 from swarmbook.base.words import subject
 from swarmbook.book.book import Book
-from swarmbook.machines.providers.base import Found, Offer
+from swarmbook.machines.providers.base import Found, Offer, Provider
 from swarmbook.machines.providers.own_keys import key_checks, ways_of
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
@@ -71,7 +71,7 @@ ABOUT: Probe[About] = Probe(_ASK, _about)
 _OURS = ("/etc/swarmbook", "/etc/swarmbook-wall")
 
 
-class GenericProvider:
+class GenericProvider(Provider):
     """See :class:`swarmbook.machines.providers.base.Provider`.
 
     Args:

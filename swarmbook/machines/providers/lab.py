@@ -22,7 +22,7 @@ from swarmbook.machines.images.pins import ALWAYS, pin, pinned, recipe_of
 from swarmbook.machines.lab.machines import Machines
 from swarmbook.machines.lab.preload import with_images
 from swarmbook.machines.lab.requirements import require_lab_host
-from swarmbook.machines.providers.base import Found, Offer
+from swarmbook.machines.providers.base import Found, Offer, Provider
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
 from swarmbook.model.health import MachineState
@@ -40,7 +40,7 @@ _WORTH_PACKING = 6
 _NODE_LABELS = frozenset({"dc", "instance_type"})
 
 
-class LabProvider:
+class LabProvider(Provider):
     """See :class:`swarmbook.machines.providers.base.Provider`."""
 
     name = "lab"

@@ -214,7 +214,8 @@ class ProvideMachines(Step[Machines, Wanted]):
     def apply(self, book: Book, wanted: Wanted, seen: Machines, changes: list[Change]) -> None:
         provider = provider_for(book)
         if any(change.action in NEW_NODE for change in changes) and images_to_build(book):
-            require_builder(provider.architecture())
+            # A provider that was written for version 0.1.0 lacks this method.
+            require_builder(getattr(provider, "architecture", str)())
         provider.provision([c for c in changes if c.action not in (Action.INVENTORY, Action.PIN)])
         nodes = provider.wait(book.params.nodes)
         if not provider.logs_in:  # what is known of the cluster is not given up for machines that let no one in
