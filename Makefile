@@ -50,29 +50,32 @@ docs: $(SITE) ## build the documentation site in site/, with the results of a ru
 # A skipped test is a failed one here: what a test needs of the system, tools/needs.sh installs or names.
 # How many files of live tests run side by side. On two cores, two take two thirds of the time that one after the other takes.
 AT_ONCE := 2
+# One more test process than cores, because the main job and many other tests spend time waiting.
+WORKERS = $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 1)))
 PYTEST := SWARMBOOK_NO_SKIPS=1 $(BIN)/pytest
 
 .PHONY: test
-test: $(DEV) ## run the unit tests, then build a temporary lab cluster (up to 10 minutes)
+test: $(DEV) ## run the unit tests, and build a temporary lab cluster
 	@tools/needs.sh restic ssh sshd fish tcsh zsh ps gpg gpgv curl unzip systemd-analyze promtool
-	@$(PYTEST) -n logical --dist loadgroup tests/unit tests/runbook
-	@$(PYTEST) tests/live/test_main_job.py
+	@$(PYTEST) -n $(WORKERS) --dist loadgroup -m 'not long' tests/live/test_main_job.py tests/runbook tests/unit
 
 .PHONY: test-live
-test-live: $(DEV) $(BOOK) ## run the main live tests on labs, disks and a browser (20 minutes or more; requires root)
-	@tools/needs.sh root restic ssh sshd ps docker mmdebstrap linux.uml mkfs.ext4 cc chromium
+test-live: $(DEV) ## run the live tests of the safety-critical paths (requires root)
+	@tools/needs.sh root restic ssh sshd ps docker mmdebstrap
 	@$(PYTEST) -n $(AT_ONCE) --dist loadfile -m 'not (long or systems or vm)' tests/live --ignore=tests/live/test_main_job.py --durations=20
 
 .PHONY: test-long
-test-long: $(DEV) $(BOOK) ## run the remaining live tests (over 2 hours; requires root)
+test-long: $(DEV) $(BOOK) ## run the slow unit tests and the remaining live tests (over 2 hours; requires root)
 	@tools/needs.sh root restic ssh sshd ps docker mmdebstrap linux.uml mkfs.ext4 cc chromium mariadb sysbench mydumper pt-table-checksum npm rclone
+	@$(PYTEST) -n $(WORKERS) --dist loadgroup -m long tests/runbook tests/unit
 	@$(PYTEST) -n $(AT_ONCE) --dist loadfile -m long tests/live --ignore=tests/live/test_standby.py --durations=20
 	@# Alone: its two clusters beside a third bring two cores to load 100, and no writer answers in time.
 	@$(PYTEST) tests/live/test_standby.py
 
 .PHONY: test-systems
 test-systems: $(DEV) ## build a cluster on each supported node system, and check the refusals (requires root)
-	@tools/needs.sh root ssh docker mmdebstrap
+	@tools/needs.sh root ssh docker mmdebstrap qemu-aarch64-static update-binfmts
+	@update-binfmts --enable qemu-$(if $(filter aarch64,$(shell uname -m)),x86_64,aarch64)
 	@$(PYTEST) -n $(AT_ONCE) -m systems tests/live --durations=0
 
 .PHONY: test-vm

@@ -18,6 +18,8 @@ package() {
         chromium) echo chromium ;;               # a reader of the notebooks
         docker) echo docker.io ;;                # its client; the lab starts the engine
         ps) echo procps ;;
+        qemu-aarch64-static) echo qemu-user-static ;;  # builds images for another CPU architecture
+        update-binfmts) echo binfmt-support ;;
         ip) echo iproute2 ;;
         patchelf) echo patchelf ;;               # runs Debian 13's User-Mode Linux kernel on another release
         systemd-analyze) echo systemd ;;         # reads the units that are written; runs nothing

@@ -19,7 +19,7 @@ from swarmbook.params import phase_params
 from .browser import Notebook, browser_page, jupyter_server, lacking, read
 from .conftest import COMMAND_S, ROOT, Lab, until
 
-pytestmark = pytest.mark.skipif(bool(lacking()), reason=lacking() or "-")
+pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(lacking()), reason=lacking() or "-")]
 #: These take long, and one is confirmed by a word: a test of their own, for the night.
 LATER = ("26", "27", "28", "30")
 #: In the order in which they can be run: 09 uses what 20 puts there.

@@ -79,6 +79,7 @@ def bytes_of(machine: uml.Machine, number: int) -> str:
                 at += block
 
 
+@pytest.mark.long
 def test_a_kernel_that_can_encrypt_an_overlay_says_so(machine: uml.Machine) -> None:
     """By its modules, which the question loads. That of the lab has none, and says no: there 06 makes a plain network."""
     assert machine.sh(f"lsmod | grep -c ^esp4 || true; {HAS_ESP} && echo yes; lsmod | grep -c ^esp4").split() == [
@@ -89,6 +90,7 @@ def test_a_kernel_that_can_encrypt_an_overlay_says_so(machine: uml.Machine) -> N
     assert machine.sh("ip xfrm state") == "", "it was asked in a namespace of its own"
 
 
+@pytest.mark.long
 def test_packages_are_there(machine: uml.Machine, tmp_path: Path) -> None:
     machine.sh("dpkg-query -W ca-certificates >/dev/null 2>&1 || true")
     seen = software.system.observe(uml.open_book("02", machine, tmp_path, {"docker_disk": B}))["sw1"]
@@ -97,6 +99,7 @@ def test_packages_are_there(machine: uml.Machine, tmp_path: Path) -> None:
     assert set(seen.disk.kernel or ()) == {"btrfs", "xfs", "dm", "thin"}
 
 
+@pytest.mark.long
 def test_which_disk_it_is(machine: uml.Machine, tmp_path: Path) -> None:
     with pytest.raises(WorldError) as caught:
         disks(machine, tmp_path, disk="auto")
@@ -177,6 +180,7 @@ def test_thin_pool(machine: uml.Machine, tmp_path: Path) -> None:
     assert machine.sh(f"lsblk -n -o NAME {B}; blkid -p {B}; true") == "ubdb"
 
 
+@pytest.mark.long
 def test_existing(machine: uml.Machine, tmp_path: Path) -> None:
     before = machine.sh("cat /etc/fstab; lsblk -f"), bytes_of(machine, 1), bytes_of(machine, 2)
     result = disks(machine, tmp_path, "existing")

@@ -323,6 +323,7 @@ def test_taken_away_and_the_hosts_stay(lab: Lab) -> None:
     lab.book("cancel", "--yes").expect(0)
 
 
+@pytest.mark.long
 def test_by_way_of_a_jump_host(lab: Lab) -> None:
     """Both are reached through the first one, at addresses that only it knows."""
     jump = lab.params["hosts"][0].partition("=")[2]

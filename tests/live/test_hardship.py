@@ -151,6 +151,7 @@ def listing(lab: Lab, node: str) -> set[str]:
 # -- 03: engines -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_broken_daemon_json(lab: Lab) -> None:
     at(lab, "02")
     n2 = lab.machine("n2")
@@ -211,6 +212,7 @@ def told_why(lab: Lab, done: Done, number: str, *parts: str) -> dict[str, str]:
     return found
 
 
+@pytest.mark.long
 def test_interrupted(lab: Lab) -> None:
     at(lab, "02")
     run = lab.start("run", "--only", "03")
@@ -225,6 +227,7 @@ def test_interrupted(lab: Lab) -> None:
     until(lambda: not lab.kernels(), timeout=SOON_S, why=lambda: f"kernels left behind: {lab.kernels()}")
 
 
+@pytest.mark.long
 def test_killed_while_the_swarm_is_formed(lab: Lab) -> None:
     """What is left is neither nothing nor a swarm of two; the next test's runs go on from there."""
     at(lab, "02")
@@ -261,11 +264,13 @@ def test_full_disk(lab: Lab) -> None:
 # -- 04: Consul --------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_out_of_order_without_consul(lab: Lab) -> None:
     at(lab, "03")
     lab.book("run", "--only", "05").refused(2, "run 04 first", "--from 04")
 
 
+@pytest.mark.long
 def test_port_of_consul_in_use(lab: Lab) -> None:
     at(lab, "03")
     n1 = lab.machine("n1")
@@ -290,6 +295,7 @@ def squat(machine: Any, port: int) -> None:
 # -- 06: the overlay ---------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_out_of_order_without_the_overlay(lab: Lab) -> None:
     at(lab, "04")
     lab.book("run", "--only", "07").refused(2, "run 06 first", "no network backend", "--from 06")
@@ -425,6 +431,7 @@ def test_another_ssh_key(lab: Lab, tmp_path: Path) -> None:
             lab.machine(node).sh(f"echo '{kept[1].decode().strip()}' > /root/.ssh/authorized_keys")
 
 
+@pytest.mark.long
 def test_no_ssh_key(lab: Lab) -> None:
     at(lab, "08")
     key = lab.folder / "id_ed25519"
@@ -438,6 +445,7 @@ def test_no_ssh_key(lab: Lab) -> None:
     lab.book("status").expect(0)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("content", "parts"),
     [({"format": 99}, ["newer swarmbook", "format 99"]), ("{", ["not readable"])],
@@ -459,6 +467,7 @@ def test_cluster_folder_that_is_not_ours_to_read(lab: Lab, content: Any, parts: 
     lab.swarmbook("ls").expect(0, "n1")
 
 
+@pytest.mark.long
 def test_lab_of_another_folder(lab: Lab, make_lab: Callable[..., Lab]) -> None:
     """The same name from another home: refused, and nothing of the first is touched."""
     at(lab, "01")
@@ -586,6 +595,7 @@ def test_an_engine_that_was_stopped_is_started_by_an_approved_plan(lab: Lab) -> 
 # -- away and built again ------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_destroy_leaves_the_machines_and_nothing_else(lab: Lab) -> None:
     at(lab, "08")
     ids = [lab.machine(node).inspect()["Id"] for node in NODES]

@@ -14,7 +14,7 @@ from swarmbook.model.phases import PHASES
 from .browser import Notebook, browser_page, jupyter_server, lacking
 from .conftest import ROOT, SOON_S, environment, until
 
-pytestmark = pytest.mark.skipif(bool(lacking()), reason=lacking() or "-")
+pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(lacking()), reason=lacking() or "-")]
 FIRST = PHASES["00"].file
 RUN = "runs/lab/2026-11-25T09-00-00Z"
 

@@ -70,6 +70,7 @@ def test_what_the_service_refuses_is_told_in_its_words(lab: Lab) -> None:
     lab.swarmbook("rehearse", "--behave").expect(0, "no faults are injected")
 
 
+@pytest.mark.long
 def test_the_whole_book(lab: Lab) -> None:
     done = lab.book("run", "--yes", env={"SL_USERNAME": "someone", "SL_API_KEY": "a-real-key-that-stays-here"}).expect(
         0, "REHEARSAL: nothing is rented"
@@ -84,11 +85,13 @@ def test_the_whole_book(lab: Lab) -> None:
     assert sum(chapter["changes"] for chapter in lab.summary()["chapters"]) == 0
 
 
+@pytest.mark.long
 def test_slcli_meets_the_same_account(lab: Lab) -> None:
     found = json.loads(slcli(lab, "vs", "list").expect(0).out)
     assert sorted(row["hostname"] for row in found) == ["n1", "n2"]
 
 
+@pytest.mark.long
 def test_cancelled_with_nothing_left(lab: Lab) -> None:
     lab.book("cancel", "--yes").expect(0)
     until(lambda: not lab.leftovers(), why=lambda: f"left: {lab.leftovers()}")

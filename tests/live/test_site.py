@@ -12,7 +12,7 @@ import pytest
 from .browser import browser_page, lacking
 from .conftest import ROOT
 
-pytestmark = pytest.mark.skipif(bool(lacking()), reason=lacking())
+pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(lacking()), reason=lacking())]
 SHOTS = ROOT / "test-results" / "screenshots"
 PAGES = (
     "index.html",

@@ -258,6 +258,7 @@ def test_the_ledger_is_believed(tmp_path: Path) -> None:
         assert words in page, words
 
 
+@pytest.mark.long
 def test_a_long_run_has_a_small_report(tmp_path: Path) -> None:
     folder = recorded(tmp_path / "lab", "2026-11-23T16-00-00Z", steps=1000, commands=10, failed=True)
     path = write_report(folder)

@@ -60,6 +60,8 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(host_engine, "own_environment", dict)
     for starts in ("install_packages", "_start"):
         monkeypatch.setattr(host_engine, starts, _no_engine)
+    # No unit test cuts the power, and waiting for the disk takes a twentieth of their time.
+    monkeypatch.setattr("os.fsync", lambda _: None)
     # Whether an engine could be started later depends on who runs the tests.
     monkeypatch.setattr(builder, "engine_outlook", lambda: Check("here", "engine", "", "", True))
     return tmp_path

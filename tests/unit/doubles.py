@@ -10,6 +10,8 @@ from typing import Any
 class Host:
     """Keeps what is run; what it is asked gets the given answers one after the other, the last of them from then on."""
 
+    patience_s = 60.0
+
     def __init__(self, name: str, *answers: Any) -> None:
         self.name, self.answers, self.ran, self.asked = name, list(answers), list[str](), list[str]()
 

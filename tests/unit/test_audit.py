@@ -329,6 +329,7 @@ def test_what_is_no_run(unsigned: Path, home: Path) -> None:
     misfit(unsigned, "truncated", code=2)
 
 
+@pytest.mark.long
 def test_a_thousand_steps(cluster: Cluster, recorded: Recorded, home: Path) -> None:
     run = recorded(cluster, steps=500, checks=[*_many(7)], signing=Signing(cluster))
     report = audit(run, home)

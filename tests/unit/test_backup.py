@@ -445,6 +445,7 @@ def test_pieces_of_the_archive_lie_beside_backups(repository: Restic) -> None:
     )
 
 
+@pytest.mark.long
 def test_what_restic_does_not_do_has_a_code(repository: Restic, tmp_path: Path) -> None:
     repository.make()
     with raises(Code.REPOSITORY_PASSWORD):

@@ -29,6 +29,7 @@ def check(schema: str, file: Path) -> dict[str, Any]:
     return json.loads(done.stdout)  # type: ignore[no-any-return]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("name", "schema"), TEMPLATES.items())
 def test_it_is_as_the_service_wants_it(root: Path, tmp_path: Path, name: str, schema: str) -> None:
     file = root / "docs" / "ci" / name

@@ -42,6 +42,7 @@ SEEN = Remains(
     disk="/dev/sdb",
     layers=("gpt:swarmbook-docker", "btrfs:docker"),
     wall=True,
+    host_rules=("ufw allow from 10.0.0.2 comment 'swarmbook'",),
     packages=("docker.io", "lvm2"),
     kept=("lvm2",),
     lists=("/etc/apt/sources.list.d/docker.sources",),

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmbook.access.cluster import Cluster
@@ -94,6 +94,7 @@ CHECKS = st.lists(
 )
 
 
+@settings(max_examples=15)  # each example writes and signs two runs
 @given(CHECKS, CHECKS)
 def test_the_counts_add_up(
     tmp_path_factory: pytest.TempPathFactory, recorded: Recorded, old: list[Check], new: list[Check]

@@ -75,11 +75,15 @@ def test_pip_installs_where_uv_cannot(place: Place) -> None:
     assert "trying pip" in done.stderr
 
 
+def test_an_extra_index_does_not_rule_out_uv(place):
+    done = place.install(place.digest, PIP_EXTRA_INDEX_URL="http://127.0.0.1:1/simple")
+    assert (done.returncode, place.installers) == (0, ["uv"])
+
+
 @pytest.mark.parametrize(
     "setting",
     [
         {"PIP_INDEX_URL": "http://127.0.0.1:1/simple"},
-        {"PIP_EXTRA_INDEX_URL": "http://127.0.0.1:1/simple"},
         {"PIP_PROXY": "http://127.0.0.1:1"},
         {"PIP_NO_INDEX": "1"},
     ],

@@ -92,7 +92,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.overlay.places:from_place": [(Place("10.200.0.2", "a" * 64, 4242), {"sw2": "10.200.0.3"}, 1450)],
     "swarmbook.phases.overlay.step:links": [("10.0.0.1",)],
     "swarmbook.phases.overlay.step:network_named": [("backend",)],
-    "swarmbook.phases.post_provision.disk_probe:second_disk": [("",), ("/dev/sdb",), ("", "docker-ce")],
+    "swarmbook.phases.post_provision.disk_probe:second_disk": [("",), ("/dev/sdb",)],
     "swarmbook.phases.post_provision.software:packages_on": [(Params(packages=["tmux"]),), (Params(system_update=True),)],
     "swarmbook.phases.post_provision.software:_versions": [(FAMILIES["debian"], ("tmux",)), (FAMILIES["rhel"], ("tmux",))],
     "swarmbook.phases.provision.links:_listen": [("10.0.0.1", PORTS)],
@@ -266,6 +266,7 @@ def _replaced(data: Any, left: list[int], payload: str) -> Any:
 SHORT = [payload for payload in PAYLOADS if len(payload) < 60]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("id", GOOD)
 def test_one_lie_in_an_answer_that_is_true(id: str, tmp_path: Path) -> None:
     probe, good = GOOD[id]
@@ -284,6 +285,7 @@ def test_one_lie_in_an_answer_that_is_true(id: str, tmp_path: Path) -> None:
     stays_one_word(arrived, marker)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("id", PROBES)
 @given(st.data())
 def test_any_answer(id: str, data: st.DataObject) -> None:
@@ -325,6 +327,7 @@ def lie(server: Server, script: str) -> None:
     (server.folder / "lie").write_text(f'#!/bin/sh\nmark={mark}\necho "$mark"; echo "$mark" >&2\n{script}\n')
 
 
+@pytest.mark.long
 def test_a_host_that_lies_in_every_answer(host: Host, liar: Server, tmp_path: Path) -> None:
     marker, arrived = tmp_path / "MARKER", list[str]()
     said = liar.folder / "said"

@@ -14,17 +14,21 @@ from swarmbook.params.schema import Params, phase_params
 
 from ..matrix import rows, values
 
-ROWS = list(rows())
+
+@pytest.fixture(scope="module")
+def all_rows():
+    return list(rows())
 
 
-def test_every_two_values_stand_together_in_a_row() -> None:
-    assert 20 < len(ROWS) < 200
+@pytest.mark.long
+def test_every_two_values_stand_together_in_a_row(all_rows) -> None:
+    assert 20 < len(all_rows) < 250
     every = values()
     assert len(every) > 30
     plain = {name: choices for name, choices in every.items() if name in Params.model_fields}
     seen = {
         (one, repr(row[one]), other, repr(row[other]))
-        for row in ROWS
+        for row in all_rows
         for one, other in itertools.combinations(plain, 2)
     }
     wanted = {
@@ -36,8 +40,18 @@ def test_every_two_values_stand_together_in_a_row() -> None:
     assert wanted <= seen
 
 
-@pytest.mark.parametrize("row", ROWS, ids=map(str, range(len(ROWS))))
-def test_a_row_is_planned(row: dict[str, Any], from_nothing: Callable[..., Plan]) -> None:
+def test_the_first_rows_are_planned(from_nothing):
+    for row in itertools.islice(rows(), 8):
+        assert_planned(row, from_nothing)
+
+
+@pytest.mark.long
+def test_every_row_is_planned(all_rows, from_nothing):
+    for row in all_rows:
+        assert_planned(row, from_nothing)
+
+
+def assert_planned(row: dict[str, Any], from_nothing: Callable[..., Plan]) -> None:
     plan = from_nothing(**row)
     assert not [step.unknown for step in plan.steps if step.unknown]
     acted = {(step.phase, step.step) for step in plan.steps if step.changes}

@@ -202,7 +202,13 @@ def test_ci_says_what_the_readme_says(root: Path) -> None:
     assert text.startswith("#!/usr/bin/env bash\n")
     assert "set -euo pipefail" in text
     calls = re.findall(r"^ *(?:timed )?(make .+)$", text, re.MULTILINE)
-    assert calls == ["make check", "make audit AUDIT=--if-reachable", "make test", "make bench-ratio", "make test-live"]
+    assert calls == [
+        "make check",
+        "make audit AUDIT=--if-reachable",
+        "make check-crate CRATE_CONTEXTS_OPTIONAL=1",
+        "make test",
+        "make test-live",
+    ]
     assert "test-all: test test-live " in (root / "Makefile").read_text(), "which is what two of them are"
     subprocess.run(["bash", "-n", str(file)], check=True)
 

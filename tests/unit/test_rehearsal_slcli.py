@@ -69,6 +69,7 @@ def documents(text: str) -> Any:
     return text if not found else found[0] if len(found) == 1 else found
 
 
+@pytest.mark.long
 def test_the_walkthrough(slcli: Callable[..., Any], cloud: Cloud) -> None:
     assert "SSH key added: 45:28:4c" in slcli("sshkey", "add", "mine", "--key", KEY)
     assert [key["label"] for key in slcli("sshkey", "list")] == ["mine"]

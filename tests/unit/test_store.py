@@ -90,6 +90,7 @@ def test_a_bucket_with_a_lock(runs: Path, bucket: str) -> None:
     assert code == 2 and "nothing is there" in words
 
 
+@pytest.mark.long
 def test_plain_papermill_reads_and_writes_there_too(bucket: str, home: Path, root: Path) -> None:
     client = boto3.client("s3")
     client.upload_file(str(root / "notebooks" / "00_start_here.ipynb"), bucket, "book/00.ipynb")

@@ -66,21 +66,23 @@ def node(name: str, state: str = "ready") -> SwarmNode:
 def test_a_leader_that_was_just_elected_is_given_the_time_to_hear_of_its_nodes() -> None:
     heard = (node("sw2"), node("sw3"), node("gone", "unknown"))
     asked = Host("sw2", "The swarm does not have a leader.", (node("sw2"), node("sw3", "unknown")), heard)
-    one = SimpleNamespace(fleet=Fleet(sw2=asked), ready=lambda: ["sw2", "sw3"])
+    one = SimpleNamespace(fleet=Fleet(sw2=asked), params=Params(), ready=lambda: ["sw2", "sw3"])
     assert listed(cast(Any, one), "sw2") == heard and len(asked.asked) == 3
 
 
 def test_a_swarm_that_was_electing_when_it_was_asked_is_not_founded_again() -> None:
     electing = Local(SwarmState.PENDING, "id-sw1", manager=True, error="The swarm does not have a leader.")
     elected = Local(SwarmState.ACTIVE, "id-sw1", manager=True, swarm="s" * 25, heartbeat_s=20)
-    one: Any = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", (node("sw1"),), electing, elected)), ready=lambda: ["sw1"])
+    one: Any = SimpleNamespace(
+        fleet=Fleet(sw1=Host("sw1", (node("sw1"),), electing, elected)), params=Params(), ready=lambda: ["sw1"]
+    )
     one.params = Params(nodes=["sw1"], swarm_managers=1)
     assert form.plan(one.params, state.read(one, {"sw1": electing})) == []
 
 
 def test_a_swarm_that_elects_none_is_said_to_have_none(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(state, "_ELECTED_S", 0.1)
-    one = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", "no leader")), ready=lambda: ["sw1"])
+    one = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", "no leader")), params=Params(), ready=lambda: ["sw1"])
     with pytest.raises(WorldError, match="the swarm has no leader"):
         listed(cast(Any, one), "sw1")
 
