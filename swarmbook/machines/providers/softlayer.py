@@ -357,7 +357,7 @@ class SoftLayerProvider:
                 where=self._api.endpoint,
                 wanted=f"instances ordered with {self._book.cluster.key_file}",
                 seen=", ".join(f"{instance.fqdn} (id {instance.id})" for instance in named),
-                next="run swarmbook cancel PARAMS in the folder that created them; if they are yours and that folder is lost: slcli vs cancel ID",
+                next="in the folder that created them: swarmbook cancel PARAMS; if they are yours and that folder is lost: slcli vs cancel ID",
             )
         return sorted(found) + [
             self._shown(f"SSH key {key.label} (id {key.id}) in the account") for key in self._key.own()
