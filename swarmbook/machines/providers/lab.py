@@ -18,7 +18,7 @@ from swarmbook.base.words import typed
 from swarmbook.book.book import Book
 from swarmbook.machines.host_engine import engine_outlook, engine_there, ensure_engine
 from swarmbook.machines.images import Recipe, carries, ensure_image, node_image
-from swarmbook.machines.images.pins import ALWAYS, pin, pinned, recipe_of
+from swarmbook.machines.images.pins import ALWAYS, keeping_version, pin, pinned, recipe_of
 from swarmbook.machines.lab.machines import Machines
 from swarmbook.machines.lab.preload import with_images
 from swarmbook.machines.lab.requirements import require_lab_host
@@ -197,7 +197,7 @@ class LabProvider(Provider):
         def one(recipe: Recipe) -> tuple[str, bool]:
             tag = pinned(folder, recipe)
             if tag == recipe.tag:
-                return ensure_image(engine, recipe)
+                return ensure_image(engine, keeping_version(folder, recipe, [engine]))
             # One that the cluster runs and that is not here must not become another one: the nodes pass it on.
             return tag if carries(engine, tag) else "", False
 
