@@ -1,484 +1,496 @@
-# Known failures: which errors they explain, what those usually mean, and how to fix it. One source: errors name the section,
-# `swarmbook explain NAME` prints it, and docs/troubleshooting.md is written from it (tools/docs.py).
-# `codes` are those of swarmbook/base/codes.py. `foreign` are regular expressions for the words of engines and servers, held
-# against what an error has seen; they stand for the first code. `test` makes it happen for real.
+# The error catalogue. Error messages quote `means`, `swarmbook explain NAME` prints an entry, and tools/docs.py generates
+# docs/troubleshooting.md from this file.
+#   codes    error codes from swarmbook/base/codes.py
+#   foreign  regular expressions for the output of other programs; a match is treated as the entry's first code
+#   test     the test that reproduces the failure
 
 # -- before anything is touched ----------------------------------------------------------------------------------------
 
 parameters-wrong:
-  title: The parameter file has mistakes
+  title: The parameter file has errors
   codes: [parameters-wrong]
-  means: A key is unknown or given twice, a value has the wrong type, or two values contradict each other. All mistakes are listed at once, each with its line. Nothing was touched.
+  means: A key is unknown or duplicated, a value has the wrong type, or two values conflict. Every error is listed with its line number. Nothing was changed.
   fix: |
-    Correct the lines that are listed. `swarmbook params` lists every parameter with its default and its meaning.
+    Correct the listed lines. `swarmbook params` lists every parameter with its default and description.
   test: tests/live/test_no_lab.py::test_all_mistakes_are_told_at_once
 
 parameters-not-read:
   title: The parameter file cannot be read
   codes: [parameters-not-read]
-  means: The path does not exist, seen from the folder you are in, or the file is not text.
+  means: The file does not exist, is not readable, or is not UTF-8 text. A relative path starts at the current directory.
   fix: |
-    Name an existing file: `ls params/`. To get a copy of the book with parameters of your own: `swarmbook init mybook`.
+    Check the path: `ls params/`. To create a project with sample parameter files, run `swarmbook init mybook`.
   test: tests/live/test_no_lab.py::test_a_parameter_file_that_is_not_there
 
 book-not-here:
-  title: There are no notebooks here
+  title: The notebooks were not found
   codes: [book-not-here]
-  means: "swarmbook looks for the book's folder from here upwards: a folder with `notebooks/` and `params/`. `SWARMBOOK_HOME` names another one."
+  means: swarmbook searches the current directory and its parents for a project directory, which contains `notebooks/` and `params/`. `SWARMBOOK_HOME` overrides the search.
   fix: |
-    Change into the book's folder, or `export SWARMBOOK_HOME=FOLDER`, or create one: `swarmbook init mybook`.
+    Change to the project directory, or run `export SWARMBOOK_HOME=DIRECTORY`. To create a project, run `swarmbook init mybook`.
   test: tests/live/test_no_lab.py::test_a_folder_without_the_book
 
 secret-not-there:
-  title: A secret's reference leads nowhere
+  title: A secret was not found
   codes: [secret-not-there]
-  means: "A parameter refers to `env:NAME` or `file:PATH`, and this process has no such variable or file. No run starts without it, and no logs are collected: swarmbook cannot mask a value it does not know."
+  means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. swarmbook needs the value to mask it, so it does not start a run or collect logs.
   fix: |
-    Set it for this shell (`export NAME=...`), or write the file with mode 0600. `generate` creates a secret and keeps it in the cluster's folder.
+    Set the variable with `export NAME=...`, or create the file with mode 0600. Alternatively, set the parameter to `generate`, which creates a secret and stores it in the cluster directory.
   test: tests/live/test_canaries.py::test_logs_refuses_what_it_could_not_mask
 
 secret-unfit:
-  title: A secret may not be what it is
+  title: A secret is too weak or has the wrong format
   codes: [secret-unfit]
-  means: "The value that a reference leads to is short, common, or a name that the book or this cluster shows everywhere, such as `galera` or a node's name: a mask over it would give it away. Or it has a line end in it, or is nothing that Consul takes for a key or a token. Nothing was touched."
+  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Names that appear in the output, such as `galera` or a node name, are also rejected, because masking them would reveal the secret. Nothing was changed.
   fix: |
-    Set another value, or use `generate`. The next run brings a new password to the servers, without a restart.
+    Choose a different value, or set the parameter to `generate`. The next run applies a new password without restarting the servers.
   test: tests/live/test_no_lab.py::test_a_secret_that_may_not_be_one
 
 init-scripts-not-there:
-  title: The folder of initial scripts does not exist
+  title: The directory of initialization scripts does not exist
   codes: [init-scripts-not-there]
-  means: "`mariadb_init_scripts` names a folder on this computer. A relative path starts at the folder the command runs in."
+  means: "`mariadb_init_scripts` must name a directory on the control host. A relative path starts at the current directory."
   fix: |
-    Give the folder's absolute path, or leave the parameter empty.
+    Use an absolute path, or leave the parameter empty.
   test: tests/live/test_no_lab.py::test_init_scripts_that_are_not_there
 
 init-scripts-refused:
-  title: Something in the folder of initial scripts would not be loaded
+  title: An initialization script cannot be loaded
   codes: [init-scripts-refused]
-  means: "The scripts of `mariadb_init_scripts` run once, when the cluster is founded; what is missing then stays missing. So each entry of the folder is loaded, or the founding is refused."
+  means: The scripts in `mariadb_init_scripts` run only once, when the cluster is bootstrapped. swarmbook refuses to bootstrap if any file in the directory is unreadable or would be skipped.
   fix: |
-    Move what is no script out of the folder, unpack archives, rename SQL to `.sql`. A file that a script reads (`source FILE` in SQL, or its name in a `.sh`) goes with it.
+    Unpack archives, give SQL files the extension `.sql`, and move unrelated files out of the directory. You can keep files that a script reads, either with `source FILE` in SQL or by name in a `.sh` script.
   test: tests/live/test_no_lab.py::test_init_scripts_that_would_not_be_loaded
 
 settings-refused:
-  title: A setting may not be given to the servers, or they do not know it
+  title: A MariaDB setting is invalid or not allowed
   codes: [settings-refused]
-  means: "`mariadb_settings` may hold what leaves a member in its cluster, durable and closed to strangers. A server has tried them before any member was changed."
+  means: MariaDB does not accept a setting in `mariadb_settings`, or the setting would weaken clustering, durability or access control. Settings are tested first, so no member was changed.
   fix: |
-    Remove what is listed, or correct its name and value. Memory is `mariadb_buffer_pool`, the port `mariadb_port`.
+    Correct or remove the listed settings. Set the buffer pool size with `mariadb_buffer_pool` and the port with `mariadb_port`.
   test: tests/live/test_book.py::test_settings_of_ones_own
 
 change-put-back:
-  title: A member does not start with what is new
+  title: A member failed to start after a change
   codes: [change-put-back]
-  means: "A setting that the server knows may still not fit its data (`innodb_page_size`, say), or an image may be broken. The first member showed it: it has its old settings and image again, and serves. The members after it were not touched."
+  means: The new image is broken, or a new setting such as `innodb_page_size` does not match the existing data. The member was rolled back and is running again. The remaining members were not changed.
   fix: |
-    Read the member's last words in `seen`, correct the parameters, and run again.
+    Read the member's log lines in the error message, correct the parameters, and run the command again.
   test: tests/live/test_book.py::test_a_setting_with_which_no_member_starts
 
 no-downgrade:
-  title: MariaDB does not go back to an earlier series
+  title: MariaDB cannot be downgraded
   codes: [no-downgrade]
-  means: The members' data is of a later MariaDB than `mariadb_version` says. A server that is older than its data would not start, or would spoil it; no member was changed.
+  means: The data was written by a newer MariaDB series than `mariadb_version`. An older server would fail to start or corrupt the data. No member was changed.
   fix: |
-    Set `mariadb_version` to what the members run. Where the earlier series is needed: dump the databases with `mariadb-dump`, and load
-    the dump into a new cluster of that series (`mariadb_init_scripts`).
+    Set `mariadb_version` to the series that the members run. If you need the older series, export the databases with `mariadb-dump` and load the dump into a new cluster with `mariadb_init_scripts`.
   test: tests/live/test_upgrade.py::test_no_way_leads_back
 
 not-confirmed:
   title: A costly or destructive change was not confirmed
   codes: [not-confirmed]
-  means: Ordering machines requires the word ORDER; destroying or cancelling requires DESTROY or CANCEL; going on without all transactions requires LOSE and their number. Without a terminal swarmbook cannot ask for it.
+  means: Before it orders machines, deletes or replaces data, or promotes a standby, swarmbook asks you to type a confirmation word. The word was wrong, or there was no terminal to prompt on.
   fix: |
-    Type the word when asked; or read the plan (`swarmbook plan PARAMS`) and approve exactly that plan: `--approve DIGEST`; or pass `--yes`.
-    In a notebook, set `confirm` in the parameters cell to the word.
+    Run the command in a terminal and type the word shown: ORDER, DESTROY, CANCEL, RESTORE, PROMOTE, or LOSE followed by the number of transactions. In a notebook, set `confirm` to that word in the parameters cell.
+
+    In a script, pass `--yes`, or review the plan with `swarmbook plan PARAMS` and pass `--approve DIGEST`. `--yes` never confirms the loss of transactions.
   test: tests/live/test_book.py::test_cancel_wants_the_word
 
 record-not-believed:
-  title: A run or a plan is not believed
+  title: A plan or run record is not trusted
   codes: [record-not-vouched, record-unsigned, record-foreign-key, record-changed, record-replayed, record-of-another-cluster]
-  means: "A plan's file and a run to resume hold the parameters that would reach the nodes as root. They are believed where an allowed signer has signed them, where this computer recorded them, or where you give the plan's digest. `seen` says what is missing. Nothing was touched."
+  means: Plan files and run records contain parameters that are applied to the nodes as root. swarmbook trusts them only if an allowed signer signed them, this control host recorded them, or you pass the plan's digest. Nothing was changed.
   fix: |
-    A plan of your own: name its parameters too (`swarmbook run PARAMS --plan FILE`), or read it and pass `--approve DIGEST`. A run: `swarmbook run PARAMS --resume RUN`, or `swarmbook run PARAMS`, which continues from what exists.
-    From someone else: check who signed (`swarmbook audit RUN`); if the key is to count, add it to a list of allowed signers.
+    To apply your own plan, pass its parameter file too: `swarmbook run PARAMS --plan FILE`. Alternatively, review the plan and pass `--approve DIGEST`.
+
+    To resume your own run, use `swarmbook run PARAMS --resume RUN`. A plain `swarmbook run PARAMS` also continues from the cluster's current state.
+
+    For someone else's run, check the signer with `swarmbook audit RUN`. If you trust the key, add it to your allowed signers file.
   test: tests/live/test_no_lab.py::test_a_plan_that_nothing_vouches_for
 
 approved-another-plan:
-  title: The approval is for another plan
+  title: The approval is for a different plan
   codes: [approved-another-plan]
-  means: "What would be done now differs from what was approved: the parameters or the cluster changed after the plan was made."
+  means: The digest does not match the current plan. Usually the parameters or the cluster changed after the plan was approved.
   fix: |
-    Make the plan again, read it, and approve its new digest: `swarmbook plan PARAMS`.
+    Run `swarmbook plan PARAMS`, review the new plan, and approve its digest.
   test: tests/live/test_hardship.py::test_rebuild_by_an_approved_plan
 
 plan-no-longer-holds:
-  title: The cluster changed after the plan was made
+  title: The cluster changed after the plan was created
   codes: [plan-mismatch]
-  means: A run that is bound to a plan found a change that is not in the plan. It stopped before making it.
+  means: The run requires a change that is not in the plan. It stopped before making that change.
   fix: |
-    `swarmbook plan PARAMS --out plan.json` shows what is to be done now; run that plan instead.
+    Create a new plan with `swarmbook plan PARAMS --out plan.json`, review it, and apply it with `swarmbook run PARAMS --plan plan.json`.
   test: tests/live/test_book.py::test_drift_is_seen_stops_a_plan_and_is_mended_by_resuming
 
 cluster-not-there:
-  title: The cluster does not exist yet
+  title: The cluster does not exist
   codes: [cluster-not-there]
-  means: Nothing was provisioned under that name in this folder. Clusters are kept in `clusters/` in the book's folder.
+  means: The `clusters/` directory of this project contains no cluster with that name.
   fix: |
-    `swarmbook run PARAMS` builds it. If it was built from another folder, change into that folder or set `SWARMBOOK_HOME`.
+    Build the cluster with `swarmbook run PARAMS`. If you built it from a different project directory, change to that directory or set `SWARMBOOK_HOME`.
   test: tests/live/test_no_lab.py::test_no_cluster_yet
 
 out-of-order:
-  title: A notebook ran before the one it depends on
+  title: An earlier notebook must run first
   codes: [out-of-order]
-  means: Each notebook depends on the ones before it. 03 needs machines, 04 a swarm, 06 Consul's image on every node, 07 the network, 08 the members.
+  means: Each notebook depends on the earlier ones. For example, 04 requires the swarm from 03, and 07 requires the overlay network from 06.
   fix: |
-    Run the notebook that is named: `swarmbook run PARAMS --from NN`. Steps that are already done find nothing to change.
+    Start from the notebook named in the error: `swarmbook run PARAMS --from NN`. Completed steps make no further changes.
   test: tests/live/test_no_lab.py::test_out_of_order_without_machines
 
 mount-point-taken:
-  title: Something else is mounted where the second disk belongs
+  title: Another file system is mounted at /var/lib/docker
   codes: [mount-point-taken]
-  means: "`/var/lib/docker` is a mount of yours already, or fstab says that it will be. The book mounts nothing over it, and changes no line of fstab that is not its own."
+  means: A file system that swarmbook did not create is mounted at `/var/lib/docker`, or is listed for that path in `/etc/fstab`. swarmbook does not mount over it or edit your fstab entries.
   fix: |
-    To keep your disk there: `storage_layout: existing`. Otherwise unmount it (`swarmbook ssh NODE umount /var/lib/docker`), and remove its line from `/etc/fstab`.
+    To keep the file system, set `storage_layout: existing`. Otherwise, unmount it with `swarmbook ssh NODE umount /var/lib/docker` and remove its entry from `/etc/fstab`.
   test: tests/live/test_attacks.py::test_what_belongs_to_the_owner_is_left_alone
 
 engine-in-a-swarm:
-  title: A host's engine is in a swarm of its own
+  title: A host already belongs to another swarm
   codes: [engine-in-a-swarm]
-  means: The book forms its own swarm, and 90 removes it. An engine can be in one swarm only, and this one is in a swarm that the book knows nothing of.
+  means: The host's Docker Engine is in a swarm that swarmbook did not create. An engine can belong to only one swarm, and swarmbook requires its own.
   fix: |
-    If that swarm may go: `swarmbook ssh NODE docker swarm leave --force`. Otherwise choose another host.
+    If you no longer need that swarm, run `swarmbook ssh NODE docker swarm leave --force`. Otherwise, use a different host.
   test: tests/live/test_attacks.py::test_what_belongs_to_the_owner_is_left_alone
 
 swarm-locked:
-  title: A manager asks for the swarm's unlock key
+  title: A swarm manager is locked
   codes: [swarm-locked]
-  means: The swarm has autolock, so a manager whose engine has started takes no part until it is given the key. The book keeps the key in the cluster's folder and gives it in 03.
+  means: With autolock enabled, a manager requires the unlock key every time Docker starts. Notebook 03 unlocks managers with the key stored in the cluster directory.
   fix: |
-    `swarmbook run PARAMS --from 03` unlocks it. If the folder has no key, or an earlier one: a manager that is not locked prints it (`swarmbook ssh NODE docker swarm unlock-key`).
+    Run `swarmbook run PARAMS --from 03`. If the stored key is missing or outdated, get the current key from an unlocked manager with `swarmbook ssh NODE docker swarm unlock-key`, and save it in the file named in the error.
   test: tests/live/test_attacks.py::test_destroy_takes_what_carries_our_mark_and_nothing_beside_it
 
 cluster-still-there:
-  title: Your hosts still carry the cluster
+  title: The cluster is still installed on your hosts
   codes: [cluster-still-there]
-  means: 91 forgets the hosts you brought; it does not remove anything from them. If it ran now, the cluster would stay on them and its keys would be lost.
+  means: On your own hosts, `cancel` (notebook 91) deletes the cluster's keys and inventory but uninstalls nothing. Running it now would leave the cluster on the hosts without its keys.
   fix: |
-    `swarmbook destroy PARAMS` removes the cluster from the hosts; then run `swarmbook cancel PARAMS`.
+    Run `swarmbook destroy PARAMS` to remove the cluster and its data from the hosts. Then run `swarmbook cancel PARAMS`.
   test: tests/live/test_generic.py::test_a_cluster_that_runs_is_not_forgotten
 
 somebody-works-on-it:
-  title: Another run is working on the cluster
+  title: Another run has locked the cluster
   codes: [lock-held]
-  means: Only one run at a time may change a cluster. The lock belongs to a process and is released when that process ends, however it ends.
+  means: Only one run at a time can change a cluster. The lock is released when that run's process exits, even after a crash. A lock held from another computer expires 90 seconds after that run loses contact.
   fix: |
-    Wait for it, or look at the process that is named: `ps -fwwp PID`.
+    Wait for the other run to finish. To inspect the process named in the error, run `ps -fwwp PID`.
   test: tests/live/test_book.py::test_second_run_changes_nothing_and_nobody_else_runs
 
 node-unknown:
-  title: There is no node of that name
+  title: The node name is unknown
   codes: [node-unknown]
-  means: The cluster's inventory has no such node.
+  means: The cluster has no node with that name, or the command requires a node that runs a Galera member.
   fix: |
-    `swarmbook ls` lists the nodes.
+    List the nodes with `swarmbook ls`.
   test: tests/live/test_book.py::test_ls_ssh_scp
 
 node-taken-out:
-  title: A node was removed from the parameters
+  title: A node was removed from the parameters but is still in the cluster
   codes: [node-taken-out]
-  means: A node that runs is not forgotten because its name is gone from the parameters. Its member, its Consul agent, its place among the managers and in the swarm have to go in order, and its machine last.
+  means: Deleting a name from `nodes` or `galera_nodes` does not remove the node or its member. They must leave Galera, Consul and the swarm in the right order.
   fix: |
-    `swarmbook scale PARAMS` lets it leave, and asks before its machine is removed; `swarmbook run PARAMS` does so too. Or put the name back.
+    Run `swarmbook scale PARAMS`, which asks for confirmation before it deletes a machine. `swarmbook run PARAMS` also removes nodes that are no longer in `nodes`. To keep the node, put its name back.
   test: tests/live/test_scale.py::test_a_node_that_is_named_no_longer_is_not_forgotten
 
 gate-closed:
-  title: A rolling change stopped at a gate
+  title: A rolling change stopped at a health check
   codes: [gate-closed]
-  means: Before each node's turn every node is ready, every member is Synced and none holds writers back (flow control), and the swarm's and Consul's raft are whole. Something was not, for all of wait_timeout; nothing was done to the next node.
+  means: Before each node is changed, all nodes must be ready, all members must be Synced without flow control, and the swarm and Consul Raft clusters must be healthy. This did not happen within `wait_timeout`. The next node was not changed.
   fix: |
-    `swarmbook status PARAMS` shows what is not well. Fix it, and give the same command again: it goes on from there.
+    Find the problem with `swarmbook status PARAMS` and fix it. Then repeat the command, which resumes where it stopped.
   test: tests/live/test_rolling.py::test_a_gate_that_does_not_open_stops_it_and_it_goes_on_from_there
 
 nobody-serves:
-  title: All members are down, and hold data
+  title: All members are down
   codes: [nobody-serves]
-  means: After an outage of all members none may be started as the first one on a guess. After a power cut they find each other by themselves, once all members of the last primary component are back. After clean stops of all, where one does not come back, or where one that failed before the others has more than they, it has to be decided who goes on.
+  means: The members have data, and bootstrapping from the wrong member would lose transactions. After a power failure, the cluster recovers automatically once every member of the last primary component is back. You must start recovery yourself after a clean shutdown of all members, if a member stays down, or if a member that failed earlier has the newest data.
   fix: |
-    Bring all machines back (`swarmbook run PARAMS --only 01` starts those of the lab). Then `swarmbook recover PARAMS`: it asks every member how far it got, lets the one go on that has everything, and the others join it.
+    Start all machines. In a lab, use `swarmbook run PARAMS --only 01`. Then run `swarmbook recover PARAMS`, which bootstraps the cluster from the most advanced member.
   test: tests/live/test_recovery.py::test_all_stopped_cleanly
 
 recovery-undecided:
-  title: Which member goes on after an outage must not be guessed
+  title: Recovery cannot safely choose a member to bootstrap from
   codes: [recovery-undecided]
-  means: "`swarmbook recover` lets a member go on by itself only if no other one can have more: all of them answer, hold one history, and say how far they got. More than half of those that served last are enough, if one of their servers has run all the time. `seen` has each member's position, and what would be lost with each choice."
+  means: Automatic recovery requires all members to respond, share the same history and report their positions. A majority of the last primary component is enough if one of its servers never stopped. The error lists each member's position and what each choice would lose.
   fix: |
-    Bring back what is missing, and give the command again. If it is gone for good, choose: `swarmbook recover PARAMS --member NODE`. It shows what is lost, and asks you to type LOSE and the number of transactions.
+    Bring the missing members back and run the command again. If a member is permanently lost, choose the bootstrap member yourself: `swarmbook recover PARAMS --member NODE`. The command shows what will be lost and asks you to type LOSE and the number of transactions.
 
-    If a member's server cannot tell how far its data goes, a power cut may have damaged that data: `docker logs` on its node has the errors. If their cause has passed (no memory, say), kill its container: the next one asks again. It may hold commits that the others lack. Copy its data folder away before you choose another member, since it then gets a full copy in place of what it has.
+    If a member cannot report its position, a power failure may have damaged its data. Check `docker logs` on its node. If the cause was temporary, such as a lack of memory, kill the container so that its replacement tries again.
+
+    That member may have commits that the others lack. Copy its data directory before you choose a different member, because a full state transfer (SST) will replace its data.
   test: tests/live/test_recovery.py::test_who_goes_on_is_not_guessed
 
 drill-needs-lab:
-  title: A drill was asked for on machines that are no lab
+  title: Drills run only on lab clusters
   codes: [drill-needs-lab]
-  means: A drill kills members and machines, pulls cables and fills disks. Only machines of a lab, which are made on this computer for that, are treated so.
+  means: "A drill kills members and machines, cuts network links and fills disks, so it requires `provider: lab`."
   fix: |
-    Try it on a lab of the same shape: `swarmbook run params/lab.yaml`, then `swarmbook drill params/lab.yaml`.
+    Build a lab with the same topology and run the drill there: `swarmbook run params/lab.yaml`, then `swarmbook drill params/lab.yaml`.
   test: tests/live/test_no_lab.py::test_a_drill_is_for_labs_only
 
 rolling-under-way:
-  title: Another rolling change was begun and has not ended
+  title: An earlier rolling change has not finished
   codes: [rolling-under-way]
-  means: A rolling change stopped in between. Two at once would take two nodes away at once.
+  means: An earlier rolling change stopped partway. Starting a different change now could take two nodes down at the same time.
   fix: |
-    Give the command again that was begun; the message names it.
+    Finish the earlier change first. The error shows the command to run.
   test: tests/live/test_rolling.py::test_a_gate_that_does_not_open_stops_it_and_it_goes_on_from_there
 
 members-not-synced:
-  title: A member is to leave while not all that stay are Synced
+  title: Not enough members are Synced
   codes: [members-not-synced]
-  means: Each member that leaves is one copy of the data fewer. So none leaves while one of those that stay is down, joins or donates, or while none would stay.
+  means: Scaling down requires all remaining members to be Synced. Replacing a node requires a Synced member on another node. A backup requires a Synced member other than the writer, unless the cluster has only one member.
   fix: |
-    `swarmbook status PARAMS` shows the members. `swarmbook run PARAMS` with the parameters as they were brings those back that are down; then scale.
+    Check the members with `swarmbook status PARAMS`. To restart members that are down, run `swarmbook run PARAMS` with the parameters from before your change. Then repeat the command.
   test: tests/live/test_scale.py::test_no_member_leaves_while_another_is_down
 
 # -- machines ----------------------------------------------------------------------------------------------------------
 
 engine-not-there:
-  title: There is no Docker Engine for the lab
+  title: No Docker Engine is available for the lab
   codes: [engine-not-there]
-  means: The lab's machines are containers on a Docker Engine of this computer. swarmbook uses `DOCKER_HOST` if it is set, otherwise the default socket; as root on Debian or Ubuntu it installs and starts an engine.
+  means: Lab machines are containers on the control host. swarmbook connects to `DOCKER_HOST` if it is set, and to the default socket otherwise. When run as root on Debian or Ubuntu, swarmbook installs and starts Docker itself.
   fix: |
-    Start the engine, or `unset DOCKER_HOST`. `docker info` shows whether the engine answers and whether you have access.
+    Start Docker, or run `unset DOCKER_HOST`. Use `docker info` to check that Docker is running and that you have access to it.
   test: tests/live/test_no_lab.py::test_no_engine
 
 lab-of-another-folder:
-  title: A lab of that name belongs to another folder
+  title: A lab with this name belongs to another project directory
   codes: [lab-of-another-folder]
-  means: Two copies of the book on one computer have a cluster of the same name. One must not take over the other's machines.
+  means: Two project directories on this computer use the same cluster name. swarmbook does not take over another project's machines.
   fix: |
-    Give this one another name (`cluster:` in the parameters), or remove the other one from its own folder.
+    Change `cluster` in the parameter file, or remove the other lab by running `swarmbook cancel OTHER_PARAMS` in its project directory.
   test: tests/live/test_hardship.py::test_lab_of_another_folder
 
 host-unreachable:
-  title: A node does not answer over SSH
+  title: A node is unreachable over SSH
   codes: [host-unreachable]
   means: The machine is off or still booting, or a firewall blocks the connection.
   fix: |
-    `swarmbook run PARAMS --only 01` starts lab machines and rented machines that have stopped. `swarmbook status PARAMS` asks all nodes at once.
+    Check all nodes with `swarmbook status PARAMS`. To start stopped lab or cloud machines, run `swarmbook run PARAMS --only 01`.
   test: tests/live/test_hardship.py::test_stopped_machine_is_told_and_started_again
 
 host-off:
-  title: One of your hosts does not answer any more
+  title: One of your hosts has stopped responding
   codes: [host-off]
-  means: The host was reached before and does not answer now. Only you can start it.
+  means: The host was reachable earlier but does not respond now. swarmbook cannot power on your own hosts.
   fix: |
-    Start the host, then run again: the run continues from there.
+    Start the host and run the command again.
   test: tests/live/test_generic.py::test_a_host_that_is_off_is_waited_for_and_only_its_owner_starts_it
 
 host-key-changed:
-  title: A node shows another host key
+  title: A node's SSH host key has changed
   codes: [host-key-changed]
-  means: Either the machine was reinstalled, or another machine answers at its address. Nothing was sent to it.
+  means: Either the machine was reinstalled, or a different machine now has its address. Nothing was sent to it.
   fix: |
-    Find out which. If the machine was reinstalled on purpose, remove the pinned key with the `ssh-keygen -R` command in the message, and run 01.
+    Find out why the key changed. If you reinstalled the machine, remove the old key with the `ssh-keygen -R` command shown in the error. Then run `swarmbook run PARAMS --only 01`.
   test: tests/live/test_hardship.py::test_another_host_key
 
 login-refused:
-  title: A node does not accept the SSH key
+  title: A node rejects the SSH key
   codes: [login-refused]
-  means: The public key is not in that user's `authorized_keys`, or the key in the cluster's folder was replaced. Or the node's sshd lets that user in with no key at all; it never tells a client which it is.
+  means: The public key is missing from the user's `authorized_keys`, the key in the cluster directory was replaced, or sshd does not allow this user to log in. sshd does not report the reason to the client.
   fix: |
-    Add the public key (the message has the `ssh-copy-id` command), or restore the key file. `swarmbook run PARAMS --only 01` puts the key into lab machines again.
-    If the key is there, the node's own log has the reason (`journalctl -u ssh -u sshd -n 20` on its console): `AllowUsers`, `DenyUsers`, `AllowGroups` or `PermitRootLogin no` in `sshd_config`; `from=` before the key; a home folder that others may write to; an account that is locked (`passwd -S USER`), or expired (`chage -l USER`).
+    Install the public key with the `ssh-copy-id` command shown in the error, or restore the original key file. In a lab, `swarmbook run PARAMS --only 01` reinstalls the key.
+
+    If the key is installed, run `journalctl -u ssh -u sshd -n 20` on the node's console. Common causes are:
+
+    - `AllowUsers`, `DenyUsers`, `AllowGroups` or `PermitRootLogin no` in `sshd_config`
+    - a `from=` restriction on the key
+    - a home directory that other users can write to
+    - a locked account (`passwd -S USER`) or an expired account (`chage -l USER`)
   test: tests/live/test_hardship.py::test_another_ssh_key
 
 ssh-agent-lacks-key:
-  title: An ssh-agent is not there, or lacks the key
+  title: The SSH agent is unavailable or does not have the key
   codes: [ssh-agent-lacks-key]
-  means: "`ssh_agent` says that an agent logs in to your own hosts. The one that is named does not answer, holds no key, or not the one that is needed. Nothing was changed."
+  means: The agent set in `ssh_agent` does not respond, or the required key is not loaded. Nothing was changed.
   fix: |
-    `ssh-add -l` shows what the agent holds, with the fingerprints that the message names; `ssh-add FILE` gives it a key. Where there is no agent: `eval "$(ssh-agent)" && ssh-add`. A run from cron or by sudo knows the agent of your shell only if `ssh_agent` names its socket.
+    List the loaded keys with `ssh-add -l` and compare their fingerprints with those in the error. Load a key with `ssh-add FILE`, or start an agent with `eval "$(ssh-agent)" && ssh-add`. Under cron or sudo, set `ssh_agent` to the path of the agent's socket.
   test: tests/live/test_generic.py::test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent
 
 ssh-config-unclear:
-  title: The SSH configuration does not say how to get to a host
+  title: A host cannot be resolved from the SSH configuration
   codes: [ssh-config-unclear]
-  means: "`ssh_config` names a file in which a host has no address, or of which only ssh itself could say what it means: a block that runs a program (`Match exec`), a program on the way (`ProxyCommand`), a token that is known only later. The message has the file and the line. Nothing was changed."
+  means: "The file set in `ssh_config` has no address for the host, or uses a feature that swarmbook does not support: `Match exec`, `ProxyCommand`, or a token that is expanded at connection time. The error shows the file and line. Nothing was changed."
   fix: |
-    `ssh -G -F FILE HOST` shows what ssh makes of it. Write what counts into a block `Host HOST` before that line: `HostName`, `User`, `Port`, `IdentityFile`, `ProxyJump`. Or give the address in `hosts`.
+    Print the effective settings with `ssh -G -F FILE HOST`. Copy `HostName`, `User`, `Port`, `IdentityFile` and `ProxyJump` into a `Host HOST` block above the reported line. Alternatively, put the address in `hosts`.
   test: tests/live/test_generic.py::test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent
 
 login-runs-nothing:
-  title: A login is let in, and runs nothing
+  title: SSH connects but cannot run commands
   codes: [login-runs-nothing]
-  means: "The node takes the key, and does not run the command behind it: the password or the account has expired, the user has no shell, a forced command answers (on cloud images: root's, which names another user), or no algorithm is shared. The message quotes what was said instead."
+  means: The account or its password has expired, the user has no login shell, a forced command is configured, or client and server have no algorithm in common. Cloud images often use a forced command to block root logins. The error quotes the server's response.
   fix: |
-    Do what the message says: another user in `hosts`, `chsh -s /bin/sh USER`, a new password, or `chage -E -1 USER`. A forced command stands before the key in `authorized_keys` (`command="..."`), or in `sshd_config` (`ForceCommand`).
+    Depending on the cause, set a different user in `hosts`, set a shell with `chsh -s /bin/sh USER`, renew the password, or remove the account's expiry date with `chage -E -1 USER`. For a forced command, look for `command="..."` in `authorized_keys` and `ForceCommand` in `sshd_config`.
   test: tests/live/test_generic.py::test_logins_that_run_nothing_are_named_for_what_they_are
 
 login-not-yet:
-  title: A node lets no one in yet
+  title: A node is not accepting logins yet
   codes: [login-not-yet]
-  means: "The machine starts or goes down, and PAM (pam_nologin) turns away everyone but root until that is over. Or its sshd takes connections and closes them before it greets: it starts, or has had too many logins or failures from here for a while (`MaxStartups`, `PerSourcePenalties`). Both pass; 01 waits for it, up to `wait_timeout`."
+  means: While a machine boots or shuts down, `pam_nologin` rejects all users except root. sshd also drops connections while it starts, or after too many attempts (`MaxStartups`, `PerSourcePenalties`). Both conditions are temporary, and notebook 01 waits up to `wait_timeout`.
   fix: |
-    Run it again. If it stays so, look at `journalctl -u ssh -u sshd` on the node's console, and remove `/run/nologin` or `/etc/nologin` on the node's console; `systemctl list-jobs` there names what the start waits for.
+    Run the command again. If the error persists, open the node's console and check `journalctl -u ssh -u sshd`. `systemctl list-jobs` shows what is delaying the boot. Remove `/run/nologin` or `/etc/nologin` if either was left behind.
   test: tests/live/test_generic.py::test_logins_that_run_nothing_are_named_for_what_they_are
 
 forwarding-refused:
-  title: A node's SSH server forwards no connections
+  title: A node does not allow SSH port forwarding
   codes: [forwarding-refused]
-  means: "Engines and Consul are reached through SSH, and a node behind a jump host is reached through that one's. `sshd_config` forbids it (`AllowTcpForwarding no`, `DisableForwarding yes`, a `PermitOpen` without the cluster's ports), or the key in `authorized_keys` does (`restrict`, `no-port-forwarding`)."
+  means: swarmbook uses port forwarding to reach Docker, Consul and nodes behind a jump host. Forwarding is blocked in `sshd_config` (`AllowTcpForwarding no`, `DisableForwarding yes`, `PermitOpen`) or in `authorized_keys` (`restrict`, `no-port-forwarding`).
   fix: |
-    On the node: `sshd -T | grep -iE 'forwarding|permitopen'` shows what counts; set `AllowTcpForwarding local`, then `systemctl reload ssh`.
+    On the node, check the effective settings with `sshd -T | grep -iE 'forwarding|permitopen'`. Remove the restriction, set `AllowTcpForwarding local`, and run `systemctl reload ssh`.
   test: tests/live/test_generic.py::test_logins_that_run_nothing_are_named_for_what_they_are
 
 key-gone:
   title: The cluster's SSH key is missing
   codes: [key-gone]
-  means: The file in the cluster's folder was removed or moved. Without it, no login to the nodes is possible.
+  means: The private key file was moved or deleted, so swarmbook cannot log in to the nodes.
   fix: |
-    Restore it from a backup, or remove the cluster: `swarmbook cancel PARAMS`.
+    Restore the file from a backup. If that is impossible, `swarmbook cancel PARAMS` deletes the cluster and its data.
   test: tests/live/test_hardship.py::test_no_ssh_key
 
 sudo-asks:
-  title: The user may not become root
+  title: The SSH user does not have passwordless sudo
   codes: [sudo-asks]
-  means: The book changes disks and services, as root. A run cannot type a password for `sudo`.
+  means: swarmbook needs root privileges to configure disks and services, and it cannot enter a sudo password.
   fix: |
-    Create a file in `/etc/sudoers.d` that contains `USER ALL=(ALL) NOPASSWD: ALL`, using `visudo -f`; or log in as root.
+    Use `visudo -f /etc/sudoers.d/USER` to add the line `USER ALL=(ALL) NOPASSWD: ALL`. Alternatively, log in as root.
   test: tests/live/test_generic.py::test_what_is_wrong_with_a_host_is_told_before_anything_is_changed
 
 starts-yet:
-  title: A machine's first start is not through
+  title: A machine has not finished its first boot
   codes: [starts-yet]
-  means: cloud-init still works on the machine; it makes users, mounts disks, installs packages, and may restart it. 01 waits for it, up to `wait_timeout`.
+  means: cloud-init is still running. It may create users, mount disks, install packages and reboot the machine. Notebook 01 waits up to `wait_timeout`.
   fix: |
-    `swarmbook ssh NODE cloud-init status --long` says what it is at, and `/var/log/cloud-init-output.log` what it has done. Run again when it is through, or raise `wait_timeout`.
+    Check its progress with `swarmbook ssh NODE cloud-init status --long`, or read `/var/log/cloud-init-output.log` on the node. Run the command again when cloud-init has finished, or increase `wait_timeout`.
   test: tests/live/test_preflight.py::test_a_first_start_that_is_not_through_is_waited_for
 
 packages-locked:
-  title: Someone else works with a package manager
+  title: The package manager is locked by another process
   codes: [packages-locked]
   foreign: ['Could not get lock', 'Unable to (lock|acquire) (the )?(dpkg|directory|the administration)', 'is another process using it']
-  means: Another process holds the locks of apt or dpkg; on a fresh machine mostly unattended-upgrades, for some minutes. 02 and 03 wait for it, up to `wait_timeout`; on this computer, where swarmbook installs an engine for the lab, it waits ten minutes.
+  means: Another process holds the apt or dpkg lock. On a new machine this is usually unattended-upgrades, which takes a few minutes. swarmbook waits up to `wait_timeout` on a node, and up to ten minutes on the control host.
   fix: |
-    Wait until it is through and run again, or raise `wait_timeout`. The message names the process; `swarmbook ssh NODE ps -ef` shows what it does. Do not remove the lock files.
+    Wait for the process named in the error and run the command again, or increase `wait_timeout`. You can inspect the process with `swarmbook ssh NODE ps -ef`. Do not delete the lock files.
   test: tests/live/test_preflight.py::test_a_package_manager_that_is_at_work_is_waited_for
 
 inventory-not-read:
   title: The cluster's inventory cannot be read
   codes: [inventory-not-read]
-  means: "`cluster.json` was edited or truncated, or a newer swarmbook wrote it. A guess could name the wrong machines."
+  means: "`cluster.json` was edited, truncated, or written by a newer version of swarmbook. Without it, swarmbook cannot identify the cluster's machines."
   fix: |
-    Restore the file, or use the swarmbook that wrote it. The machines still exist; in the lab: `docker ps --filter name=swarmbook-NAME`.
+    Restore the file, or use the version of swarmbook that wrote it. The machines still exist. In a lab, list them with `docker ps --filter name=swarmbook-NAME`.
   test: tests/live/test_hardship.py::test_cluster_folder_that_is_not_ours_to_read
 
 provider-says-no:
-  title: The provider of rented machines refused
+  title: The cloud provider rejected a request
   codes: [provider-says-no]
-  means: "SoftLayer or EC2 refused, and the message quotes its own words: a quota, something that the account does not offer, or credentials without that permission."
+  means: Common causes are an exceeded quota, an option that is not available to your account, or missing permissions. The error quotes the response from SoftLayer or EC2.
   fix: |
-    Follow what the message reports. `swarmbook plan PARAMS --only 01` checks again without ordering; [docs/rehearsal.md](rehearsal.md) lists refusals that were seen.
+    Fix the reported problem. Then run `swarmbook plan PARAMS --only 01`, which checks the request without ordering anything. [docs/rehearsal.md](rehearsal.md) lists known rejections.
   test: tests/live/test_rehearsal.py::test_what_the_service_refuses_is_told_in_its_words
 
 name-differs:
-  title: A machine has another hostname
+  title: A machine's hostname does not match its node name
   codes: [name-differs]
-  means: The swarm, Consul and the members identify a machine by its hostname, and the parameters call it something else. The preflight found this; nothing was installed on any machine.
+  means: Docker Swarm, Consul and Galera identify a machine by its hostname, so the hostname must match the name in `nodes`. Nothing was installed.
   fix: |
-    `hostnamectl set-hostname NAME` on the machine, or use its own name in `nodes` (the row shows the line to use).
+    Run `hostnamectl set-hostname NAME` on the machine, or put its current hostname in `nodes`. The failed check shows the line to use.
   test: tests/live/test_preflight.py::test_a_name_that_differs
 
 clocks-differ:
   title: A node's clock is wrong
   codes: [clocks-differ]
-  means: The clocks of two nodes differ by more than the network delay explains. A new certificate is not valid yet on the node whose clock is behind, so TLS is refused; and the nodes' logs cannot be compared.
+  means: The clock differs too much from the other nodes or the control host. A node whose clock is behind rejects new TLS certificates as not yet valid, and log timestamps cannot be compared.
   fix: |
-    On the node with the wrong clock: `timedatectl set-ntp true`, or install chrony; `timedatectl timesync-status` shows its time server. Then run 01 again.
+    On the affected machine, run `timedatectl set-ntp true` or install chrony. `timedatectl timesync-status` shows the time server in use. Then run the command again.
   test: tests/live/test_preflight.py::test_a_clock_that_is_off
 
 port-held:
   title: A required port is in use
   codes: [port-held]
-  means: Another program uses the port, or an earlier cluster was not removed. The preflight found this; nothing was installed on any machine.
+  means: Another program is using the port, or an earlier cluster was not removed. Nothing was installed.
   fix: |
-    `swarmbook ssh NODE ss -lntup` shows the program. Stop it, or choose another port if there is a parameter for it.
+    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. If the port has a parameter, you can choose a different port instead.
   test: tests/live/test_preflight.py::test_a_port_that_is_held
 
 ports-closed:
-  title: Nodes do not reach each other
+  title: The nodes cannot reach each other
   codes: [ports-closed]
-  means: "Connections or datagrams between two nodes do not arrive, at exactly the addresses and ports the cluster will use. Likely causes: a firewall on a host, a security group, or a wrong private address."
+  means: TCP or UDP traffic between two nodes is blocked on a port that the cluster needs. The usual cause is a host firewall, a security group or a wrong private address.
   fix: |
-    Open the ports listed in the row between the nodes (2377/tcp, 7946, 4789/udp and so on), or set the right address in `private_addresses`.
+    Open the ports listed in the failed check between the nodes, such as 2377/tcp, 7946/tcp, 7946/udp and 4789/udp. If an address is wrong, correct it in `private_addresses`.
   test: tests/live/test_preflight.py::test_ports_that_are_closed
 
 wall-taken-back:
-  title: A wall shut what must stay open, and was taken back
+  title: The firewall blocked required traffic and was rolled back
   codes: [wall-taken-back]
-  means: "After the walls were loaded, a new login to a node failed, or two nodes did not reach each other any more. The walls were taken back; a node that cannot be reached opens by itself within a minute."
+  means: After the firewall rules were loaded, an SSH login or a connection between two nodes failed. The rules were rolled back. An unreachable node rolls back its own rules within a minute.
   fix: |
-    `swarmbook ls` lists the addresses by which the walls know the nodes. Where a node sends from another one, name that one in `private_addresses`. `firewall: never` does without walls; shut the cluster's ports in front of the nodes then.
+    `swarmbook ls` lists the node addresses that the firewall allows. If a node sends traffic from a different address, set that address in `private_addresses`. You can also set `firewall: never` and protect the cluster's ports with an external firewall.
   test: tests/live/test_attacks.py::test_a_wall_that_shuts_out_ssh_falls_by_itself
 
 packets-too-large:
-  title: A link carries smaller packets than its MTU
+  title: A network link drops full-size packets
   codes: [packets-too-large]
-  means: Large packets between two nodes are lost, small ones arrive. Logins work, and the first state transfer hangs.
+  means: The path between two nodes has a smaller MTU than their interfaces. Logins work, but the first state transfer would hang.
   fix: |
-    Set the same MTU on all links between the nodes, or set `overlay_mtu` to the size that arrives minus VXLAN's 50 bytes.
+    Set the same MTU on all links between the nodes. Alternatively, set `overlay_mtu` to the path MTU minus 50 bytes for VXLAN, and minus another 26 if the overlay is encrypted.
   test: tests/live/test_preflight.py::test_a_link_that_is_narrower_than_it_says
 
 # -- disks and engines -------------------------------------------------------------------------------------------------
 
 disk-not-empty:
-  title: The second disk holds data that swarmbook did not write
+  title: The second disk is not empty
   codes: [disk-not-empty]
-  means: The disk has a partition table, a file system or a volume group that the book did not create. No disk of any node was touched.
+  means: The disk has a partition table, file system or volume group that swarmbook did not create. No disk was changed on any node.
   fix: |
-    Check what it is: `swarmbook ssh NODE lsblk -f`. If the data may be destroyed: `wipe_disks: [NODE]` in the parameters, and DESTROY when asked. If it is the wrong disk, name the right one in `docker_disk`.
+    Inspect the disk with `swarmbook ssh NODE lsblk -f`. If it is the wrong disk, set `docker_disk` to the correct device. To erase it, set `wipe_disks: [NODE]`, run the command again, and type DESTROY at the prompt.
   test: tests/live/test_hardship.py::test_disk_with_foreign_data
 
 engine-settings-not-read:
-  title: The engine's settings are not JSON
+  title: Docker's daemon.json is not valid JSON
   codes: [engine-settings-not-read]
-  means: "`/etc/docker/daemon.json` on that node is not valid JSON. swarmbook merges its settings into that file, and cannot merge into a file it cannot read. The file was left as it is."
+  means: swarmbook merges its settings into `/etc/docker/daemon.json`, but cannot parse the existing file on this node. The file was not changed.
   fix: |
-    `swarmbook ssh NODE`, fix or move the file, then run again.
+    Log in with `swarmbook ssh NODE`, correct or move the file, and run the command again.
   test: tests/live/test_hardship.py::test_broken_daemon_json
 
 engine-does-not-start:
-  title: A node's engine does not start
+  title: Docker fails to start on a node
   codes: [engine-does-not-start]
-  means: "Likely causes: a setting this version does not know, a full disk, or a file system that does not suit the storage driver. The message quotes the engine's last log lines."
+  means: Common causes are a setting that this Docker version does not support, a full disk, or a file system that is incompatible with the storage driver. The error quotes the end of Docker's log.
   fix: |
-    What the book wrote was taken back, and an engine that ran before runs again. `swarmbook ssh NODE journalctl -u docker -n 50`; fix what it reports; then `swarmbook run PARAMS --from 03`.
+    swarmbook has rolled back its settings, and restarted Docker if it was running before. Read the log with `swarmbook ssh NODE journalctl -u docker -n 50` and fix the cause. Then run `swarmbook run PARAMS --from 03`.
   test: tests/live/test_hardship.py::test_engine_that_does_not_start
 
 engine-stopped:
-  title: A node's engine does not run
+  title: Docker is not running on a node
   codes: [engine-stopped]
-  means: "The machine answers, and its Docker Engine does not: it was stopped, or it failed. With it the node's swarm manager, its Consul agent and its member of the database are gone. The others keep running as long as they are a majority."
+  means: The machine is reachable, but Docker was stopped or has crashed. The node's swarm manager, Consul agent and Galera member are also down. The other nodes keep working as long as they form a majority.
   fix: |
-    `swarmbook run PARAMS --from 03` starts it and waits until everything on the node is back. If it stops again: `swarmbook ssh NODE journalctl -u docker -n 50`.
+    Run `swarmbook run PARAMS --from 03` to start Docker and wait for the node's services. If Docker stops again, read its log with `swarmbook ssh NODE journalctl -u docker -n 50`.
   test: tests/live/test_by_hand.py::test_break_it_and_see
 
 engine-settings-rule-out:
-  title: An engine is set to what rules a swarm out
+  title: Docker's settings are incompatible with swarmbook
   codes: [engine-settings-rule-out]
-  means: "The host's own `daemon.json` or start line has a setting with which no swarm or none of the book's services runs (`live-restore`, `cluster-store`, `userns-remap`), or one on the command line that the book writes into the file: dockerd does not start when it is given both. Nothing was touched."
+  means: Docker uses `live-restore`, `cluster-store` or `userns-remap`, which prevent swarm mode or the cluster's services from running. This error also occurs if a dockerd command-line option duplicates a setting that swarmbook writes to `daemon.json`. Nothing was changed.
   fix: |
-    Take the setting out, if no one on that host needs it, and restart the engine: `systemctl cat docker` and `/etc/docker/daemon.json` show where it stands. Otherwise leave the host out of `nodes`.
+    Find the setting in `/etc/docker/daemon.json` or with `systemctl cat docker`. Remove it and restart Docker. If the host needs the setting, remove the host from `nodes`.
   test: tests/live/test_generic.py::test_an_engine_of_the_hosts_own_is_as_before_when_it_does_not_take_what_we_write
 
 images-do-not-fit:
   title: A node's disk is full
   codes: [disk-full, image-not-taken]
   foreign: ['no space left on device']
-  means: The disk that the engine writes to, usually the one under `/var/lib/docker`, is full or nearly full.
+  means: The file system that Docker writes to, usually `/var/lib/docker`, is full or nearly full.
   fix: |
-    `swarmbook ssh NODE df -h /var/lib/docker` shows the space; free some (`docker image prune`), or give the node a larger disk.
+    Check the free space with `swarmbook ssh NODE df -h /var/lib/docker`. Free some space, for example with `docker image prune` on the node, or give the node a larger disk.
   test: tests/live/test_hardship.py::test_full_disk
 
 # -- swarm, Consul, network, members -----------------------------------------------------------------------------------
@@ -486,212 +498,216 @@ images-do-not-fit:
 consul-port-taken:
   title: A port that Consul needs is in use
   codes: [consul-port-taken]
-  means: Another program listens on that port of the node, often a name server on port 53 or another Consul.
+  means: Another program is listening on the port. This is often a DNS server on port 53 or another Consul agent.
   fix: |
-    `swarmbook ssh NODE ss -lntup` shows the program. Stop it, or choose another `consul_https_port`; port 53 on the private address must be free.
+    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. You can move Consul's API with `consul_https_port`, but port 53 on the node's private address must be free.
   test: tests/live/test_hardship.py::test_port_of_consul_in_use
 
 subnet-taken:
-  title: The overlay's subnet is in use
+  title: The overlay subnet is in use
   codes: [subnet-taken]
   foreign: ['pool overlaps with', 'networks have overlapping IPv[46]']
-  means: A node already has a route to that subnet. Packets for the members would go to the wrong place.
+  means: A node already has a route to this subnet, so traffic for the members would be misrouted.
   fix: |
-    Choose another `overlay_subnet`, or another `swarm_address_pool`, to which no node has a route: `swarmbook ssh NODE ip route`.
+    List the node's routes with `swarmbook ssh NODE ip route`. Set `overlay_subnet` or `swarm_address_pool` to a range that no node uses.
   test: tests/live/test_hardship.py::test_overlay_on_a_network_of_the_nodes
 
 lab-port-taken:
-  title: A port on which a lab machine is published is in use
+  title: A lab machine's published port is in use
   codes: [lab-port-taken]
   foreign: ['port is already allocated', 'failed to bind (host )?port', 'Bind for [0-9.:]+ failed']
-  means: A lab machine keeps its published ports over a restart, so that the addresses you were given stay right. Another program has taken one of them meanwhile.
+  means: A lab machine keeps the same published ports across restarts, so that its addresses stay valid. Another program on the control host is now using one of those ports.
   fix: |
-    See what has it (`ss -ltnp`, with the port of the message), and stop it; or make the machine again: `swarmbook rebuild PARAMS`.
+    Find the program with `ss -ltnp` and stop it. Alternatively, recreate the machine with `swarmbook replace PARAMS NODE`, which requires a Synced member on another node.
   test: tests/unit/test_lab_machines.py::test_a_port_that_is_taken_is_left_to_its_owner
 
 member-port-taken:
-  title: A member's port is in use
+  title: A database port is in use
   codes: [member-port-taken]
-  means: Another program listens on `mariadb_port` of that node. Nothing was started.
+  means: Another program on the node is listening on `mariadb_port`, `endpoint_writer_port` or `endpoint_reader_port`. The service was not started.
   fix: |
-    Stop the program (`swarmbook ssh NODE ss -lntp`), or choose another `mariadb_port`; 0 publishes no port.
+    Find the program with `swarmbook ssh NODE ss -lntp` and stop it, or choose a different port. Set the parameter to 0 to publish no port.
   test: tests/live/test_hardship.py::test_port_of_the_member_in_use
 
 founding-failed:
-  title: The first member does not bootstrap
+  title: The first member failed to bootstrap
   codes: [founding-failed]
-  means: An initial script failed, or the server does not start with its settings. The incomplete data was set aside, and the cluster does not exist yet.
+  means: An initialization script failed, or MariaDB could not start with the given settings. The incomplete data was moved aside, and no Galera cluster was created.
   fix: |
-    The message quotes the member's last lines: fix what they report. Run again: the bootstrap starts from the beginning.
+    Fix the problem shown in the member's log lines in the error. Then run the command again to restart the bootstrap from the beginning.
   test: tests/live/test_canaries.py::test_no_canary_is_found_and_the_search_would_find_them
 
 member-down:
-  title: A member does not run
+  title: A member is not running
   codes: [member-down]
-  means: Its service was scaled down, its node is drained, or the server exits right after it starts. The other members continue as long as they are a majority.
+  means: The member's service was scaled down, its node is drained, or MariaDB exits right after starting. The other members keep working as long as they form a majority.
   fix: |
-    `swarmbook logs PARAMS NODE` shows its last log lines. `swarmbook run PARAMS --from 07` lets it join again; that never bootstraps over data.
+    Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS --from 07` to make it rejoin. This command never bootstraps over existing data.
   test: tests/live/test_hardship.py::test_a_member_that_does_not_run
 
 writer-not-synced:
-  title: A member that is not Synced cannot become the writer
+  title: The new writer is not Synced
   codes: [writer-not-synced]
-  means: "`switch-writer` names the member that is to take the writes. One that joins, sends its state to a joiner, or is cut off lags behind: the writer was not asked to hand over, or gave up waiting for that member after 10 s. It goes on."
+  means: Only a Synced member can become the writer. The member you chose is joining, is an SST donor, is disconnected, or did not catch up within 10 seconds. The writer has not changed.
   fix: |
-    Wait until `swarmbook status PARAMS` shows the member as Synced, or name another one.
+    Wait until `swarmbook status PARAMS` shows the member as Synced, or choose a different member.
   test: tests/live/test_endpoint.py::test_a_member_that_is_not_synced_does_not_become_the_writer
 
 no-writer:
-  title: There is no writer that could hand over
+  title: The cluster has no writer to switch from
   codes: [no-writer]
-  means: "The writer was lost just now, and the others choose another one within seconds; or its agent does not run, while its server does: then no other member takes its place, since it could still commit. The container starts its agent again by itself."
+  means: If the writer has just failed, the other members elect a new writer within seconds. If only the writer's agent has stopped, there is no election, because its server could still commit. The container restarts the agent automatically. A standby cluster has no writer.
   fix: |
-    `swarmbook status PARAMS`, then the command again. If it stays so, `swarmbook logs PARAMS NODE` shows what the agent says; restarting the member's container makes another member the writer.
+    Check `swarmbook status PARAMS` and repeat the command. If there is still no writer, read the agent's log with `swarmbook logs PARAMS NODE`. Restarting the old writer's container makes another member the writer.
   test: tests/live/test_endpoint.py::test_there_is_no_writer_to_hand_over
 
 # -- backups -----------------------------------------------------------------------------------------------------------
 
 restic-not-here:
-  title: The program restic is not on this computer
+  title: Backups require restic on the control host
   codes: [restic-not-here]
-  means: "Backups are encrypted and kept by restic, which runs on the computer that runs swarmbook. Nodes do not need it."
+  means: swarmbook uses restic to encrypt and store backups, but restic is not installed on the control host. The nodes do not need it.
   fix: |
-    `sudo apt-get install restic`, or your system's package, 0.14 or newer. Then the command again.
+    Install restic 0.14 or later, for example with `sudo apt-get install restic`, and repeat the command.
   test: tests/live/test_backup.py::test_restic_is_not_here
 
 backup-failed:
   title: A backup failed
   codes: [backup-failed]
-  means: "mariadb-backup did not say `completed OK!`, or what came from it was not whole. restic was ended before it saw an end: there is no snapshot of it, and earlier ones are as they were."
+  means: mariadb-backup did not report `completed OK!`, or the backup or binary log stream was incomplete. No snapshot was created, and earlier snapshots are unaffected.
   fix: |
-    The message quotes the last words of mariadb-backup. If a data file could not be read, look at the node's disk: `swarmbook logs PARAMS NODE`. Then `swarmbook backup PARAMS`.
+    Read the output quoted in the error. If a data file was unreadable, check the node's disk with `swarmbook logs PARAMS NODE`. Then repeat the command.
   test: tests/live/test_backup.py::test_a_backup_that_fails_leaves_no_snapshot
 
 repository-not-there:
-  title: The repository of the backups is not there
+  title: The backup repository was not found
   codes: [repository-not-there]
-  means: "`backup_repository` leads to a place that holds no repository, or that does not answer. A backup makes a repository where there is none; a restore does not."
+  means: The location in `backup_repository` is unreachable or contains no restic repository. A backup creates a missing repository, but a restore does not.
   fix: |
-    Correct `backup_repository`, or mount or start what holds it. Left empty, it is `backups/CLUSTER` in the book's folder.
+    Correct `backup_repository`, or mount or start the storage that it refers to. The default is `backups/CLUSTER` in the project directory.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
 
 repository-locked:
-  title: The repository of the backups is locked
+  title: The backup repository is locked
   codes: [repository-locked]
-  means: "Another restic works on it, or was killed on another computer less than half an hour ago. The lock of one that was killed on this computer is removed."
+  means: Another restic process is using the repository, or was killed on another computer within the last 30 minutes. Stale locks from the control host are removed automatically.
   fix: |
-    Wait for the other one. Where none works on it any more: `restic -r REPOSITORY unlock`. Then the command again.
+    Wait for the other process. If you are sure that none is running, run `restic -r REPOSITORY unlock`. Then repeat the command.
   test: tests/live/test_backup.py::test_a_locked_repository
 
 repository-password:
-  title: The password is not that of the repository
+  title: The backup repository password is wrong
   codes: [repository-password]
-  means: "Without its password no one can read a repository. A generated one lies in the cluster's folder, and goes with it: `swarmbook cancel` removes it."
+  means: A repository cannot be read without its password. A generated password is stored in the cluster directory, which `swarmbook cancel` deletes.
   fix: |
-    Put the password into a file, mode 0600, and name it: `backup_password: file:PATH`. If it is lost, what is in the repository is lost; choose another `backup_repository` for new backups.
+    Save the correct password in a file with mode 0600 and set `backup_password: file:PATH`. If the password is lost, the existing backups cannot be recovered. In that case, choose a new `backup_repository`.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
 
 repository-failed:
-  title: Restic failed
+  title: A restic command failed
   codes: [repository-failed]
-  means: "restic ended with an error of another kind than those that have a section of their own. The message quotes it. The database was not touched."
+  means: restic timed out or reported an error, which the message quotes. The database was not changed.
   fix: |
-    Read what restic says; `restic -r REPOSITORY check` looks at the whole repository, and restic's own documentation says how a damaged one is repaired.
+    After a timeout, increase `backup_timeout`. Otherwise, check the repository with `restic -r REPOSITORY check`. The restic documentation explains how to repair a damaged repository.
   test: tests/live/test_backup.py::test_a_damaged_repository
 
 standby-of-nothing:
-  title: There is no cluster that this one could follow
+  title: The standby has no usable source cluster
   codes: [standby-of-nothing]
-  means: "`standby_of` is empty, or the cluster that it names cannot be followed: it writes no binary log, its members have no port on their nodes, it has no endpoint, or it was not built from this folder."
+  means: "`standby_of` is empty, or the source cluster is not set up for replication. The source needs binary logs, a published MariaDB port and an endpoint, and must have been built from this project directory."
   fix: |
-    Set `standby_of` to that cluster's parameters file. There, set `mariadb_binlog_days`, `mariadb_port` and `with_endpoint: true`, and run the book.
+    Set `standby_of` to the source cluster's parameter file. In that file, set `mariadb_binlog_days`, `mariadb_port` and `with_endpoint: true`. Then apply it with `swarmbook run SOURCE_PARAMS`.
   test: tests/live/test_standby.py::test_what_cannot_be_followed_is_refused
 
 standby-not-seeded:
-  title: The standby was not made from a backup of the cluster that it is to follow
+  title: The standby was not restored from a backup of its source
   codes: [standby-not-seeded]
-  means: "A replica goes on behind the last transaction that it has. This cluster holds none of the other one's, or took writes of its own after it had taken over; what it would replicate would not fit what it holds."
+  means: Replication continues from the standby's last transaction, so both clusters must share a history. This cluster has none of the source's transactions, or it accepted writes of its own after a promotion.
   fix: |
-    Take a backup of the other cluster and restore it here: `swarmbook restore PARAMS --of CLUSTER`. What is here is set aside first, and you are asked.
+    Back up the source cluster, then restore that backup on the standby: `swarmbook restore PARAMS --of CLUSTER`. The command asks for confirmation and moves the standby's current data aside.
   test: tests/live/test_standby.py::test_what_cannot_be_followed_is_refused
 
 standby-cannot-read:
-  title: The standby cannot read from the cluster that it follows
+  title: The standby cannot replicate from its source
   codes: [standby-cannot-read]
-  means: "No member of that cluster answers, it does not let the standby in, or it has no longer the binary logs that the standby lacks. The first step of 28 has the replica's own words."
+  means: The source cluster is unreachable, rejects the standby's login, or has purged binary logs that the standby needs. The first step of notebook 28 shows the replication error.
   fix: |
-    `swarmbook status` with that cluster's file says whether it serves. The standby's nodes have to reach `mariadb_port` on its nodes; where there is a wall, `mariadb_clients` lets networks in. If the logs are gone ("Could not find GTID state requested"), the standby was away for longer than `mariadb_binlog_days`: restore it from a new backup. After that, and after a change of its authority: `swarmbook standby PARAMS`. "No route to host" from a node that does reach the other cluster: its engine has given `docker_gwbridge` the subnet that cluster is in; `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes leads members there.
+    Check the source with `swarmbook status SOURCE_PARAMS`, then look for these causes:
+
+    - The port is blocked. The standby's nodes must reach `mariadb_port` on the source's nodes. If the source has a firewall, add the standby's network to `mariadb_clients`.
+    - The error is "Could not find GTID state requested". The standby was disconnected for longer than `mariadb_binlog_days`. Restore it from a new backup, then run `swarmbook standby PARAMS`.
+    - The source's CA was rotated. Run `swarmbook standby PARAMS`.
+    - The error is "No route to host", although the node itself can reach the source. Docker has given `docker_gwbridge` the same subnet as the source. Run `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes.
   test: tests/live/test_standby.py::test_a_source_that_is_lost
 
 standby-lags:
-  title: The standby is too far behind, or its source still takes writes
+  title: The standby is too far behind, or its source still accepts writes
   codes: [standby-lags]
-  means: "A takeover by switch stops the writes of the other cluster until the last of them is here, so it is not begun while that would take long. One by loss is refused while the other cluster takes writes: two that do cannot be joined again."
+  means: "`--take-over switch` blocks writes on the source until the standby catches up, so it requires low replication lag. `--take-over lost` is refused while the source accepts writes, because the two clusters would diverge. The source keeps accepting writes."
   fix: |
-    Wait until the first step of 28 shows the standby close behind; a long transaction or a schema change holds it up. Nothing was changed, or the other cluster takes writes again.
+    Wait until the first step of notebook 28 shows low lag, then run `swarmbook standby PARAMS --take-over switch`. Long transactions and schema changes increase the lag.
   test: tests/live/test_standby.py::test_a_source_that_serves_is_not_lost
 
 snapshot-unknown:
-  title: There is no such snapshot
+  title: The snapshot was not found
   codes: [snapshot-unknown]
-  means: "No complete snapshot has this id, or more than one begins with it; or this cluster has none yet. One that was broken off is never restored."
+  means: The ID matches no complete snapshot or matches several, or the cluster has no backups yet. Interrupted backups cannot be restored.
   fix: |
-    `swarmbook backup PARAMS` takes one. The first step of 27 lists those that there are; name one with `swarmbook restore PARAMS --snapshot ID`.
+    The first step of notebook 27 lists the snapshots. Select a snapshot with `swarmbook restore PARAMS --snapshot ID`, or create one with `swarmbook backup PARAMS`.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
 
 snapshot-of-another:
-  title: The snapshot is of another cluster
+  title: The snapshot belongs to a different cluster
   codes: [snapshot-of-another]
-  means: "Its tags name another cluster or database than the one that you restore. Nothing was touched."
+  means: The snapshot is tagged with a different cluster or database name than the restore target. Nothing was changed.
   fix: |
-    If that cluster is meant, say so: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`. Otherwise choose another snapshot.
+    To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`. Otherwise, choose a different snapshot.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
 
 snapshot-of-another-series:
-  title: The snapshot is of another series of MariaDB
+  title: The snapshot is from a different MariaDB series
   codes: [snapshot-of-another-series]
-  means: "A backup holds the files of a server as they are. mariadb-backup makes data of them that a server can start on, and only for its own series. Nothing was touched."
+  means: A snapshot is a physical backup, and mariadb-backup can only prepare backups from its own series. Nothing was changed.
   fix: |
-    Set `mariadb_version` to the snapshot's series and restore again. After that, a run with a later series upgrades the members, one after the
-    other; a run with an earlier one is refused.
+    Set `mariadb_version` to the snapshot's series and restore again. To upgrade afterwards, set a newer series and run `swarmbook run PARAMS`. Downgrades are not supported.
   test: tests/live/test_upgrade.py::test_a_backup_from_before_the_upgrade
 
 snapshot-damaged:
   title: A snapshot is damaged
   codes: [snapshot-damaged]
-  means: "It could not be read to its end, a checksum was another one, or mariadb-backup could not prepare it. That is found before the members are stopped: the database was not touched, and what was fetched was removed again."
+  means: The snapshot is truncated, has a wrong checksum, or could not be prepared or replayed. The members were not stopped, the database was not changed, and the downloaded files were removed.
   fix: |
-    Restore another snapshot: `swarmbook restore PARAMS --snapshot ID`. `restic -r REPOSITORY check --read-data` finds what else is damaged.
+    Restore a different snapshot with `swarmbook restore PARAMS --snapshot ID`. To check for further damage, run `restic -r REPOSITORY check --read-data`.
   test: tests/live/test_backup.py::test_a_damaged_snapshot_does_not_touch_the_database
 
 moment-outside:
-  title: A moment is outside the archive
+  title: The point in time is outside the archive
   codes: [moment-outside]
-  means: "No backup is from before it, or the archive of binary logs ends before it, or the backup before it was taken when the members wrote no binary log. Nothing was touched."
+  means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. One of these is missing. Nothing was changed.
   fix: |
-    The message names the nearest moment that can be had. What was committed since the last `swarmbook archive PARAMS` is on the members alone: run it, then restore. A restored cluster has a history of its own, which begins with its first backup: `swarmbook backup PARAMS`.
+    The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. A restored cluster starts a new history, so run `swarmbook backup PARAMS` after every restore.
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
 
 moment-behind-gap:
-  title: A moment is behind a gap in the archive
+  title: The point in time is after a gap in the archive
   codes: [moment-behind-gap]
-  means: "Transactions between the backup before it and the moment were archived from no member, so what followed them cannot be replayed. The message names them, and the latest moment before them. Nothing was touched."
+  means: Some transactions between the preceding backup and the requested time were never archived, so later transactions cannot be replayed. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
   fix: |
-    Restore the latest moment before the gap, or one after the next backup. Then `swarmbook backup PARAMS`: from a new backup on, the gap is no obstacle. Logs are missing where `swarmbook archive` did not run for `mariadb_binlog_days`.
+    Restore to a point before the gap, or to a point after the next backup. Then take a new backup with `swarmbook backup PARAMS`. Gaps occur when `swarmbook archive PARAMS` does not run for longer than `mariadb_binlog_days`.
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
 
 restore-no-room:
-  title: A disk has too little room for a restore
+  title: There is not enough disk space for the restore
   codes: [restore-no-room]
-  means: "A restored database lies beside the one that it replaces, until you remove that; each member needs room for a whole copy. This is measured before anything is touched."
+  means: A restore keeps the old data until you delete it, so each member needs free space for a full copy of the database. Nothing was changed.
   fix: |
-    Remove what earlier restores have replaced (`replaced-1` and so on beside the data), or give the node a larger disk. Then the command again.
+    Delete the data left by earlier restores (`replaced-1`, `replaced-2` and so on, next to the data directory), or give the node a larger disk. Then repeat the command.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
 
 interrupted:
   title: The run was interrupted
   codes: [interrupted]
-  means: Ctrl-C or a signal stopped it. The running step was ended, the notebook was saved, and no cell that did not run is marked as completed.
+  means: Ctrl-C or a signal stopped the run. The current step was aborted, and the notebook was saved with the cells that had run.
   fix: |
-    Run again: it continues from what exists. `swarmbook run --resume runs/CLUSTER/STAMP` links the two records.
+    Repeat the command to continue from the cluster's current state. To link the new run record to the interrupted one, use `swarmbook run --resume runs/CLUSTER/STAMP`.
   test: tests/live/test_hardship.py::test_interrupted
