@@ -107,11 +107,14 @@ class _Group(click.Group):
 
 @click.group(cls=_Group, commands=_Commands(), context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(__version__, prog_name="swarmbook")
-@click.option("--debug", is_flag=True, help="Show Python's tracebacks.")
+@click.option("--debug", is_flag=True, help="Show the Python traceback when an error occurs.")
 def main(debug: bool) -> None:
-    """Build a MariaDB Galera cluster on Docker Swarm, with Consul, from notebooks that also run headless.
+    """Build and operate a MariaDB Galera cluster on Docker Swarm.
 
-    Exit codes: 0 success, 1 a check failed, 2 the command or a parameter is wrong, 3 the environment is not as expected,
+    Most commands take a YAML parameter file (PARAMS) and run numbered Jupyter notebooks. To get started, run `swarmbook
+    init mybook`. For help on a command, run `swarmbook COMMAND --help`.
+
+    Exit codes: 0 success, 1 a check failed, 2 invalid command or parameter, 3 a problem with a host or the environment,
     130 interrupted.
     """
     if debug:

@@ -45,17 +45,19 @@ _LAST_WORDS = 12
     type=click.Choice(["run", "plan", "verify"]),
     default="run",
     show_default=True,
-    help="What is done to each cluster.",
+    help="Command to run for each cluster.",
 )
-@click.option("--jobs", type=click.IntRange(1, 64), default=2, show_default=True, help="How many at the same time.")
-@click.option("--each", is_flag=True, help="Ask for each cluster's plan, and not once for all.")
+@click.option(
+    "--jobs", type=click.IntRange(1, 64), default=2, show_default=True, help="Number of clusters to process at once."
+)
+@click.option("--each", is_flag=True, help="Ask for confirmation separately for each cluster.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option(
     "--approve",
     "digests",
     multiple=True,
     metavar="DIGEST",
-    help="Do not ask for confirmation: apply the plans with this digest, which is that of all together, or of one. Repeatable.",
+    help="Approve without prompting. Pass the digest of the whole batch or of one cluster's plan. Repeatable.",
 )
 @with_json
 def batch(
@@ -68,9 +70,9 @@ def batch(
     digests: tuple[str, ...],
     as_json: bool,
 ) -> None:
-    """Run, plan or verify many clusters, some at a time; one that fails stops none of the others.
+    """Run, plan or verify several clusters in parallel.
 
-    The exit code is 0 if all went well, else the highest of theirs.
+    A failure in one cluster does not stop the others. The exit code is the highest exit code of any cluster.
     """
     from swarmbook.runner.batch import Job, Outcome, run_jobs
 

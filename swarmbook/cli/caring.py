@@ -28,21 +28,23 @@ def _asks(command: Callable[..., Any]) -> Callable[..., Any]:
     "--fault",
     type=click.Choice(_FAULTS),
     metavar="FAULT",
-    help=f"What is done: {', '.join(_FAULTS)}.  [default: drill_fault]",
+    help=f"Fault to inject: {', '.join(_FAULTS)}.  [default: the drill_fault parameter]",
 )
 @click.option(
     "--seed",
     type=click.IntRange(0),
     metavar="N",
-    help="Draws when it begins, whom it hits and how long it lasts.  [default: drill_seed]",
+    help="Random seed for the fault's start time, target and duration.  [default: the drill_seed parameter]",
 )
 @signing_key_option
 @with_json
 def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -> None:
-    """Do a fault to a lab while an application works, and account for every commit (30).
+    """Inject a fault into a lab cluster and check for data loss.
 
-    It needs the endpoint (swarmbook run PARAMS --only 20). Where it does no harm is what it shows: each commit that was acknowledged
-    is there once, on every member, and all members serve again by themselves. docs/what-happens-when.md has what was seen of each.
+    Runs a test workload during the fault (notebook 30). The drill passes if every acknowledged commit exists exactly
+    once on every member, and all members recover automatically. docs/what-happens-when.md describes each fault.
+
+    Requires the endpoint, which you can deploy with `swarmbook run PARAMS --only 20`.
     """
     from swarmbook.phases.support.preconditions import labs_only
 
@@ -56,14 +58,20 @@ def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -
 @click.command(epilog=example("swarmbook recover params/lab.yaml"))
 @_asks
 @click.option(
-    "--member", metavar="NODE", default="", shell_complete=node_names, help="The member that goes on, chosen by hand."
+    "--member",
+    metavar="NODE",
+    default="",
+    shell_complete=node_names,
+    help="Bootstrap from the member on this node, even if transactions are lost.",
 )
 def recover(params: Params, member: str, **options: Any) -> None:
-    """Bring the database back after an outage of all members (25).
+    """Restart the database after all members have gone down.
 
-    Asks every member how far it got, and lets the one go on that certainly has everything; the others join it. Where that is
-    not certain, nothing is done, and you are shown what each choice would lose: --member chooses, and wants you to type LOSE
-    and the number of transactions.
+    Compares the members' positions and bootstraps the cluster from the most advanced member (notebook 25). The other
+    members then rejoin.
+
+    If no member is certain to have every transaction, the command changes nothing and shows what each choice would
+    lose. Choose a member with --member, then confirm by typing LOSE and the number of transactions.
     """
     require_machines(params, "recover")
     Session(params.model_copy(update={"recover_member": member}), ["25"], "recover", **options).run()
@@ -73,10 +81,13 @@ def recover(params: Params, member: str, **options: Any) -> None:
 @_asks
 @click.argument("nodes", nargs=-1, required=True, metavar="NODE...", shell_complete=node_names)
 def replace(params: Params, nodes: tuple[str, ...], **options: Any) -> None:
-    """Replace the machines of nodes by new ones of the same names (23, then 01 to 08).
+    """Replace the machines of one or more nodes.
 
-    For a machine that is gone for good, or should be. What is left of it is removed first, which asks; your own hosts are not
-    touched: give the new one's address in hosts before. The others go on, and the new member gets its data from them.
+    After confirmation, removes each old machine and builds a new one with the same node name (notebook 23, then 01 to
+    08). The other nodes stay in service, and the new member copies its data from them.
+
+    swarmbook does not delete or change an old host that you own. Set the new host's address in the hosts parameter
+    before you run this command.
     """
     require_machines(params, "replace")
     given = params.model_copy(update={"replace": list(nodes)})
@@ -89,11 +100,13 @@ def replace(params: Params, nodes: tuple[str, ...], **options: Any) -> None:
 @signing_key_option
 @with_json
 def roll(params: str, what: Any, **options: Any) -> None:
-    """Restart or renew node after node, without an outage (22).
+    """Restart or update the nodes one at a time.
 
-    WHAT is members (each restarted), engines (each restarted), or system (each node drained, its packages brought up to date,
-    rebooted, and taken back). Before each node's turn a gate: all members Synced and at ease, all nodes ready, raft whole. A
-    gate that does not open stops it; the same command goes on from there.
+    The cluster stays in service (notebook 22). Choose `members` to restart the Galera members, `engines` to restart
+    Docker, or `system` to drain each node, upgrade its packages and reboot it.
+
+    Before each node, all nodes must be ready, all members must be Synced without flow control, and Raft must be
+    healthy. If this check times out, fix the problem and repeat the command to resume.
     """
     given = load_params(params).model_copy(update={"roll": what})
     require_machines(given, "roll")
@@ -103,10 +116,11 @@ def roll(params: str, what: Any, **options: Any) -> None:
 @click.command(epilog=example("swarmbook scale params/lab.yaml"))
 @_asks
 def scale(params: Params, **options: Any) -> None:
-    """Make the running cluster as large as the parameters say: smaller first (21), then 01 to 08.
+    """Add or remove nodes to match the parameter file.
 
-    Edit nodes, swarm_managers or galera_nodes before. Nodes that are named no longer leave one after the other: the member,
-    Consul's agent, the manager, the node; their machines are removed last, which asks. Your own hosts are only let go.
+    Edit nodes, swarm_managers or galera_nodes first. Nodes that are no longer listed leave Galera, Consul and the swarm
+    one at a time (notebook 21). Their machines are deleted after confirmation, except for hosts that you own. New nodes
+    are added afterwards (notebooks 01 to 08).
     """
     require_machines(params, "scale")
     Session(params, with_services(COMMANDS["scale"], params), "scale", **options).run()

@@ -79,7 +79,7 @@ given_option = click.option(
     "given",
     multiple=True,
     metavar="NAME=VALUE",
-    help="Let this value count in the place of the one in PARAMS. Repeatable.",
+    help="Override a value in PARAMS. Repeatable.",
 )
 
 
@@ -88,7 +88,7 @@ without_option = click.option(
     multiple=True,
     shell_complete=node_names,
     metavar="NODE",
-    help="Go on without this node, which is gone; what is on it stays. Repeatable.",
+    help="Skip a node that is unavailable. Nothing on that node is changed. Repeatable.",
 )
 
 

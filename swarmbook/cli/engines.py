@@ -25,15 +25,15 @@ __all__ = ["env", "tunnel"]
 @click.command(epilog=example('eval "$(swarmbook env sw1)" && docker node ls'))
 @click.argument("node", shell_complete=node_names)
 @which_cluster
-@click.option("--unset", is_flag=True, help="Print the commands that unset the variables again.")
+@click.option("--unset", is_flag=True, help="Print the commands that unset the variables.")
 @with_json
 def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
-    """Print the shell commands that set variables to point docker at a node.
+    """Print shell commands that point docker at a node.
 
-    Where the engine can be reached from here, that is over mutual TLS, with a certificate for the next 12 hours; else
-    through SSH, by `swarmbook tunnel NODE`.
+    If the node's Docker API is reachable, docker connects over mutual TLS with a certificate that is valid for 12
+    hours. Otherwise it connects through SSH, and you must keep `swarmbook tunnel NODE` running.
 
-    With --json: the variables and their values; null for one that has to be unset.
+    With --json, prints the variables and their values. A null value means that the variable must be unset.
     """
     from swarmbook.access.engine_socket import socket_path
 
@@ -114,7 +114,10 @@ def _certificates(cluster: Cluster) -> str:
 @click.argument("node", shell_complete=node_names)
 @which_cluster
 def tunnel(node: str, cluster: str | None) -> None:
-    """Bring a node's engine to a socket on this computer, through SSH, until it is interrupted."""
+    """Forward a node's Docker API to a local socket over SSH.
+
+    Runs until you press Ctrl-C.
+    """
     from swarmbook.access.engine_socket import serve, socket_path
     from swarmbook.access.hosts import Host
     from swarmbook.model.transcript import Transcript

@@ -20,18 +20,19 @@ __all__ = ["standby"]
     "--take-over",
     "takeover",
     type=click.Choice(["switch", "lost"]),
-    help="Take the writes: switch fences the other cluster first, so that nothing is lost; lost is for one that is gone.  [default: takeover, no]",
+    help="Promote this cluster. `switch` first blocks writes on the source, so no transactions are lost. Use `lost` if the source is down.  [default: the takeover parameter]",
 )
 @approvals
 @signing_key_option
 @with_json
 def standby(params: Params, takeover: Any, **options: Any) -> None:
-    """Follow the cluster that standby_of names, or take its place (28).
+    """Replicate from another cluster, or take over from it.
 
-    Without an option: the members get a certificate for the other cluster (07), and one of them replicates from it; all are fenced.
-    It wants to have been restored from a backup of that cluster (swarmbook restore PARAMS --of CLUSTER).
+    Starts replication from the source cluster set in standby_of, and blocks writes on this cluster (notebooks 07 and
+    28). You must first restore a backup of the source with `swarmbook restore PARAMS --of CLUSTER`.
 
-    With --take-over you type PROMOTE. To go back, name this cluster in standby_of of the other one, and switch once more.
+    With --take-over, this cluster starts accepting writes after you type PROMOTE. To switch back, set standby_of in the
+    other cluster's parameter file and take over from there.
     """
     require_machines(params, "standby")
     params = params.model_copy(update={"takeover": takeover or params.takeover})

@@ -24,14 +24,15 @@ __all__ = ["images", "prune"]
 @click.option(
     "--refresh",
     is_flag=True,
-    help="Build base and images again, with the packages of today. The next run sends them to the nodes and changes the services to them, one member after the other.",
+    help="Rebuild all images with the latest packages. The next run deploys them, one member at a time.",
 )
-@click.option("--sizes", is_flag=True, help="List what is in the images that the cluster runs, the largest first.")
+@click.option("--sizes", is_flag=True, help="List the packages and files in the cluster's images, largest first.")
 @with_json
 def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
-    """Show the images that were built on this computer, and which of them the cluster's services run.
+    """List or rebuild the locally built Docker images.
 
-    An image is named by its recipe and its content: images with one tag are the same everywhere.
+    The list shows which images the cluster uses. Each tag is derived from the image's build files and content, so the
+    same tag always refers to the same image.
     """
     from swarmbook.machines.host_engine import engine_there
     from swarmbook.phases.support.images import image_of
@@ -91,7 +92,10 @@ def _sizes(engine: Engine | None, runs: set[str]) -> Table:
 @click.command(epilog=example("swarmbook prune"))
 @with_json
 def prune(as_json: bool) -> None:
-    """Remove the images that swarmbook built here, and stop the Docker Engine if swarmbook started it."""
+    """Remove the Docker images that swarmbook built locally.
+
+    If swarmbook started the local Docker Engine and nothing is running on it, the engine is also stopped.
+    """
     from swarmbook.machines.host_engine import engine_there, stop_own_engine
     from swarmbook.machines.images import remove_images
 

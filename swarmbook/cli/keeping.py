@@ -23,14 +23,16 @@ _PATIENCE_S = 50
 
 @click.command(epilog=example("swarmbook backup params/lab.yaml"))
 @with_parameters
-@click.option("--verify", is_flag=True, help="Restore it for a trial, and read every table.  [default: backup_verify]")
+@click.option(
+    "--verify", is_flag=True, help="Run a test restore and read every table.  [default: the backup_verify parameter]"
+)
 @signing_key_option
 @with_json
 def backup(params: Params, verify: bool, **options: Any) -> None:
-    """Back the database up into a repository of restic's (26).
+    """Back up the database to a restic repository.
 
-    From a member that is Synced and not the writer, through SSH straight into restic on this computer; encrypted there, checked,
-    and kept as backup_keep says. If it fails, there is no snapshot.
+    Streams a backup over SSH from a Synced member other than the writer (notebook 26). restic encrypts it on the
+    control host. Old snapshots are removed according to backup_keep. A failed backup leaves no snapshot.
     """
     require_machines(params, "backup")
     params = params.model_copy(update={"backup_verify": verify or params.backup_verify})
@@ -41,10 +43,12 @@ def backup(params: Params, verify: bool, **options: Any) -> None:
 @with_parameters
 @with_json
 def archive(params: Params, as_json: bool) -> None:
-    """Archive what was committed since the last time: the members' binary logs, into the repository of the backups.
+    """Copy new binary logs to the backup repository.
 
-    Quick, and without a run of its own: for a timer, every minute. What was committed since it ran last is on the members alone.
-    Needs mariadb_binlog_days, and a backup. Exit code 1: a gap, behind which no moment can be had until the next backup.
+    Point-in-time restore can only reach transactions that have been archived, so schedule this command to run every
+    minute. It requires mariadb_binlog_days and an existing backup, and does not create a run record.
+
+    Exits with code 1 if the archive has a gap. You cannot restore to a time between a gap and the next backup.
     """
     from swarmbook.book.book import Book
     from swarmbook.phases.backup import archived
@@ -83,24 +87,29 @@ def archive(params: Params, as_json: bool) -> None:
 
 @click.command(epilog=example("swarmbook restore params/lab.yaml --to '2026-11-28 14:03:07'"))
 @with_parameters
-@click.option("--snapshot", metavar="ID", help="The snapshot.  [default: restore_snapshot, the latest]")
+@click.option(
+    "--snapshot",
+    metavar="ID",
+    help="Snapshot to restore.  [default: the restore_snapshot parameter, or the latest snapshot]",
+)
 @click.option(
     "--to",
     "moment",
     metavar="MOMENT",
-    help="The moment: a time, UTC, as 'YYYY-MM-DD HH:MM:SS', or a GTID, which is the last that is in it.  [default: restore_to, that of the snapshot]",
+    help="Point in time to restore: a UTC time as 'YYYY-MM-DD HH:MM:SS', or the GTID of the last transaction to include.  [default: the restore_to parameter, or the time of the snapshot]",
 )
-@click.option("--of", "owner", metavar="CLUSTER", help="The cluster that the snapshot is of, where it is another one.")
+@click.option("--of", "owner", metavar="CLUSTER", help="Restore a backup that was taken from this other cluster.")
 @approvals
 @signing_key_option
 @with_json
 def restore(params: Params, snapshot: str | None, moment: str | None, owner: str | None, **options: Any) -> None:
-    """Put a backup in the place of the database (27, then 07 and 08).
+    """Restore the database from a backup.
 
-    The snapshot is fetched and prepared beside the data first; then the members are stopped, the data of each is set aside, and
-    the cluster is founded from the restored one. Every database that is replaced is listed, and you type RESTORE.
+    Lists the databases that will be replaced and asks you to type RESTORE. The snapshot is downloaded and prepared
+    first. Then the members are stopped, their data is moved aside, and the cluster is bootstrapped from the restored
+    data (notebooks 27, 07 and 08).
 
-    With --to it is the last backup before that moment, and the archived binary logs are replayed on it up to there.
+    With --to, restores the last backup before that point in time and replays the archived binary logs up to that point.
     """
     require_machines(params, "restore")
     given = {"restore_snapshot": snapshot, "restore_to": moment, "restore_cluster": owner}

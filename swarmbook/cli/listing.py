@@ -28,26 +28,29 @@ __all__ = ["export", "hosts"]
     type=click.Path(path_type=Path, dir_okay=False),
     required=True,
     metavar="FILE",
-    help="An Ansible inventory (INI or YAML), what `tofu output -json` printed, an SSH configuration, or a table (CSV).",
+    help="An Ansible inventory (INI or YAML), the output of `tofu output -json`, an SSH configuration file, or a CSV file.",
 )
 @click.option(
-    "--format", type=click.Choice(FORMATS), help="What FILE is.  [default: seen from its name and first lines]"
+    "--format", type=click.Choice(FORMATS), help="Format of FILE.  [default: detected from its name and content]"
 )
 @click.option(
     "--only",
     default="",
     metavar="NAME",
-    help="Only these: a host (* and ? stand for others), a group, or the name of an output.",
+    help="Import only this host, group or OpenTofu output. Host names can contain the wildcards * and ?.",
 )
 @click.option(
     "--out",
     type=click.Path(path_type=Path, dir_okay=False),
     metavar="PARAMS",
-    help="Write them into a new parameter file, whose cluster has its name.",
+    help="Write a new parameter file. The cluster is named after the file.",
 )
 @with_json
 def hosts(source: Path, format: str | None, only: str, out: Path | None, as_json: bool) -> None:
-    """Read your own hosts from where you keep them, and print them as parameters (provider: generic)."""
+    """Import hosts from an existing inventory.
+
+    Prints the hosts as parameters for `provider: generic`.
+    """
     values = read_hosts(source, format=format or "", only=only)
     if out is not None:
         if out.exists():
@@ -69,11 +72,12 @@ def _text(values: dict[str, Any]) -> str:
 
 @click.command(epilog=example("swarmbook export params/lab.yaml --as ansible > inventory.yaml"))
 @with_parameters
-@click.option("--as", "what", type=click.Choice(["ansible", "cloud-init"]), required=True, help="What it is for.")
+@click.option("--as", "what", type=click.Choice(["ansible", "cloud-init"]), required=True, help="Output format.")
 def export(params: Params, what: str) -> None:
-    """Print an inventory of the cluster for Ansible, or cloud-init user data for machines that are to become its hosts.
+    """Print an Ansible inventory or cloud-init user data.
 
-    Neither holds a secret: the inventory names files of this computer, and the user data has the public half of the key.
+    The inventory describes the existing cluster. The user data prepares new machines for use as hosts. Neither contains
+    secrets: the inventory refers to local files, and the user data contains only the public SSH key.
     """
     say(_inventory(params) if what == "ansible" else _user_data(params), nl=False)
 

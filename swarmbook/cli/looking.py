@@ -35,7 +35,10 @@ __all__ = ["explain", "logs", "ls", "scp", "show_params", "ssh", "status"]
 @with_parameters
 @with_json
 def status(params: Params, as_json: bool) -> None:
-    """Show the state of every node, and how to reach the cluster."""
+    """Show the state of every node and how to connect.
+
+    Exits with code 1 if a node is unhealthy, or 3 if a node is unreachable.
+    """
     from swarmbook.diagnosis.status import how_to_reach, status_table
     from swarmbook.diagnosis.status import status as ask
     from swarmbook.phases import certificates
@@ -61,18 +64,21 @@ def status(params: Params, as_json: bool) -> None:
     "--out",
     type=click.Path(path_type=Path, file_okay=False),
     metavar="FOLDER",
-    help="Folder to write to. Default: logs/CLUSTER/STAMP in the book's folder.",
+    help="Directory to write to.  [default: logs/CLUSTER/STAMP in the project directory]",
 )
 @click.option(
     "--since",
     metavar="WHEN",
-    help="Only logs from this time on: an age (30m, 2h, 1d) or a time (2026-11-25T02:57:37Z). Default: the last 400 lines of each log.",
+    help="Collect entries newer than an age (30m, 2h, 1d) or a timestamp (2026-11-25T02:57:37Z).  [default: the last 400 lines of each log]",
 )
 @with_json
 def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | None, as_json: bool) -> None:
-    """Collect logs from all nodes at once: engine, swarm, Consul, members, disk, memory, network. Changes nothing on them.
+    """Collect logs and diagnostics from the nodes.
 
-    Name a NODE to collect from it alone. Writes NODE.txt for each node, with secrets masked, and prints the lines that matter. Exit code 3: a node did not answer.
+    Covers Docker, the swarm, Consul, Galera, disks, memory and the network. Writes one file per node, with secrets
+    masked, and prints the most relevant lines. Collects from all nodes unless you name some.
+
+    Exits with code 3 if a node is unreachable.
     """
     from swarmbook.diagnosis.logs import collect, parse_since
     from swarmbook.record.stamp import new_folder
@@ -140,7 +146,7 @@ def _has(cluster: str, node: str) -> bool:
 which_cluster = click.option(
     "--cluster",
     metavar="NAME",
-    help="Name of the cluster. Needed only if several have such a node.",
+    help="Cluster to use. Required only if more than one cluster matches.",
     shell_complete=cluster_names,
 )
 
@@ -165,7 +171,10 @@ def one_node(cluster: Cluster, name: str) -> Node:
 @which_cluster
 @with_json
 def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -> None:
-    """List the nodes and their addresses; with NODE and PORT, print that port's address as HOST:PORT."""
+    """List the nodes and their addresses.
+
+    With NODE and PORT, prints the HOST:PORT address at which you can reach that port.
+    """
     from swarmbook.model.checks import Table
 
     if node is not None:
@@ -201,7 +210,7 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
 @which_cluster
 def ssh(node: str, command: tuple[str, ...], cluster: str | None) -> None:
-    """Log in to a node, or run a command there."""
+    """Log in to a node, or run a command on it."""
     found = the_cluster(cluster, node)
     _exec(["ssh", "-F", str(found.ssh_config), one_node(found, node).name, *command])
 
@@ -212,7 +221,10 @@ def ssh(node: str, command: tuple[str, ...], cluster: str | None) -> None:
 @click.argument("arguments", nargs=-1, required=True, type=click.UNPROCESSED)
 @which_cluster
 def scp(arguments: tuple[str, ...], cluster: str | None) -> None:
-    """Copy files to or from a node; a path on a node is written NODE:PATH."""
+    """Copy files to or from a node.
+
+    Write a remote path as NODE:PATH.
+    """
     node = next((path.partition(":")[0] for path in arguments if ":" in path), "")
     _exec(["scp", "-F", str(the_cluster(cluster, node).ssh_config), *arguments])
 
@@ -227,7 +239,10 @@ def _exec(command: list[str]) -> None:
 @click.command("params", epilog=example("swarmbook params --json"))
 @with_json
 def show_params(as_json: bool) -> None:
-    """List every parameter with its type, its default, the notebooks that use it, and its meaning."""
+    """List all parameters and their defaults.
+
+    Also shows each parameter's type, its description and the notebooks that use it.
+    """
     from swarmbook.model.checks import Table
     from swarmbook.params import phase_params
 
@@ -249,7 +264,10 @@ def show_params(as_json: bool) -> None:
 @click.argument("name", required=False, shell_complete=failure_names)
 @with_json
 def explain(name: str | None, as_json: bool) -> None:
-    """Explain a known failure and how to fix it; without NAME, list them all. NAME may also be an error's code."""
+    """Explain an error and how to fix it.
+
+    NAME is an error code or the name of a known failure. Without NAME, lists all known failures.
+    """
     from swarmbook.base.known import known
     from swarmbook.model.checks import Table
 

@@ -47,17 +47,20 @@ _PLACE = _Place(path_type=Path)
     "--before",
     type=_PLACE,
     metavar="RUN",
-    help="Run to compare with. Default: the last run of the same notebooks.",
+    help="Run to compare with.  [default: the previous run of the same notebooks]",
 )
 @click.option(
     "--out",
     type=click.Path(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="Write the report to this file. A sealed run needs it: its folder must stay as it is.",
+    help="Write the report to this file. Required for a finished run, because its directory is sealed against changes.",
 )
 @with_json
 def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> None:
-    """Write a run's report.html again, and the index of its cluster's runs. The report is one file and loads nothing else."""
+    """Regenerate the HTML report of a run.
+
+    Also updates the index of the cluster's runs. The report is a single, self-contained file.
+    """
     from swarmbook.record.audit import audit as hold
     from swarmbook.record.index import write_index
     from swarmbook.record.manifest import FILE
@@ -88,29 +91,30 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
 @click.option(
     "--allowed-signers",
     metavar="FILE",
-    help="File of the keys whose signatures count. Default: git's gpg.ssh.allowedSignersFile and the cluster's own files.",
+    help="File that lists the trusted signing keys.  [default: Git's gpg.ssh.allowedSignersFile and the cluster's allowed signers]",
 )
 @click.option(
     "--cluster",
     metavar="NAME",
-    help="The cluster whose run this has to be. Default: NAME of a folder runs/NAME/RUN; a copy elsewhere is of any.",
+    help="Expected cluster name.  [default: NAME for a run in runs/NAME, otherwise any cluster]",
 )
-@click.option("--run", metavar="ID", help="The run that this has to be. Default: the folder's name.")
+@click.option("--run", metavar="ID", help="Expected run ID.  [default: the directory name]")
 @click.option(
     "--remember",
     is_flag=True,
-    help="Where no list knows the key that signed, let it count from now on. Compare it with the signer's first.",
+    help="If there is no allowed signers file, trust this run's signing key from now on. Confirm the fingerprint with the signer first.",
 )
 @with_json
 def audit(
     folder: Path, allowed_signers: str | None, cluster: str | None, run: str | None, remember: bool, as_json: bool
 ) -> None:
-    """Check a run's folder against its record, offline, and report anything that was changed since.
+    """Check that a run record has not been modified.
 
-    RUN is a run's folder, or runs/CLUSTER for all runs of a cluster, of which none may be missing.
+    RUN is a run directory. Pass runs/CLUSTER to check all runs of a cluster and detect missing runs. The audit does not
+    contact the cluster.
 
-    Exit codes: 0 unchanged, and an allowed signer vouches for it; 1 something does not fit; 2 this is no run; 3 there is no
-    ssh-keygen; 4 all fits, and nothing vouches for it: it is unsigned, or no list knows its key.
+    Exit codes: 0 intact and signed by an allowed signer, 1 verification failed, 2 not a run directory, 3 ssh-keygen is
+    not installed, 4 intact but not trusted (there is no allowed signers file to check it against).
     """
     from swarmbook.model.ledger import FILE
     from swarmbook.record.audit import audit as hold
@@ -142,9 +146,12 @@ def audit(
 @click.argument("after", type=_PLACE, metavar="B")
 @with_json
 def diff(before: Path, after: Path, as_json: bool) -> None:
-    """Compare two runs, check by check and parameter by parameter. Exit code 1: they differ.
+    """Compare the checks and parameters of two runs.
 
-    Each check that differs is listed as changed, fixed, broke, new or gone; each parameter, as changed, new or gone.
+    A and B are run directories. Each check that differs is marked changed, fixed, broke, new or gone. Each parameter
+    that differs is marked changed, new or gone.
+
+    Exits with code 1 if the runs differ.
     """
     from swarmbook.record.diff import compare_folders
 

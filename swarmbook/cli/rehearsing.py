@@ -44,7 +44,7 @@ def _faults(context: click.Context, option: click.Parameter, texts: tuple[str, .
     "--up",
     type=click.FloatRange(0),
     metavar="SECONDS",
-    help="Minimum seconds until an instance runs.  [default: 20]",
+    help="Minimum time for a simulated instance to start.  [default: 20]",
 )
 @click.option(
     "--fault",
@@ -55,15 +55,19 @@ def _faults(context: click.Context, option: click.Parameter, texts: tuple[str, .
     help="Inject a fault: KIND[,on=CALL or HOSTNAME][,times=N][,seconds=S].",
 )
 @click.option("--behave", is_flag=True, help="Clear all injected faults.")
-@click.option("--serve", is_flag=True, help="Serve the rehearsed account to slcli until Ctrl-C, and show each call.")
-@click.option("--port", default=0, show_default=True, help="Port to listen on, on 127.0.0.1; 0: any free port.")
+@click.option(
+    "--serve", is_flag=True, help="Serve the simulated API for slcli and print each call, until you press Ctrl-C."
+)
+@click.option("--port", default=0, show_default=True, help="Port for --serve on 127.0.0.1. Use 0 for any free port.")
 def rehearse_command(
     path: Path | None, out: Path | None, up: float | None, faults: list[Fault], behave: bool, serve: bool, port: int
 ) -> None:
-    """Rehearse a run on rented machines: same parameters, but on lab machines; nothing is rented, nothing is charged.
+    """Simulate a SoftLayer deployment on lab machines.
 
-    Writes a parameter file that differs from PARAMS only in `cluster` and `sl_endpoint`; every command accepts it. The account is
-    made up and kept in rehearsal/; `swarmbook cancel` empties it again. None of your keys is sent anywhere.
+    Writes a copy of PARAMS with different values for `cluster` and `sl_endpoint`. You can use the copy with any
+    command. Nothing is ordered or charged, and your keys are not sent anywhere.
+
+    The simulated account is stored in rehearsal/. Remove its machines with `swarmbook cancel`.
     """
     from swarmbook.machines.rehearsal.service import set_up
 
@@ -138,9 +142,10 @@ def _serve(port: int) -> None:
 @with_parameters
 @click.option("--down", is_flag=True, help="Remove these machines instead.")
 def lab_hosts(params: Params, down: bool) -> None:
-    """Create lab machines that stand in for the hosts of PARAMS (provider: generic); only SSH reaches them.
+    """Create lab machines for testing the generic provider.
 
-    Every host in PARAMS must be at 127.0.0.1, on a port of its own. If the file ssh_key_file does not exist, a key is generated.
+    Creates one machine for each host in PARAMS, reachable only over SSH. Each host must use the address 127.0.0.1 and a
+    different port. If ssh_key_file does not exist, a key is generated.
     """
     from swarmbook.machines.lab.hosts import stand_up, take_down
 

@@ -32,12 +32,18 @@ __all__ = ["rotate"]
 @signing_key_option
 @with_json
 def rotate(params: Params, what: tuple[str, ...], **options: Any) -> None:
-    """Replace secrets and authorities: 29 makes new ones, and the notebooks behind it bring them to the nodes.
+    """Rotate secrets and certificate authorities (CAs).
 
-    WHAT is all, or any of: engine, consul, replication, database, swarm (certificate authorities), gossip-key,
-    consul-tokens, password (mariadb_user's), watch-password (the exporters'), join-tokens, unlock-key. No client is refused meanwhile. The database's CA and the
-    password take a second command: until then the earlier one holds as well, so that clients can be given the new one.
-    If a rotation breaks off, `swarmbook run` goes on.
+    Creates new credentials (notebook 29) and deploys them without interrupting clients.
+
+    WHAT is `all`, or one or more CAs and secrets. The CAs are engine, consul, replication, database and swarm. The
+    secrets are gossip-key, consul-tokens, password (for mariadb_user), watch-password (for the exporters), join-tokens
+    and unlock-key.
+
+    Rotating `database` or `password` takes two runs. After the first run, both the old and the new credential are
+    valid. Update your clients, then repeat the command to revoke the old credential.
+
+    To finish an interrupted rotation, use `swarmbook run PARAMS`.
     """
     from swarmbook.phases.rotation import two_stages
 

@@ -60,22 +60,24 @@ _REBUILT = {"undo_packages": "never"}
 _phase = click.Choice(BUILD)
 #: Which a run ends with where the parameters say so, and which may be run alone: the endpoint's, and what watches.
 _ENDPOINT, _WATCH = "20", "24"
-_first = click.option("--from", "first", type=_phase, help="First notebook.  [default: 01]")
+_first = click.option("--from", "first", type=_phase, help="First notebook to run.  [default: 01]")
 _last = click.option(
     "--to",
     "last",
     type=_phase,
-    help="Last notebook.  [default: 08, or 20 and 24 where with_endpoint and with_watch are true]",
+    help="Last notebook to run.  [default: 08, followed by 20 if with_endpoint is set and 24 if with_watch is set]",
 )
 #: Its application's, which runs when it is asked for by number.
 _USE = "09"
 #: And the drill's.
 _DRILL = "30"
-_only = click.option("--only", type=click.Choice([*BUILD, _USE, _ENDPOINT, _WATCH, _DRILL]), help="Only this notebook.")
+_only = click.option(
+    "--only", type=click.Choice([*BUILD, _USE, _ENDPOINT, _WATCH, _DRILL]), help="Run only this notebook."
+)
 signing_key_option = click.option(
     "--signing-key",
     metavar="KEY",
-    help="SSH key that signs the run's record; with a .pub file, the SSH agent signs. Default: git's signing key, or else the cluster's.",
+    help="SSH key for signing the run record or plan. Pass a .pub file to sign with the SSH agent.  [default: Git's signing key if set, otherwise the cluster's key]",
 )
 
 
@@ -84,7 +86,7 @@ def approvals(command: Callable[..., Any]) -> Callable[..., Any]:
     approve = click.option(
         "--approve",
         metavar="DIGEST",
-        help="Do not ask for confirmation: apply the plan with this digest (see swarmbook plan), and no other.",
+        help="Proceed without prompting, but only if the plan matches this digest from `swarmbook plan`.",
     )
     return click.option("--yes", is_flag=True, help="Do not ask for confirmation.")(approve(command))
 
@@ -123,22 +125,20 @@ def _numbers(params: Params, first: str | None, last: str | None, only: str | No
     "plan_file",
     type=click.Path(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="Apply this plan and nothing else.",
+    help="Apply only the changes in this plan file.",
 )
 @click.option(
     "--resume",
     type=click.Path(path_type=Path),
     metavar="RUN",
-    help="Continue this run: verify what it completed, and do what is missing or has drifted.",
+    help="Resume the run in this directory. Completed steps are verified, and repaired if necessary.",
 )
 @approvals
-@click.option(
-    "--cell-timeout", type=click.IntRange(1), metavar="SECONDS", help="Stop a cell that takes longer than this."
-)
+@click.option("--cell-timeout", type=click.IntRange(1), metavar="SECONDS", help="Time limit for each notebook cell.")
 @click.option(
     "--runs",
     metavar="ADDRESS",
-    help="Copy the run's folder there, too: s3://..., sftp://..., or a folder; short for -p runs_store=ADDRESS.",
+    help="Also copy the run record to a directory or to an s3:// or sftp:// URL. Same as -p runs_store=ADDRESS.",
 )
 @signing_key_option
 @with_json
@@ -154,9 +154,11 @@ def run(
     runs: str | None,
     **options: Any,
 ) -> None:
-    """Run the book: build a verified cluster from nothing, or continue from what exists.
+    """Build the cluster, or update it to match PARAMS.
 
-    PARAMS may be left out with --resume or --plan where the run or the plan is vouched for: it contains the parameters.
+    Runs the notebooks in order and verifies the result. Steps that are already complete make no changes.
+
+    You can omit PARAMS with --resume or --plan if the run or plan is trusted, because both contain the parameters.
     """
     if runs:
         given = (*given, f"runs_store={runs}")
@@ -282,9 +284,9 @@ def _same(given: Params | None, kept: Params, named: list[str], whose: str, wher
     "--out",
     type=click.Path(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="Write the plan to this file, for run --plan.",
+    help="Save the plan to this file for use with `swarmbook run --plan FILE`.",
 )
-@click.option("--check", is_flag=True, help="Exit with code 1 if there is something to change.")
+@click.option("--check", is_flag=True, help="Exit with code 1 if any changes are needed.")
 @signing_key_option
 @with_json
 def plan(
@@ -298,9 +300,10 @@ def plan(
     signing_key: str | None,
     as_json: bool,
 ) -> None:
-    """Show what a run would do, phase by phase and host by host. Changes nothing.
+    """Show what a run would change, without changing anything.
 
-    The plan's digest is the SHA-256 of its file (sha256sum FILE). Pass it to --approve.
+    Lists the changes by notebook and host, and prints a digest that you can pass to --approve. The digest is the
+    SHA-256 checksum of the plan file.
     """
     if command == "rotate" and not params.rotate:
         params = params.model_copy(update={"rotate": ["all"]})
@@ -335,16 +338,19 @@ def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
 @given_option
 @with_parameters
 @can_leave_out
-@click.option("-q", "--quiet", is_flag=True, help="Print exactly one line, for cron.")
+@click.option("-q", "--quiet", is_flag=True, help="Print only a one-line summary.")
 @click.option(
     "--on-change",
     is_flag=True,
-    help="Print that line, and call the hooks, only if something else is found than by the last verify.",
+    help="Print the summary and call the hooks only if the result differs from the previous verification.",
 )
 @signing_key_option
 @with_json
 def verify(params: Params, quiet: bool, on_change: bool, signing_key: str | None, as_json: bool) -> None:
-    """Verify the cluster: run 05 and 08, the two notebooks that only check; 08 also where 05 fails."""
+    """Check the health of the swarm and the database.
+
+    Runs the verification notebooks 05 and 08. Notebook 08 runs even if 05 fails.
+    """
     quiet = quiet or (on_change and not as_json)
     try:
         Session(
@@ -368,7 +374,10 @@ def _takes_away(command: Callable[..., Any]) -> Callable[..., Any]:
 @signing_key_option
 @with_json
 def destroy(params: Params, **options: Any) -> None:
-    """Remove everything that was built, including the data; keep the machines (90)."""
+    """Delete the cluster and its data, but keep the machines.
+
+    Runs notebook 90 after you confirm by typing DESTROY.
+    """
     if not Cluster(params.cluster).exists():
         say("Nothing to destroy.")
         return
@@ -378,13 +387,19 @@ def destroy(params: Params, **options: Any) -> None:
 @click.command(epilog=example("swarmbook cancel params/lab.yaml"))
 @_takes_away
 def cancel(params: Params, **options: Any) -> None:
-    """Remove everything, including the machines with their disks, keys and network (91)."""
+    """Delete the cluster, its data and its machines.
+
+    Also deletes the cluster's disks, network, keys and secrets. Runs notebook 91 after you confirm by typing CANCEL.
+    """
     Session(params, COMMANDS["cancel"], "cancel", **options).run()
 
 
 @click.command(epilog=example("swarmbook rebuild params/lab.yaml --yes"))
 @_takes_away
 def rebuild(params: Params, **options: Any) -> None:
-    """Destroy the cluster and rebuild it on the same machines (90, then 03 to 08)."""
+    """Delete the cluster and its data, then build it again.
+
+    Reuses the same machines. Runs notebook 90, then 03 to 08, after you confirm by typing DESTROY.
+    """
     require_machines(params, "rebuild")
     Session(params.model_copy(update=_REBUILT), with_services(COMMANDS["rebuild"], params), "rebuild", **options).run()

@@ -20,25 +20,30 @@ __all__ = ["schedule"]
 
 @click.command(epilog=example("swarmbook schedule params/lab.yaml --every 15m --out ~/.config/systemd/user"))
 @click.argument("path", type=click.Path(dir_okay=False), metavar="PARAMS")
-@click.option("--what", type=click.Choice(list(COMMANDS)), default="verify", show_default=True, help="The command.")
+@click.option("--what", type=click.Choice(list(COMMANDS)), default="verify", show_default=True, help="Job to schedule.")
 @click.option(
     "--every",
     type=click.Choice(list(EVERY)),
-    help=f"How often.  [default: {', '.join(f'{every} for {what}' for what, (_, every) in COMMANDS.items())}]",
+    help=f"Interval between runs.  [default: {', '.join(f'{every} for {what}' for what, (_, every) in COMMANDS.items())}]",
 )
-@click.option("--cron", is_flag=True, help="Print a line for crontab instead.")
+@click.option("--cron", is_flag=True, help="Print a crontab line instead of systemd units.")
 @click.option(
     "--out",
     type=click.Path(path_type=Path, file_okay=False),
     metavar="FOLDER",
-    help="Write the units there, such as ~/.config/systemd/user, instead of printing them.",
+    help="Write the units to this directory, such as ~/.config/systemd/user, instead of printing them.",
 )
 def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | None) -> None:
-    """Have something done regularly: print a systemd timer with its service, or a line for crontab. Installs nothing.
+    """Generate a systemd timer or a crontab line.
 
-    verify --on-change reports a trouble once, on standard output and by the hooks on_finish and on_failure, and once more when
-    it is another one or has gone. backup --verify takes a backup and restores it for a trial. archive brings what was committed
-    since the last time into the archive, which is all that two of its calls may lose.
+    The command does not enable the timer or edit your crontab. You can schedule three jobs.
+
+    `verify` checks the cluster. It prints a line and calls the hooks only when a problem appears, changes or clears.
+
+    `backup` takes a backup and runs a test restore.
+
+    `archive` archives the binary logs. If you lose the whole cluster, you lose only the commits made since this job
+    last ran.
     """
     params = load_params(path)
     require_machines(params, what)

@@ -17,7 +17,10 @@ __all__ = ["endpoint", "switch_writer"]
 @with_parameters
 @with_json
 def endpoint(params: Params, as_json: bool) -> None:
-    """Show where applications find the writer and the readers: host, port, user, database, CA and the password's file."""
+    """Show the connection details for applications.
+
+    Prints the host, port, user, database, CA file and password file for the writer and the readers.
+    """
     from swarmbook.diagnosis.endpoint import endpoint_lines
     from swarmbook.phases.endpoint.ways import ways
 
@@ -40,9 +43,10 @@ def endpoint(params: Params, as_json: bool) -> None:
 @click.argument("node", shell_complete=node_names)
 @with_json
 def switch_writer(params: Params, node: str, as_json: bool) -> None:
-    """Make the member on NODE the writer: the present one lets commits that are under way end, and hands over.
+    """Make the member on NODE the writer.
 
-    Its other transactions are rolled back, and its sessions ended: an application connects again, and runs what failed once more.
+    The current writer finishes any commits in progress, rolls back other transactions and closes its sessions.
+    Applications must reconnect and retry the failed transactions.
     """
     from swarmbook.phases.endpoint.switch import switch_writer as switch
 

@@ -27,20 +27,22 @@ _VARIABLE = "_SWARMBOOK_COMPLETE"
 @click.option(
     "--diff",
     is_flag=True,
-    help="Write nothing; show how DIR (default: the book here) differs from the book that this version ships.",
+    help="Compare DIR, or the current project, with the files of the installed version. Nothing is written.",
 )
 @click.option(
     "--from",
     "conf",
     type=click.Path(path_type=Path, exists=True, dir_okay=False, readable=True),
     metavar="swarm.conf",
-    help="Take the settings of the 2016 walkthrough into DIR/params: its swarm.conf, or your swarm.local.",
+    help="Convert a swarm.conf or swarm.local file from the 2016 docker-swarm-mariadb walkthrough into a parameter file in DIR/params.",
 )
 @with_json
 def init(folder: Path | None, diff: bool, conf: Path | None, as_json: bool) -> None:
-    """Copy the notebooks and parameters into DIR, where you can run and change them.
+    """Create a project directory with notebooks and parameters.
 
-    Existing files stay as they are. With --diff, exit code 1 means that something differs, by your changes or by this version's.
+    Copies the notebooks, sample parameter files and documentation into DIR. Existing files are not overwritten.
+
+    With --diff, exits with code 1 if the project differs from the installed version.
     """
     from swarmbook.cli.shipped import copy_to, differences
 
@@ -110,7 +112,10 @@ def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
 @click.command(epilog=example("swarmbook completion bash > ~/.local/share/bash-completion/completions/swarmbook"))
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def completion(shell: str) -> None:
-    """Print what makes SHELL complete commands, options, and the names of nodes, clusters and known failures."""
+    """Print a shell completion script.
+
+    The script completes commands, options, and the names of nodes, clusters and known failures.
+    """
     made = get_completion_class(shell)
     assert made is not None
     say(made(click.Group(), {}, "swarmbook", _VARIABLE).source())

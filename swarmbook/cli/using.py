@@ -38,16 +38,19 @@ _LATELY_S, _EVERY_S = 3.0, 10.0
     "--seconds",
     type=click.IntRange(1, 3600),
     metavar="N",
-    help="How long the application works; Ctrl-C ends it before.  [default: use_seconds]",
+    help="Duration of the workload. Press Ctrl-C to stop early.  [default: the use_seconds parameter]",
 )
-@click.option("--keep", is_flag=True, help="Leave the application's tables in the database.")
+@click.option("--keep", is_flag=True, help="Keep the workload's tables in the database.")
 @with_json
 def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
-    """Run a small application on the cluster's endpoint (09), and hold what was acknowledged against what is there.
+    """Run a test workload and check that no commits were lost.
 
-    Several connections make transfers between accounts, others read. Break what you like meanwhile. It ends with a table of
-    figures, and with a verdict for each member: every commit that was acknowledged is there once, and the accounts hold together
-    what they held before. Exit code 1: they do not; then the tables stay, too. The journals stay in use/CLUSTER in the book's folder.
+    The workload transfers money between accounts through the endpoint, as in notebook 09. You can cause failures while
+    it runs. Afterwards, the command prints performance figures and checks each member: every acknowledged commit must
+    exist exactly once, and the total balance must be unchanged.
+
+    If a check fails, the command keeps the tables and exits with code 1. The workload's journals are saved in
+    use/CLUSTER in the project directory.
     """
     from swarmbook.phases.use.folder import claimed
     from swarmbook.phases.use.step import clean, figures_table, held, run_it

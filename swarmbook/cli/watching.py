@@ -19,9 +19,10 @@ __all__ = ["alerts", "dashboard", "metrics", "prometheus"]
 @with_parameters
 @with_json
 def metrics(params: Params, as_json: bool) -> None:
-    """Print the state of the cluster as Prometheus reads it: nodes, managers, members, the writer, when certificates end.
+    """Print cluster metrics in the Prometheus text format.
 
-    Asks the nodes through SSH, and needs no Prometheus. A node that does not answer is a number, too: swarmbook_node_up is 0.
+    Covers the nodes, managers, members, writer and certificate expiry. The metrics are collected over SSH, so no
+    Prometheus server is required. For an unreachable node, swarmbook_node_up is 0.
     """
     from swarmbook.diagnosis.metrics import exposition, metrics_of
 
@@ -37,13 +38,15 @@ def metrics(params: Params, as_json: bool) -> None:
         say(exposition(found, params.cluster), nl=False)
 
 
-@click.command(epilog=example("swarmbook alerts params/lab.yaml || mail -s 'lab needs you' you@example.com"))
+@click.command(epilog=example("swarmbook alerts params/lab.yaml"))
 @with_parameters
 @with_json
 def alerts(params: Params, as_json: bool) -> None:
-    """Show which alerts fire now, each with what is wrong and the next command. Needs notebook 24.
+    """List the alerts that are firing.
 
-    Exit code 1: at least one fires.
+    Each alert includes a description and a suggested command. Requires monitoring (notebook 24).
+
+    Exits with code 1 if any alert is firing.
     """
     from dataclasses import asdict
 
@@ -66,7 +69,10 @@ def alerts(params: Params, as_json: bool) -> None:
 @click.command(epilog=example("swarmbook prometheus params/lab.yaml"))
 @with_parameters
 def prometheus(params: Params) -> None:
-    """Bring Prometheus's page to a port of this computer's loopback, through SSH, until it is interrupted. Needs notebook 24."""
+    """Forward the Prometheus web UI to a local port over SSH.
+
+    Runs until you press Ctrl-C. Requires monitoring (notebook 24).
+    """
     from swarmbook.phases.watch.api import PORT, whereabouts
 
     require_machines(params, "watch")
@@ -87,5 +93,8 @@ def prometheus(params: Params) -> None:
 
 @click.command(epilog=example("swarmbook dashboard > swarmbook.json"))
 def dashboard() -> None:
-    """Print a dashboard for Grafana, to be imported there. Grafana itself is not part of the book."""
+    """Print a Grafana dashboard as JSON.
+
+    Import the file into your own Grafana. swarmbook does not install Grafana.
+    """
     say(files("swarmbook.phases.watch").joinpath("dashboard.json").read_text("utf-8"), nl=False)
