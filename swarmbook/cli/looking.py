@@ -6,6 +6,7 @@ import difflib
 import json
 import os
 import sys
+from itertools import islice
 from pathlib import Path
 
 import click
@@ -205,7 +206,30 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
 
 
-@click.command(context_settings={"ignore_unknown_options": True}, epilog=example("swarmbook ssh sw1 docker ps"))
+class _Remote(click.Command):
+    """A command that ends in a remote command, whose ``-h`` and ``--help`` belong to the remote program."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        own: list[str] = []
+        rest: list[str] = []
+        words = iter(args)
+        for word in words:
+            if word == "--":
+                rest += words
+            elif word == "--cluster":
+                own += [word, *islice(words, 1)]
+            elif word.startswith("--cluster=") or (word in ctx.help_option_names and len(rest) < 2):
+                own.append(word)
+            else:
+                rest.append(word)
+        # An unfinished --cluster stays last, so that click reports or completes it.
+        unchanged = len(rest) < 2 or own[-1:] == ["--cluster"]
+        return super().parse_args(ctx, args if unchanged else [*own, "--", *rest])
+
+
+@click.command(
+    cls=_Remote, context_settings={"ignore_unknown_options": True}, epilog=example("swarmbook ssh sw1 docker ps")
+)
 @click.argument("node", shell_complete=node_names)
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
 @which_cluster

@@ -64,8 +64,8 @@ def said() -> Iterator[tuple[str, str]]:
                     for text in texts(keyword.value):
                         yield f"{path.relative_to(ROOT)}:{node.lineno}", text
     for failure in known():
-        yield f"failures.yaml: {failure.name}", failure.fix
-        yield f"failures.yaml: {failure.name}", failure.means
+        for code in re.findall("`([^`]+)`", f"{failure.means} {failure.fix}"):
+            yield f"failures.yaml: {failure.name}", code
 
 
 def commands(text: str) -> Iterator[list[str]]:
