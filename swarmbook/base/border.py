@@ -52,16 +52,16 @@ def _kind(packages: str, error: type[SwarmbookError], code: Code, what: str, nex
 
 #: The first that knows an error's class, or else the code that raised it, names it.
 KINDS = (
-    _kind("docker", EngineUnavailable, Code.ENGINE_UNAVAILABLE, "a Docker Engine did not do what it was asked", "docker info"),
-    _kind("paramiko fabric invoke nacl bcrypt", HostUnreachable, Code.CONNECTION_BROKE, "an SSH connection does not work", "swarmbook status PARAMS"),
-    _kind("pymysql", WorldError, Code.DATABASE_FAILED, "a member does not do what it was asked", "swarmbook status PARAMS"),
-    _kind("SoftLayer xmlrpc", ProviderError, Code.PROVIDER_FAILED, "SoftLayer's client failed", "slcli account summary"),
-    _kind("libcloud", ProviderError, Code.PROVIDER_FAILED, "libcloud, which speaks to EC2, failed", "aws sts get-caller-identity"),
+    _kind("docker", EngineUnavailable, Code.ENGINE_UNAVAILABLE, "a request to a Docker Engine failed", "docker info"),
+    _kind("paramiko fabric invoke nacl bcrypt", HostUnreachable, Code.CONNECTION_BROKE, "an SSH connection failed", "swarmbook status PARAMS"),
+    _kind("pymysql", WorldError, Code.DATABASE_FAILED, "a request to a database member failed", "swarmbook status PARAMS"),
+    _kind("SoftLayer xmlrpc", ProviderError, Code.PROVIDER_FAILED, "the SoftLayer client failed", "slcli account summary"),
+    _kind("libcloud", ProviderError, Code.PROVIDER_FAILED, "the EC2 client (libcloud) failed", "aws sts get-caller-identity"),
     _kind("requests urllib3 http urllib ssl socket", WorldError, Code.NO_ANSWER, "a service does not answer", "run it again; swarmbook status PARAMS"),
-    _kind("yaml json tomllib configparser csv xml tarfile zipfile gzip zlib lzma bz2 binascii cryptography pydantic pydantic_core pyexpat jsonschema zstandard", WorldError, Code.NOT_UNDERSTOOD, "something that was read is not in the form it should be", "restore the file, or look at what wrote it"),
-    _kind("nbformat nbclient papermill jupyter_client zmq", WorldError, Code.NOTEBOOK_FAILED, "a notebook, or its kernel, cannot be used", "swarmbook --debug run PARAMS shows where"),
-    _kind("subprocess", WorldError, Code.PROGRAM_FAILED, "a program on this computer failed", "type it yourself and look"),
-    _kind("filelock", WorldError, Code.FILE_FAILED, "a file of this computer cannot be locked", "wait for who holds it, and run again"),
+    _kind("yaml json tomllib configparser csv xml tarfile zipfile gzip zlib lzma bz2 binascii cryptography pydantic pydantic_core pyexpat jsonschema zstandard", WorldError, Code.NOT_UNDERSTOOD, "a file or response has an invalid format", "restore the file, or check the program that wrote it"),
+    _kind("nbformat nbclient papermill jupyter_client zmq", WorldError, Code.NOTEBOOK_FAILED, "a notebook or its kernel failed", "for a traceback, run: swarmbook --debug run PARAMS"),
+    _kind("subprocess", WorldError, Code.PROGRAM_FAILED, "a program on this computer failed", "run the program manually and check its output"),
+    _kind("filelock", WorldError, Code.FILE_FAILED, "a local file cannot be locked", "wait for the process that holds the lock, then run again"),
 )  # fmt: skip
 
 
@@ -136,9 +136,14 @@ def ours(error: Exception, what: str = "", *, where: str = "", wanted: str = "",
     elif isinstance(error, OSError):
         cls, (code, general, then) = WorldError, _of_this_computer(error)
     elif isinstance(error, UnicodeError):
-        cls, code, general, then = WorldError, Code.NOT_TEXT, "a text is in another encoding", "save it as UTF-8"
+        cls, code, general, then = WorldError, Code.NOT_TEXT, "the text is not valid UTF-8", "save it as UTF-8"
     elif isinstance(error, EOFError):
-        cls, code, general, then = WorldError, Code.CONNECTION_BROKE, "something ended too early", "run it again"
+        cls, code, general, then = (
+            WorldError,
+            Code.CONNECTION_BROKE,
+            "a file or connection ended unexpectedly",
+            "run it again",
+        )
     else:
         return own_fault(error)
     file = error.filename if isinstance(error, OSError) else None
@@ -155,16 +160,16 @@ def ours(error: Exception, what: str = "", *, where: str = "", wanted: str = "",
 def _of_this_computer(error: OSError) -> tuple[Code, str, str]:
     place = f"'{error.filename}'" if isinstance(error.filename, (str, Path)) else "."
     if error.errno in _NO_ROOM:
-        return Code.NO_ROOM_HERE, "a file cannot be written: this computer has no room left for it", f"df -h {place}"
+        return Code.NO_ROOM_HERE, "a file cannot be written: the local disk is full or over quota", f"df -h {place}"
     if error.errno in _NO_MORE:
-        return Code.TOO_MANY_FILES, "this process may open no more files", "ulimit -n 4096, and run it again"
+        return Code.TOO_MANY_FILES, "this process has too many open files", "ulimit -n 4096, and run it again"
     if error.errno in (errno.ENOMEM, errno.EAGAIN):
         return Code.NO_ROOM_HERE, "this computer has too little memory, or too many processes", "free -m; ulimit -u"
     if isinstance(error, ConnectionError) or error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH, errno.ETIMEDOUT):
         return Code.NO_ANSWER, "a connection from this computer failed", "run it again; swarmbook status PARAMS"
     if isinstance(error, TimeoutError):
-        return Code.NO_ANSWER, "an answer did not come in time", "run it again; swarmbook status PARAMS"
-    return Code.FILE_FAILED, "a file or folder of this computer cannot be used", f"ls -ld {place}"
+        return Code.NO_ANSWER, "a request timed out", "run it again; swarmbook status PARAMS"
+    return Code.FILE_FAILED, "a local file or directory cannot be accessed", f"ls -ld {place}"
 
 
 def _raised_in(error: BaseException) -> str:
@@ -194,10 +199,10 @@ def own_fault(error: Exception) -> SwarmbookError:
             code=Code.MODULE_SHADOWED,
         )
     return SwarmbookError(
-        "swarmbook met an error that it does not know: a fault of its own",
+        "internal error: this is a bug in swarmbook",
         where=_raised_in(error),
         seen=words(error),
-        next="the same with SWARMBOOK_DEBUG=1 in front shows the whole traceback, for a report",
+        next="repeat the command with SWARMBOOK_DEBUG=1 set, and include the traceback in a bug report",
         code=Code.OWN_FAULT,
     )
 

@@ -25,10 +25,10 @@ def allow_open_files() -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, (good, hard))
     if good < _LEAST:
         raise WorldError(
-            "this process may open too few files for a run",
+            "the open file limit is too low for a run",
             where="ulimit -Hn",
             wanted=f"at least {_LEAST}",
             seen=str(hard),
-            next="a new shell; or raise the limit (/etc/security/limits.conf, LimitNOFILE= of a unit), and run it again",
+            next="open a new shell, or raise the limit in /etc/security/limits.conf or with LimitNOFILE= in the systemd unit",
             code=Code.TOO_MANY_FILES,
         )

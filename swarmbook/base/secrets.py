@@ -298,22 +298,22 @@ def resolve(name: str, reference: str, folder: Path, make: Callable[[], str] = p
                 "not UTF-8" if isinstance(error, UnicodeDecodeError) else str(error)
             )
             raise UsageError(
-                f"the secret {name} is not there",
+                f"the secret {name} was not found",
                 where=where,
                 seen=seen,
                 next=f"export {rest}=... and run again"
                 if kind == "env"
-                else "write it there in one line, mode 0600, and run again",
+                else "write the secret on the first line of the file, set mode 0600, and run again",
                 code=Code.SECRET_NOT_THERE,
             ) from None
         form = _FORMS.get(make)
         if reason := unfit(value, _structure) or (form(value) if form is not None else ""):
             raise UsageError(
-                f"the secret {name} may not be what it is; nothing was touched",
+                f"the secret {name} is too weak or has the wrong format; nothing was changed",
                 where=where,
-                wanted=f"at least {SHORTEST} characters that no one guesses, in one line",
+                wanted=f"a single line of at least {SHORTEST} characters that is hard to guess",
                 seen=reason,
-                next="set another one, or let swarmbook make it: generate",
+                next="choose a different value, or set the parameter to generate",
                 code=Code.SECRET_UNFIT,
             )
     else:
@@ -349,14 +349,14 @@ def _no_gossip_key(value: str) -> str:
     with contextlib.suppress(ValueError):
         if len(base64.b64decode(value, validate=True)) in (16, 24, 32):
             return ""
-    return "it is no key of Consul's gossip: 16, 24 or 32 bytes in base64, as `consul keygen` prints"
+    return "it is not a Consul gossip key (16, 24 or 32 bytes in base64, as printed by `consul keygen`)"
 
 
 def _no_token(value: str) -> str:
     with contextlib.suppress(ValueError):
         if str(uuid.UUID(value)) == value.lower():
             return ""
-    return "it is no token of Consul's: a UUID, as `uuidgen` prints"
+    return "it is not a Consul token (a UUID, as printed by `uuidgen`)"
 
 
 #: What a secret has to look like, by what would make it.

@@ -98,7 +98,7 @@ def unfit(value: str, words: Iterable[str] = ()) -> str:
         >>> unfit("galera")
         'it has 6 characters'
         >>> unfit("Galera-2026!")
-        'it is a common word with digits or signs around it'
+        'it is based on a common word'
         >>> unfit("Vo4ieghu8eeNgei")
         ''
 
@@ -107,21 +107,21 @@ def unfit(value: str, words: Iterable[str] = ()) -> str:
         words: Names of the book and of the cluster; a part of one would be hidden wherever that name is shown, and be read off there.
     """
     if any(ord(character) < 32 or ord(character) == 127 for character in value):
-        return "it has a line end or another control character in it, which not every program passes on"
+        return "it contains a line break or another control character"
     if len(value) < SHORTEST:
         return f"it has {len(value)} characters"
     if len(set(value)) < _FEWEST_DIFFERENT:
-        return "it has hardly any different characters"
+        return "it has too few different characters"
     lower = value.casefold()
     if any(lower in row or lower in row[::-1] for row in _ROWS):
-        return "it is a row of keys, letters or digits"
+        return "it is a keyboard, alphabet or number sequence"
     core = re.sub(r"^[\W\d_]+|[\W\d_]+$", "", lower)
     if {core, core.translate(_LEET), re.sub(r"[\W\d_]+$", "", lower.translate(_LEET))} & _COMMON:
-        return "it is a common word with digits or signs around it"
+        return "it is based on a common word"
     if not core:
         digits = re.sub(r"\D", "", lower)
         if len(set(digits)) < _FEWEST_DIFFERENT or len(digits) <= SHORTEST:
-            return "it is digits and signs only, and few of them"
+            return "it has no letters and too few digits"
     if any(lower in word.casefold() for word in words):
-        return "it is a word, or a part of one, that the book or this cluster uses as a name"
+        return "it is part of a name that appears in swarmbook's output"
     return ""

@@ -19,12 +19,12 @@ from swarmbook.show.changes import sentence
 __all__ = ["approve"]
 
 _HEADS = {
-    Word.ORDER: "This will be ordered, and costs money from then on:",
-    Word.LOSE: "This will be lost, for good:",
-    Word.PROMOTE: "This cluster takes the writes from then on, in the place of the one that it follows:",
-    Word.RESTORE: "This will be replaced by what the snapshot holds:",
+    Word.ORDER: "The following will be ordered and charged to your account:",
+    Word.LOSE: "The following will be permanently lost:",
+    Word.PROMOTE: "This cluster will accept writes instead of its source cluster:",
+    Word.RESTORE: "The following will be replaced with the contents of the snapshot:",
 }
-_HEAD = "This will be removed, for good:"
+_HEAD = "The following will be permanently removed:"
 
 
 def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> list[Approval]:
@@ -41,13 +41,13 @@ def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> 
         ConfirmationMissing: The word was not typed, or there is no terminal to type it on.
     """
     if digest is not None and not plan.approved_by(digest):
-        short = " (at least 16 characters of it are wanted)" if len(digest.removeprefix("sha256:")) < 16 else ""
+        short = " (at least 16 characters are required)" if len(digest.removeprefix("sha256:")) < 16 else ""
         raise UsageError(
-            "the approval is for another plan; nothing was touched",
+            "the approval is for a different plan; nothing was changed",
             where=f"cluster {plan.cluster}",
             wanted=plan.digest,
             seen=digest + short,
-            next="swarmbook plan PARAMS; read the new plan, and approve its digest",
+            next="run swarmbook plan PARAMS, review the new plan, and approve its digest",
             code=Code.APPROVED_ANOTHER_PLAN,
         )
     approvals = []
@@ -81,18 +81,18 @@ def _how(plan: Plan, word: Word, wanted: str, yes: bool, digest: str | None) -> 
         return "--yes"
     if not sys.stdin.isatty():
         raise ConfirmationMissing(
-            "not confirmed; nothing was touched",
+            "not confirmed; nothing was changed",
             where=f"cluster {plan.cluster}",
             wanted=f"{wanted} typed on a terminal, or {'' if counts else '--yes, or '}--approve DIGEST of the plan",
-            next=f"the same command on a terminal, or with --approve {plan.digest}"
+            next=f"repeat the command in a terminal, or add --approve {plan.digest}"
             if counts
-            else "the same command with --yes; or swarmbook plan PARAMS, and --approve its digest",
+            else "repeat the command with --yes, or run swarmbook plan PARAMS and pass its digest to --approve",
         )
-    if click.prompt(f"Type {wanted} to go on", default="", show_default=False).strip() != wanted:
+    if click.prompt(f"Type {wanted} to continue", default="", show_default=False).strip() != wanted:
         raise ConfirmationMissing(
-            "not confirmed; nothing was touched",
+            "not confirmed; nothing was changed",
             where=f"cluster {plan.cluster}",
             wanted=wanted,
-            next="run it again and type that",
+            next="repeat the command and type the confirmation exactly as shown",
         )
     return "typed"

@@ -114,18 +114,18 @@ def _read(files: Sequence[str], given: Sequence[str]) -> dict[str, tuple[str, Pa
             continue
         if params.cluster in found:
             raise UsageError(
-                f"two files are of cluster {params.cluster}; nothing was touched",
+                f"two files name the cluster {params.cluster}; nothing was changed",
                 where=f"{found[params.cluster][0]}, {path}",
                 wanted="one file for each cluster",
-                next="leave one of them out, or name another cluster in it",
+                next="omit one of the files, or change its cluster name",
             )
         found[params.cluster] = (path, params)
     if wrong:
         raise ParameterError(
-            f"{many(len(wrong), 'parameter file')} cannot be used; nothing was touched",
-            wanted=f"{many(len(files), 'file')} without a mistake",
+            f"{many(len(wrong), 'parameter file')} cannot be used; nothing was changed",
+            wanted=f"{many(len(files), 'file')} without errors",
             seen="\n".join(wrong),
-            next="correct what is listed above and run again",
+            next="correct the errors above and run again",
         )
     return found
 
@@ -155,10 +155,10 @@ def _refused(
     if digests:
         if strangers := [d for d in digests if not any(p.approved_by(d) for p in (together, *plans.values()))]:
             raise UsageError(
-                "an approval is for another plan; nothing was touched",
+                "an approval is for a different plan; nothing was changed",
                 wanted="\n".join([f"{together.digest} for all", *(f"{p.digest} for {n}" for n, p in plans.items())]),
                 seen=", ".join(strangers),
-                next="read the new plans (swarmbook batch PARAMS... --what plan), and approve their digests",
+                next="review the new plans (swarmbook batch PARAMS... --what plan), and approve their digests",
                 code=Code.APPROVED_ANOTHER_PLAN,
             )
         if any(together.approved_by(digest) for digest in digests):
@@ -181,10 +181,10 @@ def _refused(
 
 def _missing(name: str, plan: Plan) -> ConfirmationMissing:
     return ConfirmationMissing(
-        "not confirmed; nothing was touched",
+        "not confirmed; nothing was changed",
         where=f"cluster {name}",
-        wanted="the digest of its plan among those that are approved",
-        next=f"the same command with --approve {plan.digest} as well",
+        wanted="an approval of this cluster's plan",
+        next=f"repeat the command and add --approve {plan.digest}",
     )
 
 

@@ -97,7 +97,7 @@ def require_machines(params: Params, verb: str) -> None:
 
     Args:
         params: The parameters.
-        verb: What the command would do.
+        verb: The command's name.
 
     Raises:
         OutOfOrder: The cluster has no machines.
@@ -106,7 +106,7 @@ def require_machines(params: Params, verb: str) -> None:
 
     if not Cluster(params.cluster).exists():
         raise OutOfOrder(
-            f"there is nothing to {verb}: the cluster has no machines",
+            f"cannot run {verb}: the cluster has no machines",
             where=params.cluster,
             next="swarmbook run PARAMS",
             code=Code.CLUSTER_NOT_THERE,

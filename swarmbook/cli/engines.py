@@ -49,7 +49,7 @@ def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
             values |= {"DOCKER_TLS_VERIFY": "1", "DOCKER_CERT_PATH": str(_certificates(found))}
         else:
             leads_to = f"unix://{socket_path(found.name, node)}"
-            hint = f"# first, in a terminal of its own: swarmbook tunnel {node} --cluster {found.name}\n"
+            hint = f"# first, in a separate terminal: swarmbook tunnel {node} --cluster {found.name}\n"
         # By the last two swarmbook itself knows that it is not meant to go there.
         values |= {"DOCKER_HOST": leads_to, NODE_ENGINE: leads_to, OWN_ENGINE: before}
         hint += f'# eval "$(swarmbook env {node})"'
@@ -126,12 +126,12 @@ def tunnel(node: str, cluster: str | None) -> None:
     host = Host(one_node(found, node), found, Transcript())
     path = socket_path(found.name, node)
     with serve(path, host):
-        say(f"the engine of {node} answers here: export DOCKER_HOST=unix://{typed(path)}")
-        say("Ctrl-C ends it")
+        say(f"forwarding the Docker API of {node}: export DOCKER_HOST=unix://{typed(path)}")
+        say("Press Ctrl-C to stop.")
         try:
             while True:
                 time.sleep(3600)
         except KeyboardInterrupt:
-            say("ended", err=True)
+            say("stopped", err=True)
         finally:
             host.close()

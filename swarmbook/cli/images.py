@@ -45,13 +45,13 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
             made = refresh_images(book)
         say("\n".join(f"built {tag}" for tag in made.values()), err=as_json)
         if book.cluster.exists():
-            say("to bring them in: swarmbook run PARAMS", err=as_json)
+            say("to deploy them: swarmbook run PARAMS", err=as_json)
     runs = {image_of(book, name) for name in images_of(book)} if book.cluster.exists() else set()
     if sizes:
         table = _sizes(engine_there(), runs)
-        nothing = f"No image of the cluster {params.cluster} is on this computer; first: swarmbook run PARAMS"
+        nothing = f"Cluster {params.cluster} has no images on this computer. Build them with: swarmbook run PARAMS"
     else:
-        table, nothing = _built(engine_there(), runs, params.cluster), "No images were built here."
+        table, nothing = _built(engine_there(), runs, params.cluster), "No images have been built on this computer."
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()) if table.rows else nothing)
     book.close()
 

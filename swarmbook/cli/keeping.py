@@ -68,10 +68,10 @@ def archive(params: Params, as_json: bool) -> None:
         rows = archived(book, _PATIENCE_S)
         if not rows:
             raise OutOfOrder(
-                "the members write no binary log, so there is nothing to archive",
+                "binary logging is disabled, so there is nothing to archive",
                 where=params.cluster,
                 wanted="mariadb_binlog_days: 1 or more",
-                next="set it; then: swarmbook run PARAMS --from 07",
+                next="set mariadb_binlog_days, then run: swarmbook run PARAMS --from 07",
             )
     except SwarmbookError as error:
         ended(error.code.value, error.what)
@@ -79,7 +79,9 @@ def archive(params: Params, as_json: bool) -> None:
     finally:
         book.close()
     wrong = [row for row in rows if not row.ok]
-    ended(", ".join(row.name for row in wrong), "; ".join(f"{row.name}: {row.seen}" for row in wrong) or "well again")
+    ended(
+        ", ".join(row.name for row in wrong), "; ".join(f"{row.name}: {row.seen}" for row in wrong) or "working again"
+    )
     table = CheckTable(rows)
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
     sys.exit(1 if wrong else 0)

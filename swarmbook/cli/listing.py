@@ -55,7 +55,9 @@ def hosts(source: Path, format: str | None, only: str, out: Path | None, as_json
     if out is not None:
         if out.exists():
             raise ForeignData(
-                "the file exists, and is not written over", where=str(out), next="name another: --out PARAMS"
+                "the file already exists and was not overwritten",
+                where=str(out),
+                next="choose a different file with --out",
             )
         values = {"cluster": near_name(out.stem), **values}
         write_atomic(out, f"# Hosts from: {source}\n{_text(values)}")
@@ -109,10 +111,10 @@ def _user_data(params: Params) -> str:
     file = home() / Path(params.ssh_key_file).expanduser() if params.ssh_key_file else Cluster(params.cluster).key_file
     if not file.is_file():
         raise UsageError(
-            "there is no key that the machines could let in",
+            "there is no SSH key to put in the user data",
             where=str(file),
-            wanted="ssh_key_file: a private key of yours",
-            next="ssh-keygen -t ed25519 -f KEY, and name it as ssh_key_file",
+            wanted="the path of your private key in ssh_key_file",
+            next="run ssh-keygen -t ed25519 -f KEY, and set ssh_key_file to that file",
         )
     key = public_beside(file) or public_part(file)
     users = sorted({_user(entry.partition("=")[2], params) for entry in params.hosts} or {"root"})

@@ -44,14 +44,14 @@ def status(params: Params, as_json: bool) -> None:
     from swarmbook.diagnosis.status import status as ask
     from swarmbook.phases import certificates
 
-    require_machines(params, "look at")
+    require_machines(params, "status")
     book = open_book(params)
     rows = ask(book)
     table = status_table(rows)
     say(
         json.dumps(table.to_json(), indent=2)
         if as_json
-        else f"{table.to_text(screen())}\n\nCertificates end in: {certificates.summary(book.cluster)}\n"
+        else f"{table.to_text(screen())}\n\nCertificates expire in: {certificates.summary(book.cluster)}\n"
         f"\nHow to reach it:\n{how_to_reach(book)}"
     )
     book.close()
@@ -85,7 +85,7 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
     from swarmbook.record.stamp import new_folder
 
     moment = parse_since(since) if since else None
-    require_machines(params, "look at")
+    require_machines(params, "logs")
     book = open_book(params)
     known_secrets(params)
     try:
@@ -110,7 +110,7 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
             "\n".join(
                 ["\nThe lines that matter:", *(f"  {line}" for line in found.lines)]
                 if found.lines
-                else ["\nNo line stands out."]
+                else ["\nNo relevant log lines were found."]
             )
         )
     sys.exit(0 if all(node.answered for node in found.nodes) else 3)
@@ -188,7 +188,7 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
 
             raise UsageError(
                 f"port {port} of {node} can only be reached through SSH",
-                wanted="a tunnel, in a terminal of its own",
+                wanted="an SSH tunnel, running in a separate terminal",
                 next=by_ssh(found, to, [port]),
             )
         say(str(to.reach(port)))
@@ -257,7 +257,7 @@ def _exec(command: list[str]) -> None:
     try:
         os.execvp(command[0], command)
     except FileNotFoundError:
-        raise UsageError(f"{command[0]} is not installed here", next="install OpenSSH's client") from None
+        raise UsageError(f"{command[0]} is not installed", next="install the OpenSSH client") from None
 
 
 @click.command("params", epilog=example("swarmbook params --json"))
@@ -321,4 +321,4 @@ def explain(name: str | None, as_json: bool) -> None:
             )
         )
     else:
-        say(f"{failure.title}\n\nWhat it usually means\n{failure.means}\n\nHow to fix it\n{failure.fix}")
+        say(f"{failure.title}\n\nCause\n{failure.means}\n\nFix\n{failure.fix}")

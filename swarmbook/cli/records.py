@@ -70,11 +70,13 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
 
     address = click.get_current_context().meta.get(_FETCHED)
     if address and out is None:
-        raise UsageError("a report on a run in a store needs a file", where=address, next="the same with --out FILE")
+        raise UsageError(
+            "a report on a remote run requires an output file", where=address, next="repeat the command with --out FILE"
+        )
     signature = ""
     if (run / FILE).is_file():
         held = hold(run, home())
-        signature = held.signature if held.exit_code in (0, UNVOUCHED) else f"does not fit: {held.finding}"
+        signature = held.signature if held.exit_code in (0, UNVOUCHED) else f"failed verification: {held.finding}"
     try:
         written = {"report": os.path.relpath(write_report(run, before=before, out=out, signature=signature))}
         if STAMP.fullmatch(run.resolve().name):
@@ -127,7 +129,7 @@ def audit(
     if not (folder / FILE).exists() and runs_in(folder):
         if run or remember:
             raise UsageError(
-                "--run and --remember are about one run",
+                "--run and --remember apply to a single run only",
                 where=str(folder),
                 next=f"name one run: swarmbook audit {typed(folder)}/RUN",
             )

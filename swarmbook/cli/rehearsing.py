@@ -87,7 +87,7 @@ def rehearse_command(
     if faults or behave or up is not None:
         up_s, injected = set_up(home(), up_s=up, faults=faults, behave=behave)
         say(
-            f"an instance takes {up_s:g} s at least; {'injected faults: ' + '; '.join(injected) if injected else 'no faults are injected'}"
+            f"an instance takes at least {up_s:g} s to start; {'injected faults: ' + '; '.join(injected) if injected else 'no faults are injected'}"
         )
     if serve:
         _serve(port)
@@ -96,16 +96,20 @@ def rehearse_command(
 def _write(path: Path, out: Path, params: Params) -> None:
     if params.provider != "softlayer":
         raise UsageError(
-            "only rented machines can be rehearsed",
+            "only the SoftLayer provider can be rehearsed",
             where=str(path),
             wanted="provider: softlayer",
             seen=f"provider: {params.provider}",
-            next=f"this one costs nothing: swarmbook run {typed(path)}"
+            next=f"a lab costs nothing, so run it directly: swarmbook run {typed(path)}"
             if params.provider == "lab"
-            else "name another file, such as params/softlayer.yaml",
+            else "use a SoftLayer parameter file, such as params/softlayer.yaml",
         )
     if out.exists() and not out.read_text(encoding="utf-8").startswith(_HEAD):
-        raise ForeignData("the file exists, and no rehearsal wrote it", where=str(out), next="name another: --out FILE")
+        raise ForeignData(
+            "the file already exists and is not a rehearsal file",
+            where=str(out),
+            next="choose a different file with --out FILE",
+        )
     kept = [
         line
         for line in path.read_text(encoding="utf-8").splitlines()
@@ -133,7 +137,7 @@ def _serve(port: int) -> None:
         try:
             threading.Event().wait()
         except KeyboardInterrupt:
-            say("rehearsal ended; its account and its machines stay", err=True)
+            say("simulator stopped; its account and machines are kept", err=True)
 
 
 @click.command(
@@ -150,4 +154,4 @@ def lab_hosts(params: Params, down: bool) -> None:
     from swarmbook.machines.lab.hosts import stand_up, take_down
 
     lines = take_down(params, home()) if down else stand_up(params, home())
-    say("\n".join(lines) or ("nothing to remove" if down else "they exist already"))
+    say("\n".join(lines) or ("nothing to remove" if down else "the machines already exist"))

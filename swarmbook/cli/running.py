@@ -108,7 +108,7 @@ def _numbers(params: Params, first: str | None, last: str | None, only: str | No
     numbers = [only] if only else [n for n in BUILD if (first or "01") <= n <= (last or "08")]
     if not numbers:
         raise UsageError(
-            "these options name no notebook", wanted=f"numbers among {' '.join(BUILD)}", next="swarmbook run --help"
+            "these options select no notebooks", wanted=f"numbers among {' '.join(BUILD)}", next="swarmbook run --help"
         )
     return numbers
 
@@ -157,25 +157,24 @@ def run(
     """Build the cluster, or update it to match PARAMS.
 
     Runs the notebooks in order and verifies the result. Steps that are already complete make no changes.
-
     You can omit PARAMS with --resume or --plan if the run or plan is trusted, because both contain the parameters.
     """
     if runs:
         given = (*given, f"runs_store={runs}")
     if given and not path:
         raise UsageError(
-            f"{OPTION} changes a value of a parameter file, and none is named",
+            f"{OPTION} overrides a value in a parameter file, but no file was given",
             where=f"{OPTION} {given[0].partition('=')[0]}",
-            wanted="PARAMS as well",
+            wanted="a parameter file",
             next="swarmbook run params/lab.yaml -p NAME=VALUE",
         )
     params = load_params(path, given=given) if path else None
     named = [one.partition("=")[0] for one in given]
     if (plan_file or resume) and (first or last or only or without or (plan_file and resume)):
         raise UsageError(
-            "--plan and --resume determine themselves what runs",
+            "--plan and --resume cannot be combined with other options that select what runs",
             wanted="one of --plan, --resume, or --from, --to, --only, --without",
-            next="leave the others out",
+            next="remove the conflicting options",
         )
     parent, held = None, None
     if resume is not None:
@@ -187,7 +186,7 @@ def run(
     else:
         if params is None:
             raise UsageError(
-                "no parameters",
+                "no parameters were given",
                 wanted="a parameter file, --plan FILE or --resume RUN",
                 next="swarmbook run params/lab.yaml",
             )
@@ -223,7 +222,7 @@ def _held(file: Path, params: Params | None, named: list[str], digest: bool) -> 
     require_believed_plan(file, held, home(), given=params is not None, digest=digest)
     if held.swarmbook != __version__:
         raise UsageError(
-            "the plan was made by another swarmbook",
+            "the plan was created by a different version of swarmbook",
             where=str(file),
             wanted=__version__,
             seen=held.swarmbook,
@@ -246,19 +245,19 @@ def _same(given: Params | None, kept: Params, named: list[str], whose: str, wher
         return
     if given.cluster != kept.cluster:
         raise UsageError(
-            f"{whose} is another cluster's",
+            f"{whose} belongs to a different cluster",
             where=str(where),
             wanted=given.cluster,
             seen=kept.cluster,
-            next="name one of this cluster",
+            next="use a plan or run of this cluster",
         )
     if seen := differing(kept, given, named):
         raise UsageError(
-            f"the parameters are not those of {whose}",
+            f"the parameters differ from those of {whose}",
             where=str(where),
             wanted="the same parameters",
             seen=seen,
-            next=f"the same command with {OPTION} NAME=VALUE for what it had; or swarmbook run PARAMS",
+            next=f"pass the original values with {OPTION} NAME=VALUE, or start a new run: swarmbook run PARAMS",
         )
 
 
@@ -328,7 +327,7 @@ def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
     file.with_name(file.name + SIGNATURE).unlink(missing_ok=True)  # of the plan that was there
     signing = Signing(cluster, key)
     try:
-        said = sign_plan(file, signing) if signing.at_hand() else "no key to sign with yet"
+        said = sign_plan(file, signing) if signing.at_hand() else "unsigned: there is no signing key yet"
     except Unsigned as reason:
         said = f"unsigned: {reason}"
     say(f"{file}: {said}", err=True)
@@ -347,10 +346,7 @@ def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
 @signing_key_option
 @with_json
 def verify(params: Params, quiet: bool, on_change: bool, signing_key: str | None, as_json: bool) -> None:
-    """Check the health of the swarm and the database.
-
-    Runs the verification notebooks 05 and 08. Notebook 08 runs even if 05 fails.
-    """
+    """Check the swarm and the database (notebooks 05 and 08)."""
     quiet = quiet or (on_change and not as_json)
     try:
         Session(
@@ -374,10 +370,7 @@ def _takes_away(command: Callable[..., Any]) -> Callable[..., Any]:
 @signing_key_option
 @with_json
 def destroy(params: Params, **options: Any) -> None:
-    """Delete the cluster and its data, but keep the machines.
-
-    Runs notebook 90 after you confirm by typing DESTROY.
-    """
+    """Delete the cluster and its data, but keep the machines."""
     if not Cluster(params.cluster).exists():
         say("Nothing to destroy.")
         return

@@ -52,11 +52,11 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
         lost.append("ssh_agent")
     if lost:
         raise UsageError(
-            "a timer starts with no environment of yours, so what a parameter looks up there is missing",
+            "scheduled jobs cannot use parameters that refer to your environment variables",
             where=", ".join(lost),
-            wanted="file:PATH; of an agent, the path of its socket",
+            wanted="file:PATH, or a socket path for ssh_agent",
             seen=", ".join(f"{name}: {getattr(params, name)}" for name in lost),
-            next="write the value into a file of mode 0600, and name that; or name the socket",
+            next="save the value in a file with mode 0600 and use file:PATH; for ssh_agent, use the socket path",
         )
     watch = Watch(
         params.cluster,

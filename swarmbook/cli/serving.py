@@ -60,6 +60,6 @@ def switch_writer(params: Params, node: str, as_json: bool) -> None:
     if as_json:
         say(json.dumps({"before": done.before, "after": done.after, "seconds": round(done.seconds, 3)}))
     elif done.before == done.after:
-        say(f"The member on {node} is the writer already.")
+        say(f"The member on {node} is already the writer.")
     else:
-        say(f"The writer is on {done.after} now; it was on {done.before}. It took {done.seconds:.1f} s.")
+        say(f"Switched the writer from {done.before} to {done.after} in {done.seconds:.1f} s.")

@@ -172,7 +172,7 @@ class Session:
                 f"{self.what}: cluster {self.params.cluster}, {many(len(self.params.nodes), 'node')}, run {os.path.relpath(folder)}{resumes}"
             )
             if plan is not None and not plan.partial:
-                console.line(f"held to the plan {plan.digest}: {summary(plan)}")
+                console.line(f"applying the plan {plan.digest}: {summary(plan)}")
             result = run_chapters(
                 chapters,
                 folder,
@@ -216,7 +216,7 @@ def _is_news(result: RunResult) -> bool:
 
 def _note_of_absence(params: Params) -> str:
     gone = ", ".join(params.without)
-    return f"WITHOUT {gone}: what runs there, its data and its place in the swarm stay as they are" if gone else ""
+    return f"WITHOUT {gone}: services, data and swarm membership there are left unchanged" if gone else ""
 
 
 def _asks_why(params: Params, folder: Path, console: Console) -> OnFailure:
@@ -229,11 +229,11 @@ def _asks_why(params: Params, folder: Path, console: Console) -> OnFailure:
         book = open_book(params)
         if not book.cluster.exists() or (record.error or {}).get("code") in _SAYS_IT_ALL:
             return []
-        console.note(f"asking {', '.join(book.params.nodes)} why (at most 45 s)")
+        console.note(f"collecting logs from {', '.join(book.params.nodes)} (at most 45 s)")
         found = collect(book, folder / "logs", phase=record.number, fresh=began, stopped=stopped)
         where = f"logs of {', '.join(node.node for node in found.nodes)}, {found.seconds:.1f} s: {os.path.relpath(found.folder)}/"
         lines = [f"  {line}" for line in found.lines]
-        return (["the lines that matter:", *lines] if lines else ["no line in the logs stands out"]) + [where]
+        return (["the lines that matter:", *lines] if lines else ["no relevant log lines were found"]) + [where]
 
     return ask
 

@@ -52,9 +52,9 @@ def shipped() -> dict[str, Path]:
             found[rest] = Path(str(file.locate())).resolve()
     if not found:
         raise WorldError(
-            "this installation does not contain the book",
+            "this installation does not include the notebooks",
             where=str(Path(__file__).parents[1]),
-            wanted=f"files below {_SHARE} of the environment",
+            wanted=f"files under {_SHARE} in the Python environment",
             seen="none",
             next="pip install --force-reinstall --no-deps swarmbook",
         )
@@ -73,18 +73,18 @@ def _mark(folder: Path) -> tuple[str, dict[str, str]]:
         return str(data["version"]), {str(path): str(value) for path, value in data["files"].items()}
     except FileNotFoundError:
         raise OutOfOrder(
-            "this folder holds no copy of the book",
+            "this is not a swarmbook project directory",
             where=str(folder / MARK),
-            wanted="a folder that swarmbook init has made",
+            wanted="a directory created by swarmbook init",
             next="swarmbook init DIR",
             code=Code.NO_COPY_OF_THE_BOOK,
         ) from None
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise WorldError(
-            "the record of the book's copy cannot be read",
+            "the project's version file cannot be read",
             where=str(folder / MARK),
             seen=str(error),
-            next=f"swarmbook init {typed(folder)} writes it again",
+            next=f"delete the file, then run: swarmbook init {typed(folder)}",
         ) from None
 
 
@@ -107,9 +107,9 @@ def copy_to(folder: Path) -> list[str]:
     strangers = [path for path in there if path not in was and _hash(path, (folder / path).read_bytes()) != now[path]]
     if strangers:
         raise ForeignData(
-            "existing files would be mistaken for the book's",
+            "existing files have the same names as the project's files",
             where=str(folder),
-            wanted="a new folder, or one that swarmbook init has made",
+            wanted="a new directory, or one created by swarmbook init",
             seen=", ".join(strangers[:5]) + (" ..." if strangers[5:] else ""),
             next="swarmbook init OTHER-FOLDER",
         )

@@ -57,11 +57,11 @@ def init(folder: Path | None, diff: bool, conf: Path | None, as_json: bool) -> N
             say(
                 f"{many(len(found), 'file')} {'differs' if len(found) == 1 else 'differ'}"
                 if found
-                else "same as this version ships"
+                else "no differences from the installed version"
             )
         sys.exit(1 if found else 0)
     if folder is None:
-        raise UsageError("which folder?", wanted="a folder", next="swarmbook init mybook")
+        raise UsageError("no directory was given", wanted="a directory for the project", next="swarmbook init mybook")
     taken = _taken(folder, conf) if conf is not None else None
     written = copy_to(folder)
     if taken is not None:
@@ -74,7 +74,7 @@ def init(folder: Path | None, diff: bool, conf: Path | None, as_json: bool) -> N
         say(
             f"{folder}: {many(len(written), 'file')} written"
             if written
-            else f"{folder}: all files exist already; swarmbook init {folder} --diff compares them"
+            else f"{folder}: all files already exist; to compare them, run: swarmbook init {typed(folder)} --diff"
         )
         say(
             f"next: cd {typed(folder)} && "
@@ -99,7 +99,7 @@ def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
         raise UsageError(
             f"{folder / file} is there already",
             where=str(folder / file),
-            next="move it away, or give the file that you take the settings from another name",
+            next="move the existing file, or rename the file that you pass to --from",
         )
     text = rendered(parameters_of(conf.read_text(encoding="utf-8", errors="replace"), name), conf.name)
     with tempfile.TemporaryDirectory(prefix="swarmbook-") as aside:

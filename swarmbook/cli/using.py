@@ -72,7 +72,7 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
         found = {"holds": not checks.failed, **ran.figures.to_json(), "checks": checks.to_json(), "journals": journals}
         say(json.dumps(found, indent=2))
     else:
-        say(f"{figures_table(ran.figures).to_text(screen())}\n\n{checks.to_text(screen())}\n\nThe journals: {journals}")
+        say(f"{figures_table(ran.figures).to_text(screen())}\n\n{checks.to_text(screen())}\n\nJournals: {journals}")
     if checks.failed and as_json:
         sys.exit(1)
     checks.raise_for_failures("swarmbook status PARAMS; swarmbook logs PARAMS")
@@ -116,7 +116,7 @@ def words(seen: Seen) -> str:
         f"{seen.seconds:.0f} s",
         f"{len(seen.commits)} commits",
         f"{rate:.0f} per second",
-        f"95 of 100 within {milliseconds(percentile(lately, 95))}" if lately else "",
+        f"p95 latency {milliseconds(percentile(lately, 95))}" if lately else "",
         f"writer {writer}",
         f"no commit for {silent:.1f} s" if silent > 0.5 else "",
     ]

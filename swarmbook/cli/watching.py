@@ -26,7 +26,7 @@ def metrics(params: Params, as_json: bool) -> None:
     """
     from swarmbook.diagnosis.metrics import exposition, metrics_of
 
-    require_machines(params, "look at")
+    require_machines(params, "metrics")
     book = open_book(params)
     try:
         found = metrics_of(book)
@@ -52,7 +52,7 @@ def alerts(params: Params, as_json: bool) -> None:
 
     from swarmbook.phases.watch.api import prometheus as reached
 
-    require_machines(params, "watch")
+    require_machines(params, "alerts")
     book = open_book(params)
     try:
         with reached(book) as asked:
@@ -62,7 +62,7 @@ def alerts(params: Params, as_json: bool) -> None:
     if as_json:
         say(json.dumps([asdict(alert) for alert in found], indent=2))
     else:
-        say("\n".join(f"{a.severity}: {a.name}: {a.what} Next: {a.next}" for a in found) or "No alert fires.")
+        say("\n".join(f"{a.severity}: {a.name}: {a.what} Next: {a.next}" for a in found) or "No alerts are firing.")
     sys.exit(1 if found else 0)
 
 
@@ -75,18 +75,18 @@ def prometheus(params: Params) -> None:
     """
     from swarmbook.phases.watch.api import PORT, whereabouts
 
-    require_machines(params, "watch")
+    require_machines(params, "prometheus")
     book = open_book(params)
     try:
         node, address = whereabouts(book)
         with book.fleet[node].forward(address, PORT) as port:
-            say(f"Prometheus, on {node}, answers here: http://127.0.0.1:{port}/alerts")
-            say("Ctrl-C ends it")
+            say(f"forwarding Prometheus on {node}: http://127.0.0.1:{port}/alerts")
+            say("Press Ctrl-C to stop.")
             try:
                 while True:
                     time.sleep(3600)
             except KeyboardInterrupt:
-                say("ended", err=True)
+                say("stopped", err=True)
     finally:
         book.close()
 

@@ -21,7 +21,7 @@ from swarmbook.record.signing import BadSignature, fingerprint, verify
 
 __all__ = ["Report", "audit"]
 
-_HEADS = {CHANGED: "does not fit", UNREAD: "cannot be audited", UNVOUCHED: "fits, but nothing vouches for it"}
+_HEADS = {CHANGED: "failed verification", UNREAD: "cannot be audited", UNVOUCHED: "intact, but not trusted"}
 
 
 @dataclass(frozen=True)
@@ -76,8 +76,8 @@ class Report:
         lines = [
             f"{self.folder}: {verdict}",
             f"  run:       {self.run} of cluster {self.cluster or '(none)'}: {self.status}",
-            f"  ledger:    {self.events} events, the chain holds",
-            f"  files:     {self.files}, each as the manifest has it",
+            f"  ledger:    {self.events} events, hash chain intact",
+            f"  files:     {self.files}, all match the manifest",
             f"  signature: {self.signature}",
             *([f"  before:    {self.before}"] if self.before else []),
             *([f"  in-toto:   {self.envelope}"] if self.envelope else []),
@@ -129,7 +129,7 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
     _refuse_newer(ledger.format_of(data), ledger.FILE)
     if left := sorted(path.name for path in folder.rglob(".*") if path.is_file()):
         facts["notes"] = (
-            f"{', '.join(left)}: as a save leaves it that is cut short; the file it was to replace is whole, and nothing reads this one",
+            f"{', '.join(left)}: left over from an interrupted save and ignored; the original file is intact",
         )
     signed, raw, key = None, b"", ""
     if (folder / manifest.FILE).is_file():
@@ -153,7 +153,7 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
         facts["signature"] = _trusted(folder, raw, signed, chain, policy) or facts["signature"]
     elif policy.signers:
         lists = ", ".join(map(str, policy.signers))
-        raise Misfit(f"unsigned, where a signature by one of {lists} is wanted", code=Code.RECORD_UNSIGNED)
+        raise Misfit(f"unsigned, but a signature from a key in {lists} is required", code=Code.RECORD_UNSIGNED)
     facts["envelope"] = envelope.fits(folder, raw, signed, key)
     links.seen_here(chain, policy)
     facts["before"] = links.run_before_fits(folder, chain, policy)
@@ -162,14 +162,14 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
 
 def _vouched(key: str, policy: Policy) -> None:
     if not key:
-        what = "unsigned, and there is no list of keys to hold it to: anyone who can write to the folder can have made all of it"
+        what = "unsigned, and there is no allowed signers file: anyone with write access to the directory could have created this record"
         raise Misfit(what, UNVOUCHED, Code.RECORD_NOT_VOUCHED)
     if not policy.signers:
         raise Misfit(
-            f"signed by {key}, and there is no list that knows this key",
+            f"signed by {key}, but there is no allowed signers file to check the key against",
             UNVOUCHED,
             Code.RECORD_NOT_VOUCHED,
-            "compare the key with the signer's, then: swarmbook audit RUN --allowed-signers FILE; or once --remember",
+            "confirm the key with the signer, then run: swarmbook audit RUN --allowed-signers FILE; or pass --remember to trust the key",
         )
 
 
@@ -197,12 +197,12 @@ def _manifest(folder: Path, raw: bytes) -> dict[str, Any]:
         fits = fits and all(isinstance(data[name], str) for name in ("cluster", "run"))
     except (ValueError, RecursionError) as error:
         if broken:
-            raise Misfit(f"{manifest.FILE} was changed: it is not as swarmbook writes it") from None
+            raise Misfit(f"{manifest.FILE} was changed: it is not in the format that swarmbook writes") from None
         raise Misfit(f"{manifest.FILE} is truncated, or not JSON: {error}", UNREAD) from None
     except (AttributeError, KeyError, TypeError):
         fits = False
     if not fits:
-        raise Misfit(f"{manifest.FILE} was changed: it is not as swarmbook writes it")
+        raise Misfit(f"{manifest.FILE} was changed: it is not in the format that swarmbook writes")
     return dict(data)
 
 
@@ -220,13 +220,13 @@ def _signature_fits(folder: Path, raw: bytes, signed: dict[str, Any]) -> str:
         verdict = verify(raw, path, ())
     except BadSignature as error:
         raise Misfit(
-            f"{manifest.FILE} or {manifest.SIGNATURE} was changed: the signature does not fit ({error})"
+            f"{manifest.FILE} or {manifest.SIGNATURE} was changed: the signature does not match ({error})"
         ) from None
     except WorldError:  # no ssh-keygen: said when all else has been looked at
         return claimed or ""
     if verdict.key != claimed:
         raise Misfit(
-            f"a foreign signature: by {verdict.key}, where the manifest says {claimed or 'unsigned'}",
+            f"unexpected signature: signed by {verdict.key}, but the manifest says {claimed or 'unsigned'}",
             code=Code.RECORD_FOREIGN_KEY,
         )
     return verdict.key
@@ -239,9 +239,9 @@ def _files_fit(folder: Path, signed: dict[str, Any], data: bytes) -> None:
         if name not in found:
             raise Misfit(f"{name} is missing")
         if name not in wanted:
-            raise Misfit(f"{name} was added: the manifest does not name it")
+            raise Misfit(f"{name} was added: it is not listed in the manifest")
         if found[name].is_symlink() or not found[name].is_file():
-            raise Misfit(f"{name} was replaced: it is no regular file")
+            raise Misfit(f"{name} was replaced: it is not a regular file")
         if manifest.hash_of(found[name]) != (wanted[name]["sha256"], wanted[name]["size"]):
             raise Misfit(f"{name} was changed{_where_in_ledger(data, signed) if name == ledger.FILE else ''}")
 
@@ -256,7 +256,7 @@ def _where_in_ledger(data: bytes, signed: dict[str, Any]) -> str:
     return (
         f": {chain.lines} lines where the manifest has {lines}"
         if chain.lines != lines
-        else f": its last line, or all of it, was written again (line {lines})"
+        else f": the last line or the whole file was rewritten (line {lines})"
     )
 
 
@@ -272,23 +272,23 @@ def _torn(chain: Chain, facts: dict[str, Any]) -> None:
         lines = ", ".join(map(str, chain.torn))
         facts["notes"] = (
             *facts.get("notes", ()),
-            f"{ledger.FILE}: line {lines} is torn: a process was stopped while it wrote it; nothing else is missing there",
+            f"{ledger.FILE}: line {lines} is incomplete because a process was stopped while writing it; nothing else is missing",
         )
     if not chain.run:
-        raise Misfit(f"{ledger.FILE}: line 1 does not say which run this is")
+        raise Misfit(f"{ledger.FILE}: line 1 does not identify the run")
 
 
 def _ledger_fits(chain: Chain, signed: dict[str, Any] | None, facts: dict[str, Any]) -> None:
     run = chain.run
     if chain.end is None:
         raise Misfit(
-            f"the run ended without an end: killed, or still going on. Its {many(len(chain.events), 'event')} fit, the last one at {chain.events[-1]['time']}",
+            f"the run is unfinished: it was killed or is still running. The ledger is intact, with {many(len(chain.events), 'event')} up to {chain.events[-1]['time']}",
             code=Code.RECORD_UNFINISHED,
         )
     facts["status"] = str(chain.end.get("status", ""))
     if signed is None:
         raise Misfit(
-            f"{manifest.FILE} is missing, though the ledger comes to its end: killed before it was written, or removed",
+            f"{manifest.FILE} is missing although the ledger is complete: the file was deleted, or the run was killed before writing it",
             code=Code.RECORD_UNFINISHED,
         )
     for name, here in (
@@ -297,7 +297,7 @@ def _ledger_fits(chain: Chain, signed: dict[str, Any] | None, facts: dict[str, A
         ("ledger", {"head": chain.head, "lines": chain.lines}),
     ):
         if signed[name] != here:
-            raise Misfit(f"{manifest.FILE}: its {name} is not that of the ledger: {signed[name]}, {here}")
+            raise Misfit(f"{manifest.FILE}: its {name} does not match the ledger: {signed[name]}, {here}")
 
 
 def _load(folder: Path, name: str) -> dict[str, Any]:
@@ -308,7 +308,7 @@ def _load(folder: Path, name: str) -> dict[str, Any]:
     except (ValueError, RecursionError):
         raise Misfit(f"{name} is not JSON") from None
     if not isinstance(data, dict):
-        raise Misfit(f"{name} is not what swarmbook writes")
+        raise Misfit(f"{name} is not in the format that swarmbook writes")
     return data
 
 
@@ -324,7 +324,7 @@ def _results_fit(folder: Path, chain: Chain) -> None:
         for chapter in summary["chapters"]:
             number, status = chapter["number"], chapter["status"]
             if status != reported.pop(number, "not-run"):
-                raise Misfit(f"summary.json: {number} {chapter['name']} is {status}, which is not what the ledger says")
+                raise Misfit(f"summary.json: {number} {chapter['name']} is {status}, which does not match the ledger")
             if (
                 chapter["notebook"]
                 and status != "not-run"
@@ -338,7 +338,7 @@ def _results_fit(folder: Path, chain: Chain) -> None:
                 f"summary.json: {subject(sorted(reported), 'is', 'are')} missing, though the ledger reports it"
             )
     except (LookupError, TypeError, ValueError, AttributeError):
-        raise Misfit("summary.json, a notebook or the ledger is not what swarmbook writes") from None
+        raise Misfit("summary.json, a notebook or the ledger is not in the format that swarmbook writes") from None
 
 
 def _trusted(folder: Path, raw: bytes, signed: dict[str, Any], chain: Chain, policy: Policy) -> str:
@@ -348,17 +348,17 @@ def _trusted(folder: Path, raw: bytes, signed: dict[str, Any], chain: Chain, pol
         when = datetime.strptime((chain.end or {})["time"], "%Y-%m-%dT%H:%M:%S.%fZ").replace(tzinfo=timezone.utc)
         verdict = verify(raw, folder / manifest.SIGNATURE, policy.signers, when, cluster)
     except (KeyError, ValueError):
-        raise Misfit(f"{ledger.FILE}: its end has no time") from None
+        raise Misfit(f"{ledger.FILE}: the final event has no timestamp") from None
     except WorldError as error:
-        raise Misfit(f"all else fits, but {error.what}", error.exit_code, Code.RECORD_NOT_READ) from None
+        raise Misfit(f"all other checks passed, but {error.what}", error.exit_code, Code.RECORD_NOT_READ) from None
     if verdict.who:
         return f"by {verdict.who}, {verdict.key}, as {verdict.file} allows"
     if policy.signers:
         known = f"the key of {verdict.elsewhere}, which signs for that cluster alone, and " if verdict.elsewhere else ""
         raise Misfit(
-            f"a foreign signature: {verdict.key} is {known}not among the allowed signers of {', '.join(map(str, policy.signers))}",
+            f"untrusted signature: {verdict.key} is {known}not among the allowed signers of {', '.join(map(str, policy.signers))}",
             code=Code.RECORD_FOREIGN_KEY,
-            next=f"if it is to count, and the key is known to be the signer's: add it to {policy.signers[-1]}",
+            next=f"if you have confirmed the key with the signer and trust it, add it to {policy.signers[-1]}",
         )
     signer = folder / manifest.SIGNER
     if signer.is_file() and fingerprint(signer.read_text("utf-8")) != verdict.key:

@@ -159,7 +159,7 @@ def fits(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> str
     if not (folder / FILE).is_file():
         return ""
     if not key:
-        raise _wrong("it is signed, and the manifest is not")
+        raise _wrong("it is signed, but the manifest is not")
     try:
         envelope = json.loads((folder / FILE).read_bytes())
         kind, payload = envelope["payloadType"], base64.b64decode(envelope["payload"], validate=True)
@@ -169,21 +169,23 @@ def fits(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> str
         if kind != PAYLOAD_TYPE or not isinstance(signer, Ed25519PublicKey):
             raise ValueError("no in-toto statement under an ed25519 key")
         if fingerprint(public) != key or signature["keyid"] != key:
-            raise _wrong(f"it is signed by another key than the manifest: {signature['keyid']}, {key or 'unsigned'}")
+            raise _wrong(
+                f"it is signed by a different key than the manifest: {signature['keyid']}, {key or 'unsigned'}"
+            )
         signer.verify(base64.b64decode(signature["sig"], validate=True), pae(kind, payload))
         said = json.loads(payload)
         _require_ours(said)
         subjects = {entry["name"]: entry["digest"]["sha256"] for entry in said["subject"]}
         about = said["predicate"]["runDetails"]["metadata"]["invocationId"]
     except InvalidSignature:
-        raise _wrong("its signature does not fit its payload") from None
+        raise _wrong("its signature does not match its payload") from None
     except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
-        raise _wrong("it is not as swarmbook writes it") from None
+        raise _wrong("it is not in the format that swarmbook writes") from None
     if about != manifest["run"]:
-        raise _wrong(f"it is that of another run: {about}")
+        raise _wrong(f"it belongs to a different run: {about}")
     wanted = {entry["path"]: entry["sha256"] for entry in manifest["files"]}
     if subjects != {_MANIFEST: hashlib.sha256(raw).hexdigest(), **wanted}:
-        raise _wrong("it names other files than the manifest")
+        raise _wrong("its file list differs from the manifest")
     return f"{FILE} says the same, signed by the same key"
 
 
@@ -196,8 +198,8 @@ def _require_ours(said: Mapping[str, Any]) -> None:
         (build.get("buildType"), _BUILD),
     ):
         if found != known:
-            raise Misfit(f"{FILE} is of a format that this swarmbook does not read: {found}, and not {known}", UNREAD)
+            raise Misfit(f"{FILE} has an unsupported format: found {found}, expected {known}", UNREAD)
 
 
 def _wrong(why: str) -> Misfit:
-    return Misfit(f"{FILE} does not fit: {why}", code=Code.ENVELOPE_WRONG)
+    return Misfit(f"{FILE} is invalid: {why}", code=Code.ENVELOPE_WRONG)

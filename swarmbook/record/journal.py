@@ -30,7 +30,7 @@ class Journal:
 
     def __init__(self, root: Path, cluster: str) -> None:
         if not _NAME.fullmatch(cluster):
-            raise ValueError(f"no name of a cluster: {cluster!r}")
+            raise ValueError(f"invalid cluster name: {cluster!r}")
         self.folder = root / "clusters" / ".records" / cluster
         self._file = self.folder / "runs.jsonl"
 

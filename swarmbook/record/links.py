@@ -54,12 +54,12 @@ def identity_fits(chain: Chain, policy: Policy) -> None:
     run, cluster = str(chain.run.get("run", "")), str(chain.run.get("cluster", ""))
     if policy.cluster and cluster != policy.cluster:
         raise Misfit(
-            f"a run of another cluster: the record says {cluster or '(none)'}, and it is held to {policy.cluster}",
+            f"a run of another cluster: the record says {cluster or '(none)'}, expected {policy.cluster}",
             code=Code.RECORD_OF_ANOTHER_CLUSTER,
         )
     if run != policy.run:
         raise Misfit(
-            f"the record of another run: it says {run}, and it is held to {policy.run}: a folder that was copied or renamed",
+            f"the record of another run: it says {run}, expected {policy.run}; the directory was copied or renamed",
             code=Code.RECORD_REPLAYED,
             next="" if policy.in_place else f"if you renamed the copy: swarmbook audit RUN --run {run[:40]}",
         )
@@ -79,7 +79,7 @@ def seen_here(chain: Chain, policy: Policy) -> Chain | None:
         return None
     if (seen := chain.up_to(head)) is None:
         raise Misfit(
-            f"{ledger.FILE} is not the one that this computer recorded: it was written again, or lacks its end",
+            f"{ledger.FILE} differs from what this computer recorded: it was rewritten or truncated",
         )
     return seen
 
@@ -108,7 +108,7 @@ def run_before_fits(folder: Path, chain: Chain, policy: Policy) -> str:
     if not policy.in_place:
         return f"{name}, which is not here to be compared"
     if not STAMP.fullmatch(name) or not (folder.resolve().parent / name).is_dir():
-        raise Misfit(f"the run before it is missing: {name}", code=Code.RUN_BEFORE_MISSING)
+        raise Misfit(f"the previous run is missing: {name}", code=Code.RUN_BEFORE_MISSING)
     other = folder.resolve().parent / name
     found = _end_of(other)
     if "head" in before and "head" in found:
@@ -117,7 +117,7 @@ def run_before_fits(folder: Path, chain: Chain, policy: Policy) -> str:
         fits = found == {key: value for key, value in before.items() if key != "run"}
     if not fits:
         raise Misfit(
-            f"the run before it, {name}, is not the one that it was: another ledger lies there, or a part of it",
+            f"the previous run, {name}, has changed: its ledger was replaced or truncated",
             code=Code.RUN_BEFORE_DIFFERS,
         )
     same = "head" not in found or found["head"] == before.get("head")

@@ -45,7 +45,7 @@ def read_notebook(path: Path) -> Any:
     except OSError as error:
         raise UsageError("the notebook cannot be read", where=str(path), seen=str(error.strerror)) from error
     except Exception as error:  # nbformat meets malformed files with errors of many kinds
-        raise UsageError("this is no notebook", where=str(path), seen=repr(error)[:200]) from error
+        raise UsageError("this file is not a notebook", where=str(path), seen=repr(error)[:200]) from error
 
 
 def read_executed(path: Path) -> Any:

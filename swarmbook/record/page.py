@@ -20,7 +20,7 @@ _VERDICTS: Mapping[str, tuple[str, str, str]] = {
     states.COMPLETED: ("good", "✔", "Completed"),
     states.FAILED: ("bad", "✘", "Failed"),
     states.KERNEL_DIED: ("bad", "✘", "Failed: the kernel died"),
-    states.TIMEOUT: ("bad", "✘", "Failed: a time limit"),
+    states.TIMEOUT: ("bad", "✘", "Failed: timed out"),
     states.INTERRUPTED: ("warn", "■", "Interrupted"),
     states.RUNNING: ("warn", "?", "No end recorded: still running, or killed"),
     states.NOT_RUN: ("muted", "·", "not run"),

@@ -49,11 +49,11 @@ def lanes(record: Record) -> Markup:
     """Return a row per notebook with its steps, a row per host with its commands, and one for what this computer did beside them."""
     timed = [step for step in record.steps if step.began]
     if not timed:
-        return muted("No step has a time.")
+        return muted("No step timings were recorded.")
     begin = min([record.began] * bool(record.began) + [step.began for step in timed])
     seconds = max([record.seconds] + [step.began + step.seconds - begin for step in timed])
     words = (
-        "From the start of the run, left, to its end. Each bar is a step; neighbours differ in shade. "
+        "Time runs from left to right. Each bar is a step, and adjacent steps have different shades. "
         "In the gaps, kernels start and notebooks are saved."
     )
     parts: list[object] = [muted(words)]
@@ -68,8 +68,8 @@ def lanes(record: Record) -> Markup:
         hosts.setdefault(command.host, []).append((command.began - begin, command.began + command.seconds - begin))
     if hosts:
         words = (
-            "At the far right: seconds of work. This computer's are those of steps in which no host was running a command: "
-            "it built images, created machines, talked to engines, or waited."
+            "The right column shows busy time in seconds. For this computer, it covers the time in which no host was running a command: "
+            "building images, creating machines, calling the Docker API or waiting."
         )
         parts += [tag("h3", "Commands, host by host"), muted(words)]
         steps = [(step.began - begin, step.began + step.seconds - begin) for step in timed]
@@ -125,7 +125,7 @@ def topology(record: Record) -> Markup:
     reached = {step.number for step in record.steps if step.status == states.COMPLETED}
     if {phase.number for phase in PHASES.values() if phase.builds} <= reached:
         return frame
-    return joined((frame, muted("As the parameters want it: this run did not build or see all of it.")))
+    return joined((frame, muted("Drawn from the parameters. This run did not build or check every component.")))
 
 
 def _card(node: str, address: str, roles: list[str], checks: int, bad: int, place: str, joins: bool) -> Markup:

@@ -55,11 +55,11 @@ def policy_for(
     name = cluster or (here.parent.name if in_place else "")
     if in_place and cluster and cluster != here.parent.name:
         raise UsageError(
-            "the folder is another cluster's",
+            "the run directory belongs to a different cluster",
             where=str(folder),
             wanted=cluster,
             seen=here.parent.name,
-            next="leave --cluster out, or name a run of that cluster",
+            next="omit --cluster, or choose a run of that cluster",
         )
     return Policy(root, run or here.name, name, in_place, tuple(allowed_signers(root, name, signers or named_list())))
 

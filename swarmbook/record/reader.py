@@ -66,7 +66,7 @@ def read_unbroken(folder: Path) -> Record:
     try:
         return from_chain(folder, chain)
     except (LookupError, TypeError, ValueError, AttributeError) as error:
-        what, seen = "the run's ledger holds together, and is not what swarmbook writes", repr(error)[:200]
+        what, seen = "the run's ledger is intact, but has an unexpected format", repr(error)[:200]
         raise UsageError(what, where=str(folder), seen=seen, next=f"swarmbook audit {typed(folder)}") from error
 
 
@@ -87,10 +87,10 @@ def _read(folder: Path) -> Record:
     summary, events, broken, head = _json(folder / SUMMARY), *_events(folder / ledger.FILE)
     if not summary and not events:
         raise UsageError(
-            "this is no run's folder",
+            "this is not a run directory",
             where=str(folder),
             seen=f"neither {SUMMARY} nor {ledger.FILE} can be read" if folder.is_dir() else "no such folder",
-            next="name one of those that `ls runs/CLUSTER` shows",
+            next="choose a run from: ls runs/CLUSTER",
         )
     if events:
         ledger.RUN_FORMAT.require(events[0].get("format"), str(folder))

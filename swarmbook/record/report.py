@@ -66,7 +66,7 @@ def write_report(folder: Path, *, before: Path | None = None, signature: str = "
     record = read_record(folder)
     if out is None and (record.folder / "manifest.json").exists():
         raise UsageError(
-            "this run is sealed: writing its report again would break its record",
+            "this run is sealed: rewriting its report would invalidate the record",
             where=str(record.folder),
             next=f"swarmbook report {typed(folder)} --out FILE.html",
         )

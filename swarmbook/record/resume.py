@@ -61,7 +61,7 @@ class Parent:
         ]
         if not numbers:
             raise UsageError(
-                "there is nothing to resume: the run completed what it had to take away",
+                "there is nothing to resume: the run already finished removing the cluster",
                 where=str(self.folder),
                 seen=self.status,
                 next="swarmbook run PARAMS",
@@ -84,7 +84,7 @@ def read_parent(folder: Path, believed: Chain | None = None) -> Parent:
         record = from_chain(folder, believed)
     if not (record.run and record.chapters):
         raise UsageError(
-            "the run's ledger does not say what it ran",
+            "the run's ledger does not record what was run",
             where=str(folder),
             seen="its first event names no notebooks" if record.run else "its first event names no run",
             next=f"swarmbook audit {typed(folder)}",

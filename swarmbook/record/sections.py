@@ -47,8 +47,8 @@ def head(record: Record, signature: str) -> Markup:
     parts.append(tag("p", _counted(record)))
     parts += [tag("pre", failure.text()) for failure in record.failures]
     if record.broken:
-        broken = tag("b", f"■ Its ledger does not hold together: {record.broken}.")
-        parts.append(tag("p", broken, " What stands below may have been changed."))
+        broken = tag("b", f"■ The ledger failed verification: {record.broken}.")
+        parts.append(tag("p", broken, " The information below may have been modified."))
     return joined((tag("div", *parts, class_=f"verdict {kind}"), _tiles(record, signature)))
 
 
@@ -79,7 +79,7 @@ def _briefly(signature: str) -> str:
     """Shorten what is said of the signature: the whole of it stands in the record's section."""
     if signature.startswith("signed by "):
         return "signed; signer not checked"
-    return signature.partition(":" if signature.startswith("does not fit") else ",")[0]
+    return signature.partition(":" if signature.startswith("failed verification") else ",")[0]
 
 
 # -- the difference to an earlier run ----------------------------------------------------------------------------------
@@ -114,7 +114,7 @@ def difference(record: Record, before: Record | None) -> Markup:
         if other
         else tag("p", "Parameters: no difference."),
         _changed(turned),
-        folded("Another value, the same result", many(len(measured), "check"), _changed(measured)) if measured else "",
+        folded("Different value, same result", many(len(measured), "check"), _changed(measured)) if measured else "",
     ))  # fmt: skip
 
 
@@ -151,7 +151,7 @@ def approval(record: Record) -> Markup:
         link = tag("a", parent.run, href=f"../{parent.run}/report.html")
         parts.append(tag("p", "Resumes ", link, f" ({parent.status})."))
     if (plan := record.plan) is not None:
-        held = "The steps that were approved are held to" if plan.partial else "Held to"
+        held = "The approved steps were restricted to" if plan.partial else "Restricted to"
         parts.append(tag("p", f"{held} the plan ", code(plan.digest), f" ({many(plan.changes, 'change')})."))
     if record.approvals:
         rows = [
@@ -201,8 +201,10 @@ def checks(record: Record) -> Markup:
         count = note(False, f"{bad} of {len(own)} failed") if bad else note(True, f"{len(own)} ok")
         parts.append(folded(f"{step.number} {step.title}", count, body, opened=bool(bad), printed=True))
     if left:
-        parts.append(muted(f"{many(left, 'check')} more, all counted above, stand in the notebooks."))
-    return joined(parts) or muted("No step got as far as its checks.")
+        parts.append(
+            muted(f"{many(left, 'check')} not shown here. See the notebooks; the totals above include all checks.")
+        )
+    return joined(parts) or muted("No checks were run.")
 
 
 def _by_step(found: Iterable[tuple[StepRecord, Check]]) -> list[tuple[StepRecord, list[Check]]]:
@@ -239,7 +241,7 @@ def steps(record: Record) -> Markup:
         own = [name for name in (file.replace(".ipynb", ".html"), file) if (record.folder / name).exists()]
         if own:
             parts.append(tag("p", joined((tag("a", name, href=name) for name in own), " · ")))
-        parts += [_step(step, budget) for step in chapter.steps] or [muted("No step of it is recorded.")]
+        parts += [_step(step, budget) for step in chapter.steps] or [muted("No steps were recorded.")]
     return joined(parts)
 
 
@@ -300,7 +302,7 @@ def _commands(commands: Sequence[Command], budget: _Budget) -> Markup:
 def parameters(record: Record) -> Markup:
     """Return the parameters, which few readers want and which are many."""
     values = dict(sorted(record.parameters.items()))
-    return folded("As the notebooks had them", many(len(values), "parameter"), value_table(values), printed=True)
+    return folded("Values used by the notebooks", many(len(values), "parameter"), value_table(values), printed=True)
 
 
 # -- the record itself -------------------------------------------------------------------------------------------------
@@ -321,8 +323,8 @@ def evidence(record: Record, signature: str) -> Markup:
         deployed = [("", (named(where), name, code(version))) for (name, version), where in hosts.items()]
         parts += [tag("h3", "What was deployed"), table(("hosts", "what", "version"), deployed)]
     for title, noun, values in (
-        ("What ran it: Python and its packages", "version", record.versions),
-        ("Notebooks, as hashes of their sources", "notebook", record.notebooks),
+        ("Python and package versions", "version", record.versions),
+        ("Notebook source hashes", "notebook", record.notebooks),
         ("Host keys", "host", record.host_keys),
     ):
         if values:

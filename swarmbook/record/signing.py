@@ -73,12 +73,12 @@ def _ssh_keygen(*words: str, stdin: bytes = b"") -> bytes:
             ["ssh-keygen", *words], input=stdin, capture_output=True, timeout=60, start_new_session=True
         )
     except FileNotFoundError:
-        raise WorldError("ssh-keygen is not there", next="install OpenSSH's client") from None
+        raise WorldError("ssh-keygen is not installed", next="install the OpenSSH client") from None
     except (OSError, subprocess.SubprocessError) as error:
-        raise WorldError("ssh-keygen does not run", seen=type(error).__name__) from None
+        raise WorldError("ssh-keygen could not be run", seen=type(error).__name__) from None
     if done.returncode:
         said = (done.stderr or done.stdout).decode("utf-8", "replace").strip().splitlines()
-        raise WorldError("ssh-keygen refuses", seen=said[-1].rstrip() if said else f"exit code {done.returncode}")
+        raise WorldError("ssh-keygen failed", seen=said[-1].rstrip() if said else f"exit code {done.returncode}")
     return done.stdout
 
 
@@ -140,9 +140,9 @@ class Signing:
             self._path, self.source = Path(named).expanduser().absolute(), named
             if not self._path.is_file():
                 raise UsageError(
-                    "the key to sign with is not there",
+                    "the signing key was not found",
                     where=named,
-                    next="ssh-keygen -t ed25519 -f KEY, or name another: --signing-key KEY",
+                    next="create a key with ssh-keygen -t ed25519 -f KEY, or choose a different key with --signing-key KEY",
                 )
         elif literal := _KEY.match(from_git.removeprefix("key::")):
             self._public, self.source = literal[0], "git's user.signingkey, by the agent"
@@ -196,7 +196,7 @@ class Signing:
                 )
                 found = _KEY.match(text.strip())
                 if found is None:
-                    raise Unsigned(f"{beside} is no public SSH key")
+                    raise Unsigned(f"{beside} is not an SSH public key")
                 self._public = found[0]
             else:
                 self.own_key.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -242,9 +242,9 @@ class Signing:
             secret = self._private or (self._path.read_bytes() if self._path is not None else b"")
             key = load_ssh_private_key(secret, None)
         except (OSError, ValueError, TypeError, UnsupportedAlgorithm):  # TypeError: it has a passphrase
-            raise Unsigned(f"{self.source} is not at hand as a key file without a passphrase") from None
+            raise Unsigned(f"{self.source} is not available as a key file without a passphrase") from None
         if not isinstance(key, Ed25519PrivateKey):
-            raise Unsigned(f"{self.source} is no ed25519 key")
+            raise Unsigned(f"{self.source} is not an ed25519 key")
         return key.sign(message)
 
     def _remember(self) -> None:
@@ -313,7 +313,7 @@ def allowed_signers(root: Path, cluster: str, named: str | None = None) -> list[
     """
     if named:
         if not Path(named).expanduser().is_file():
-            raise UsageError("the allowed_signers file is not there", where=named)
+            raise UsageError("the allowed_signers file was not found", where=named)
         return [Path(named).expanduser()]
     found = [Path(text).expanduser() for text in [git_config(root, "gpg.ssh.allowedSignersFile")] if text]
     with contextlib.suppress(ValueError):  # no name of a cluster
@@ -351,14 +351,16 @@ def verify(
         WorldError: There is no ssh-keygen.
     """
     if shutil.which("ssh-keygen") is None:
-        raise WorldError("the signature cannot be checked: ssh-keygen is not there", next="install OpenSSH's client")
+        raise WorldError(
+            "the signature cannot be checked: ssh-keygen is not installed", next="install the OpenSSH client"
+        )
     sign = ("-n", NAMESPACE, "-s", str(signature))
     try:
         said = _ssh_keygen("-Y", "check-novalidate", *sign, stdin=message).decode("utf-8", "replace")
     except WorldError as error:
         raise BadSignature(error.seen or error.what) from None
     if _armoured(raw := signature.read_bytes()) != raw:
-        raise BadSignature("it is not as ssh-keygen writes it")
+        raise BadSignature("it is not in the format that ssh-keygen writes")
     at = [f"-Overify-time={when.astimezone():%Y%m%d%H%M%S}"] if when else []  # local time, as git has it
     key = next(iter(re.findall(r"SHA256:[A-Za-z0-9+/]+", said)), "")
     elsewhere = ""

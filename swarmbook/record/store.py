@@ -118,13 +118,13 @@ def fetched(address: str) -> Iterator[Path]:
         try:
             fs, root = _open(address)
             if not fs.isdir(root):
-                raise FileNotFoundError("nothing is there")
+                raise FileNotFoundError("no files were found")
             fs.get(root, str(folder), recursive=True)
         except UsageError:
             raise
         except Exception as error:  # each kind of store has errors of its own
             raise UsageError(
-                "no run can be read from there", where=address, seen=words(error), next="name a run's folder, or that of a cluster's runs"
+                "no run can be read from this address", where=address, seen=words(error), next="use the address of a run directory, or of a cluster's runs directory"
             ) from error  # fmt: skip
         yield folder
 

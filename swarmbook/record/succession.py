@@ -56,8 +56,8 @@ class Succession:
 
     def to_text(self) -> str:
         """Render the report for people."""
-        head = {0: "all of them unchanged, and none missing", UNVOUCHED: "all fit; nothing vouches for some"}
-        lines = [f"{self.folder}: {many(len(self.reports), 'run')}: {head.get(self.exit_code, 'not all fits')}"]
+        head = {0: "all of them unchanged, and none missing", UNVOUCHED: "all intact, but some are not trusted"}
+        lines = [f"{self.folder}: {many(len(self.reports), 'run')}: {head.get(self.exit_code, 'verification failed')}"]
         for report in self.reports:
             state = f"{report.status}, {report.signature}" if report.exit_code == 0 else report.finding
             lines.append(f"  {'✔' if report.exit_code == 0 else '✘'} {Path(report.folder).name}  {state}")
@@ -82,7 +82,7 @@ def audit_all(folder: Path, root: Path, named: str | None = None, *, cluster: st
     runs = runs_in(folder)
     if not runs:
         raise UsageError(
-            "neither a run's folder nor a cluster's folder of runs",
+            "this is not a run directory or a cluster's runs directory",
             where=str(folder),
             wanted="runs/CLUSTER/RUN, or runs/CLUSTER",
             next="ls runs",
@@ -96,7 +96,7 @@ def audit_all(folder: Path, root: Path, named: str | None = None, *, cluster: st
             finding = f"{report.finding}; lines were added to it since {Path(heirs[0].folder).name} began"
             reports[at] = replace(report, finding=finding)
         elif report.code == Code.RECORD_UNFINISHED and heirs:
-            note = f"it was killed, and {Path(heirs[0].folder).name}, which is believed, holds its head"
+            note = f"it was killed, and {Path(heirs[0].folder).name}, which is trusted, recorded its last hash"
             reports[at] = replace(report, exit_code=0, status="killed", signature="none", notes=(*report.notes, note))
     found = [*_out_of_place(list(chains), chains), *_one_key(reports)]
     policy = policy_for(runs[0], root, signers=named, cluster=cluster)
@@ -137,8 +137,8 @@ def _out_of_place(names: list[str], chains: Mapping[str, Chain | None]) -> list[
             continue
         named = (names_run_before(chain) or {}).get("run")
         if named != before and not (named is not None and named not in chains):  # a missing one its own report names
-            said = f"{name} says that {named or 'none'} was before it, and {before or 'none'} lies there"
-            found.append((f"{said}: a run was added, or took another's place", Code.RUN_BEFORE_DIFFERS))
+            said = f"{name} records {named or 'none'} as the previous run, but {before or 'none'} was found"
+            found.append((f"{said}: a run was added or replaced", Code.RUN_BEFORE_DIFFERS))
     return found
 
 

@@ -66,7 +66,7 @@ def require_believed_run(folder: Path, root: Path, numbers: Iterable[str], clust
             raise _refused("the run", folder, report.finding, Code(report.code), f"swarmbook audit {typed(folder)}")
         why = report.finding
     else:
-        why = "it was killed before it was signed, and this computer did not see it begin"
+        why = "it was killed before it was signed, and it was not started on this computer"
     if cluster is None or _takes_away(numbers):
         raise _refused("the run", folder, why, Code.RECORD_NOT_VOUCHED, _beside(f"--resume {folder}", cluster))
     return chain
@@ -101,12 +101,12 @@ def require_believed_plan(file: Path, plan: Plan, root: Path, *, given: bool, di
             verdict = verify(file.read_bytes(), signature, lists, cluster=plan.cluster)
         except BadSignature as error:
             raise _refused(
-                "the plan", signature, f"the signature does not fit the plan ({error})", Code.RECORD_CHANGED, _AGAIN
+                "the plan", signature, f"the signature does not match the plan ({error})", Code.RECORD_CHANGED, _AGAIN
             ) from None
         if verdict.who or digest:
             return
-        known = f", by {', '.join(map(str, lists))}" if lists else ": there is none"
-        why = f"signed by {verdict.key}, which is no allowed signer of cluster {plan.cluster}{known}"
+        known = f" in {', '.join(map(str, lists))}" if lists else ": there is no allowed signers file"
+        why = f"signed by {verdict.key}, which is not an allowed signer of cluster {plan.cluster}{known}"
         if lists:
             raise _refused("the plan", file, why, Code.RECORD_FOREIGN_KEY, _AGAIN)
     else:
@@ -153,7 +153,7 @@ def remember_signer(folder: Path, root: Path, cluster: str | None = None) -> Non
         list_ = Journal(root, policy.cluster).signers
     except ValueError as error:
         raise UsageError(
-            "the key would be remembered for no cluster",
+            "a cluster name is required to remember the key",
             where=str(folder),
             seen=str(error),
             next="swarmbook audit RUN --cluster NAME --remember",
@@ -167,15 +167,15 @@ def _takes_away(numbers: Iterable[str]) -> bool:
 
 def _beside(option: str, cluster: str | None) -> str:
     if cluster is not None:
-        return "what takes a cluster away is not resumed from such a run: swarmbook destroy PARAMS"
-    return f"name its parameters, which are then yours and not the record's: swarmbook run PARAMS {option}"
+        return "a destructive run cannot be resumed from an untrusted record; start a new run: swarmbook destroy PARAMS"
+    return f"pass your own parameter file as well: swarmbook run PARAMS {option}"
 
 
 def _refused(what: str, where: Path, why: str, code: Code, next: str) -> UsageError:
     return UsageError(
-        f"{what} is not believed",
+        f"{what} is not trusted",
         where=str(where),
-        wanted="a record or a plan that an allowed signer, this computer's own journal, or a digest vouches for",
+        wanted="a run or plan that was signed by an allowed signer, recorded on this computer, or approved by its digest",
         seen=why,
         next=next,
         code=code,

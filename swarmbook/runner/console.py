@@ -112,7 +112,7 @@ class Console:
         missed = sum(1 for step in chapter.steps if step.status == states.NOT_RUN)
         head = f"{self.bad} {chapter.number} {chapter.name}: {chapter.status}"
         if missed:
-            head += f"; {many(missed, 'step')} of it did not run"
+            head += f"; {many(missed, 'step')} did not run"
         self.line("", loud=True)
         self.line(head, loud=True)
         self.line(f"{error.get('ename', 'Error')}: {error.get('evalue') or '(no message)'}", loud=True)

@@ -221,7 +221,7 @@ class Execution:
             raise Interrupted(
                 f"interrupted by {self.stop.name or 'the caller'}",
                 where=str(self.path) if self.path else None,
-                next="the same command again; what was done is not done twice",
+                next="repeat the command; completed steps make no further changes",
             )
         return self.nb
 
@@ -325,7 +325,7 @@ class Execution:
         if verdict == FAILED:
             return (
                 "LostCell",
-                "the kernel waits and has not said how this cell ended: it was interrupted on the way, and the cell ran to its end, in part, or not at all",
+                "the kernel was interrupted and did not report a result for this cell; the cell may have run fully, partly or not at all",
             )
         if verdict == TIMEOUT:
             return "CellTimeout", f"the cell was interrupted at its time limit of {self.limit:g} s"
@@ -353,7 +353,7 @@ class Execution:
             first = next((o for o in cell.outputs if o.output_type == "error"), None)
             if first is None or (first.ename == "SystemExit" and first.evalue in ("", "0")):
                 # papermill takes exit(0) for success, though the cells behind it did not run.
-                cell.outputs.insert(0, _error(error.ename, f"the cell left the notebook: {error.evalue}"))
+                cell.outputs.insert(0, _error(error.ename, f"the cell exited the notebook: {error.evalue}"))
             return FAILED
         except DeadKernelError:
             if self.stop.requested:  # a whole process group or unit was signalled

@@ -150,11 +150,11 @@ class Fork:
         until = time.monotonic() + _BORN_S
         while not self.pid:
             if time.monotonic() > until:
-                raise OSError(f"no kernel was forked within {_BORN_S:g} s: {self._server.last_words() or 'no word'}")
+                raise OSError(f"no kernel was forked within {_BORN_S:g} s: {self._server.last_words() or 'no output'}")
             there = self._server.hear()
             self.pid = self._server.pid_of(self._order) or 0
             if not there and not self.pid:
-                raise OSError(f"the process that forks kernels has ended: {self._server.last_words() or 'no word'}")
+                raise OSError(f"the kernel fork server has exited: {self._server.last_words() or 'no output'}")
             await asyncio.sleep(_SOON_S)
 
     def poll(self) -> int | None:

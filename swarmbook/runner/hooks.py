@@ -70,7 +70,7 @@ def _hook(name: str, value: str, home: Path) -> Hook:
         secret = resolve(name, value, home)
         if not secret.reveal().startswith(_URL):
             raise UsageError(
-                f"{name} leads to no URL", where=rest, wanted="https://HOST/...", next="write the webhook's URL there",
+                f"{name} does not refer to a valid URL", where=rest, wanted="https://HOST/...", next="store the webhook's URL in that file or variable",
                 code=Code.PARAMETERS_WRONG,
             )  # fmt: skip
         return Hook(name, url=secret.reveal())
@@ -189,16 +189,14 @@ def _start(program: Path, report: Mapping[str, Any], folder: str, patience_s: fl
     try:
         _, said = child.communicate(json.dumps(report, indent=1).encode(), timeout=patience_s)
     except subprocess.TimeoutExpired:
-        return f"{program} has not ended within {patience_s:g} s (wait_timeout), and was stopped"
+        return f"{program} did not finish within {patience_s:g} s (wait_timeout) and was stopped"
     finally:
         if child.poll() is None:
             with suppress(ProcessLookupError):
                 os.killpg(child.pid, signal.SIGKILL)
             child.communicate()
     last = (said.decode(errors="replace").strip().splitlines() or [""])[-1][:300]
-    return (
-        f"{program} ended with exit code {child.returncode}" + (f": {last}" if last else "") if child.returncode else ""
-    )
+    return f"{program} exited with code {child.returncode}" + (f": {last}" if last else "") if child.returncode else ""
 
 
 def _send(hook: Hook, report: Mapping[str, Any], patience_s: float) -> str:
@@ -216,5 +214,5 @@ def _send(hook: Hook, report: Mapping[str, Any], patience_s: float) -> str:
             return not isinstance(error, (requests.ConnectionError, requests.Timeout)), type(error).__name__
         return answer.status_code < 500 and answer.status_code != 429, f"HTTP {answer.status_code}"
 
-    seen = wait_for("the webhook takes the summary", attempt, timeout_s=patience_s, slowest_s=5.0)
-    return "" if seen.startswith("HTTP 2") else f"the webhook answers {seen}"
+    seen = wait_for("the webhook accepts the summary", attempt, timeout_s=patience_s, slowest_s=5.0)
+    return "" if seen.startswith("HTTP 2") else f"the webhook returned {seen}"

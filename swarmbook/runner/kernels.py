@@ -164,7 +164,7 @@ class Kernel:
         """Say in words how the process ended."""
         code = await self.km.provisioner.poll() if self.km.provisioner else None
         if code is None:
-            return "it runs no more"
+            return "the process has exited"
         if code < 0:
             with contextlib.suppress(ValueError):
                 return f"killed by {signal.Signals(-code).name}"
@@ -331,7 +331,7 @@ class KernelPool:
                     return self._folder
             raise WorldError(
                 "no temporary folder for the kernels' sockets",
-                wanted=f"a writable folder with a path of at most {_LONGEST_FOLDER} bytes and room in it",
+                wanted=f"a writable directory with free space and a path of at most {_LONGEST_FOLDER} bytes",
                 seen=tempfile.gettempdir(),
                 next="export TMPDIR=/tmp",
             )

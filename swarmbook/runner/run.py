@@ -272,7 +272,7 @@ def _execute(
     except PapermillExecutionError as failure:
         error = {"ename": str(failure.ename), "evalue": str(failure.evalue), **steps.code}
         if not steps.code and (hiding := shadows()):  # a fault of no one's that we know
-            error["evalue"] += f"; in the place of modules of Python's own stand: {', '.join(hiding)}"
+            error["evalue"] += f"; these files shadow standard library modules: {', '.join(hiding)}"
         status, exit_code = states.FAILED, exit_code_for(error["ename"])
     except Interrupted as failure:
         error = {"ename": "Interrupted", "evalue": mask(str(failure)), "code": failure.code.value}

@@ -732,7 +732,7 @@ def test_a_node_is_added_and_only_that(lab: Lab) -> None:
     planned = lab.book("plan", "--out", "four.json", nodes=FOUR).expect(0, "machine created", "assumed").out
     assert not re.search(r"\bsw[123]\b.*(created|installed|joined|merged)", planned), planned
     # Held to the plan: what it does on the new node is what was planned, and nothing on the others.
-    lab.swarmbook("run", "--plan", "four.json").expect(0, "held to the plan sha256:")
+    lab.swarmbook("run", "--plan", "four.json").expect(0, "applying the plan sha256:")
     assert containers(lab, NODES) == before
     assert (lab.folder / "known_hosts").read_text().startswith(known)
     changed = {}
@@ -766,7 +766,7 @@ def test_a_node_that_is_gone_stops_nothing(lab: Lab) -> None:
     lab.docker.api.kill(lab.machine("sw4").container)
     until(lambda: wsrep(lab, "sw1")["cluster_size"] == "3", why="the others do not notice")
     done = lab.book("run", "--from", "03", "--without", "sw4", nodes=FOUR)
-    done.expect(0, "WITHOUT sw4: what runs there, its data and its place in the swarm stay as they are")
+    done.expect(0, "WITHOUT sw4: services, data and swarm membership there are left unchanged")
     assert availability(lab, "sw4") == "drain", "or the swarm would wait for it in the middle of an update"
     lab.book("verify", "--without", "sw4", "--quiet", nodes=FOUR).expect(0)
     lab.machine("sw4").start()
@@ -803,10 +803,10 @@ def test_cancel_wants_the_word(lab: Lab) -> None:
         done.expect(
             2,
             "ConfirmationMissing",
-            "nothing was touched",
+            "nothing was changed",
             word,
             "--yes",
-            "This will be removed, for good:",
+            "will be permanently removed:",
             "swarmbook explain not-confirmed",
         )
     assert lab.leftovers() == before
@@ -824,7 +824,7 @@ def test_cancel_leaves_nothing(lab: Lab) -> None:
         attached = subprocess.run(["losetup", "-a"], capture_output=True, text=True, check=True).stdout
         assert all(inode in attached for inode in inodes), attached
     assert len(lab.leftovers()) == 2 * len(nodes) + 1
-    lab.book("cancel", "--yes", nodes=nodes).expect(0, "This will be removed, for good:", *nodes)
+    lab.book("cancel", "--yes", nodes=nodes).expect(0, "will be permanently removed:", *nodes)
     assert lab.leftovers() == []
     assert not lab.folder.exists()
     assert not lab.kernels()

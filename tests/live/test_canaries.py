@@ -180,7 +180,7 @@ def test_logs_refuses_what_it_could_not_mask(lab: Lab) -> None:
     folders: list[Any] = list((lab.home / "logs").rglob("*"))
     lab.swarmbook("logs", lab.file()).refused(
         2,
-        "the secret consul_management_token is not there",
+        "the secret consul_management_token was not found",
         "export CANARY_TOKEN=",
         "swarmbook explain secret-not-there",
     )

@@ -313,7 +313,7 @@ def test_the_writer_hands_over_under_load(lab: Lab, load: Callable[[], Load]) ->
     assert not running.overlap, "the writer before is fenced first"
     running.proven()
     assert writer(lab) == after
-    lab.book("switch-writer", after).expect(0, "is the writer already")
+    lab.book("switch-writer", after).expect(0, "is already the writer")
 
 
 @pytest.mark.long

@@ -31,7 +31,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     lab = make_lab(["h1", "h2"])
     lab.params = {**shipped, **lab.params, "hosts": hosts, "swarm_managers": 1, "wait_timeout": 120}
     lab.swarmbook("lab-hosts", lab.file()).expect(0, "h1 at deploy@127.0.0.1", "h2 at deploy@127.0.0.1")
-    lab.swarmbook("lab-hosts", lab.file()).expect(0, "they exist already")
+    lab.swarmbook("lab-hosts", lab.file()).expect(0, "already exist")
     return lab
 
 
@@ -197,15 +197,15 @@ def test_the_whole_book(lab: Lab) -> None:
     lab.book("run").expect(0)
     assert sum(chapter["changes"] for chapter in lab.summary()["chapters"]) == 0
     exports = lab.swarmbook("env", "h1").expect(
-        0, "DOCKER_HOST=unix:///", "# first, in a terminal of its own: swarmbook tunnel h1"
+        0, "DOCKER_HOST=unix:///", "# first, in a separate terminal: swarmbook tunnel h1"
     )
     tunnel = Running([*program("swarmbook"), "tunnel", "h1"], lab.env, lab.home, lab.home / "tunnel.txt")
     try:
-        tunnel.until(lambda: "Ctrl-C ends it" in tunnel.said)
+        tunnel.until(lambda: "Press Ctrl-C to stop" in tunnel.said)
         listed = lab.call(["sh", "-c", f"{exports.out}\ndocker node ls --format '{{{{.Hostname}}}}'"]).expect(0)
         assert sorted(listed.out.split()) == ["h1", "h2"]
     finally:
-        tunnel.send(signal.SIGINT).expect(0, "ended")
+        tunnel.send(signal.SIGINT).expect(0, "stopped")
     lab.book("status").expect(0, "Synced, Primary")
 
 

@@ -112,7 +112,7 @@ def test_disk_with_foreign_data(lab: Lab) -> None:
     )
     lab.book("run", "--only", "02", wipe_disks=["n1"]).refused(3, "the second disk of n2", "dos")
     done = lab.book("run", "--only", "02", wipe_disks=["n2"]).expect(
-        2, "ConfirmationMissing", "This will be removed, for good:", f"n2: {DISK} wiped (dos)"
+        2, "ConfirmationMissing", "will be permanently removed:", f"n2: {DISK} wiped (dos)"
     )
     assert "n1" not in done.said, done
     assert n2.sh(f"blkid -p -o value -s PTTYPE $(readlink -f {DISK})") == "dos", "no one said yes"
@@ -356,7 +356,7 @@ def test_killed_while_a_member_joins(lab: Lab) -> None:
     founded = galera_volume(lab, "n1", marks)
     assert "bootstrap.used" in founded.split() and "bootstrap" not in founded.split()
     killed_run = lab.runs[-1]
-    lab.swarmbook("audit", str(killed_run)).expect(1, "the run ended without an end: killed")
+    lab.swarmbook("audit", str(killed_run)).expect(1, "the run is unfinished")
     lab.swarmbook("run", "--resume", str(killed_run)).expect(
         0, "How to reach it:", f"resuming {killed_run.name} (running)"
     )
@@ -589,7 +589,7 @@ def test_an_engine_that_was_stopped_is_started_by_an_approved_plan(lab: Lab) -> 
 def test_destroy_leaves_the_machines_and_nothing_else(lab: Lab) -> None:
     at(lab, "08")
     ids = [lab.machine(node).inspect()["Id"] for node in NODES]
-    lab.book("destroy", "--yes").expect(0, "This will be removed, for good:", "galera-data", "consul_server")
+    lab.book("destroy", "--yes").expect(0, "will be permanently removed:", "galera-data", "consul_server")
     assert [lab.machine(node).inspect()["Id"] for node in NODES] == ids
     for node in NODES:
         machine = lab.machine(node)
@@ -650,7 +650,7 @@ def test_rebuild_by_an_approved_plan(lab: Lab) -> None:
     lab.book("plan", "--for", "rebuild", "--out", "rebuild.json").expect(0, "assumed")
     digest = hashlib.sha256((lab.home / "rebuild.json").read_bytes()).hexdigest()
     lab.book("rebuild", "--approve", "0" * 64).refused(
-        2, "the approval is for another plan; nothing was touched", digest, "swarmbook explain approved-another-plan"
+        2, "nothing was changed", digest, "swarmbook explain approved-another-plan"
     )
     lab.book("rebuild", "--approve", digest).expect(0, "How to reach it:")
     assert [chapter["number"] for chapter in lab.summary()["chapters"]] == ["90", "03", "04", "05", "06", "07", "08"]

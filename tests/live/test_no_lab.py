@@ -110,7 +110,7 @@ def test_a_secret_reference_that_leads_nowhere(lab: Any) -> None:
 def test_a_secret_that_may_not_be_one(lab: Any, value: str) -> None:
     done = lab.swarmbook("run", lab.file(mariadb_password="env:MY_PW"), env={"MY_PW": value})
     done.refused(
-        2, "mariadb_password", "environment variable MY_PW", "nothing was touched", "swarmbook explain secret-unfit"
+        2, "mariadb_password", "environment variable MY_PW", "nothing was changed", "swarmbook explain secret-unfit"
     )
     assert value not in done.said or value == "galera", "it is in the address of a page, too"
     lab.swarmbook("plan", lab.file(mariadb_password="env:MY_PW"), env={"MY_PW": secrets.token_urlsafe(18)}).expect(0)
@@ -145,9 +145,9 @@ def test_init_scripts_that_would_not_be_loaded(lab: Any) -> None:
 
 
 def test_a_plan_that_nothing_vouches_for(lab: Any) -> None:
-    lab.swarmbook("plan", lab.file(), "--out", "sent.json").expect(0, "no key to sign with yet")
+    lab.swarmbook("plan", lab.file(), "--out", "sent.json").expect(0, "no signing key yet")
     lab.swarmbook("run", "--plan", "sent.json").refused(
-        2, "the plan is not believed", "unsigned", "--approve sha256:", "swarmbook explain record-not-believed"
+        2, "the plan is not trusted", "unsigned", "--approve sha256:", "swarmbook explain record-not-believed"
     )
     assert untouched(lab)
 
@@ -175,9 +175,9 @@ def test_what_costs_is_not_ordered_unasked(lab: Any) -> None:
     file, runs = lab.file(lab_hourly_cost=0.1), len(lab.runs)
     lab.swarmbook("plan", file).expect(0, "machine created, 0.100 an hour", "asks for ORDER", "3 machines", "0.300")
     lab.swarmbook("run", file).expect(
-        2, "ConfirmationMissing", "costs money", "3 machines, 0.300 an hour", "ORDER", "--approve"
+        2, "ConfirmationMissing", "charged to your account", "3 machines, 0.300 an hour", "ORDER", "--approve"
     )
-    lab.swarmbook("run", file, "--approve", "0" * 64).refused(2, "for another plan")
+    lab.swarmbook("run", file, "--approve", "0" * 64).refused(2, "swarmbook explain approved-another-plan")
     assert not lab.leftovers() and not lab.folder.exists() and len(lab.runs) == runs
 
 

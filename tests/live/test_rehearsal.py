@@ -44,21 +44,21 @@ def test_the_committed_parameters_are_those_that_rehearse_writes(lab: Lab) -> No
     assert (lab.home / "params" / "softlayer.rehearsal.yaml").read_text() == (
         ROOT / "params" / "rehearsal.yaml"
     ).read_text()
-    lab.swarmbook("rehearse", "params/lab.yaml").refused(2, "only rented machines can be rehearsed", "provider: lab")
-    lab.swarmbook("rehearse", "params/softlayer.yaml", "--out", "params/lab.yaml").refused(3, "no rehearsal wrote it")
+    lab.swarmbook("rehearse", "params/lab.yaml").refused(2, "provider: softlayer", "provider: lab")
+    lab.swarmbook("rehearse", "params/softlayer.yaml", "--out", "params/lab.yaml").refused(3, "is not a rehearsal file")
     lab.swarmbook("rehearse").expect(2, "nothing to rehearse")
 
 
 def test_a_price_and_no_order(lab: Lab) -> None:
     done = lab.book("plan", "--only", "01").expect(0, "REHEARSAL: instance ordered", "asks for ORDER", "an hour")
     assert "new   2 machines" in done.out, done
-    lab.book("run").expect(2, "This will be ordered", "ORDER")
+    lab.book("run").expect(2, "will be ordered", "ORDER")
     assert not lab.leftovers()
 
 
 def test_what_the_service_refuses_is_told_in_its_words(lab: Lab) -> None:
     lab.swarmbook("rehearse", "--up", "3", "--fault", "quota,on=Virtual_Guest::createObject").expect(
-        0, "3 s at least", "injected faults: quota on Virtual_Guest::createObject, always"
+        0, "at least 3 s", "injected faults: quota on Virtual_Guest::createObject, always"
     )
     lab.book("run", "--only", "01", "--yes").refused(
         3,

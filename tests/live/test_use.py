@@ -85,7 +85,7 @@ def test_ctrl_c_ends_it_well(lab: Lab) -> None:
     works(lab, running)
     lab.book("use").refused(3, "at work on cluster", "one application at a time")
     done = running.send(signal.SIGINT).expect(
-        0, "commits acknowledged", "longest time without a commit", "stale reads", "each once", "The journals: use/"
+        0, "commits acknowledged", "longest time without a commit", "stale reads", "each once", "Journals: use/"
     )
     assert "FAILED" not in done.out
     assert len(tables(lab)) == 2, "it was asked to leave them"

@@ -253,7 +253,7 @@ def test_the_ledger_is_believed(tmp_path: Path) -> None:
         "7 changes",
         "sw1, sw2",
         "a thing made",
-        "Its ledger does not hold together: line 1",
+        "The ledger failed verification: line 1",
     ):
         assert words in page, words
 

@@ -115,7 +115,7 @@ def test_the_first_failure_ends_the_run(
     assert (report.exit_code, report.status) == (UNVOUCHED, status)
     said = stream.getvalue()
     error = result.chapters[0].error
-    assert error is not None and error["evalue"] in said and "1 step of it did not run" in said
+    assert error is not None and error["evalue"] in said and "1 step did not run" in said
     assert str(tmp_path / "run" / "01_bad.ipynb") in said and "not run" in said.splitlines()[-4]
     if code == 1:
         assert "CheckFailed: two of three\n  next:   look" in said

@@ -107,7 +107,7 @@ def test_killed(book: Any, tmp_path: Path, until: Any, gone: Any, summary: Any) 
         ("run", "", ""), ("chapter", "", "running"), ("step", "Before", "running"), ("step", "Before", "completed"), ("step", "Long", "running"),
     ]  # fmt: skip
     report = audit(tmp_path / "run", tmp_path)
-    assert report.exit_code == 1 and "the run ended without an end: killed" in report.finding
+    assert report.exit_code == 1 and "the run is unfinished" in report.finding
     until(lambda: gone(pid))  # ipykernel looks once a second whether its parent is still there
     for left in temp.rglob("k.json"):
         assert left.stat().st_mode & 0o077 == 0

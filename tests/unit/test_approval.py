@@ -51,10 +51,10 @@ def test_typed(terminal: Callable[..., None], capsys: pytest.CaptureFixture[str]
     assert (wipe.word, wipe.what) == ("DESTROY", ("sw2: /dev/x wiped (ext4)",))
     said = capsys.readouterr().out
     for words in (
-        "This will be ordered, and costs money",
+        "will be ordered and charged",
         "sw1: machine created",
         "1 machine, 0.250 an hour",
-        "This will be removed, for good:",
+        "will be permanently removed:",
         "sw2: /dev/x wiped (ext4)",
     ):
         assert words in said
@@ -134,9 +134,9 @@ def test_plan_shows_checks_and_writes(book: Path, home: Path) -> None:
 
 def test_run_without_a_yes_touches_nothing(book: Path, home: Path) -> None:
     code, said = cli("run", str(book))
-    assert code == 2 and "sw1: machine created, 0.500 an hour" in said and "not confirmed; nothing was touched" in said
+    assert code == 2 and "sw1: machine created, 0.500 an hour" in said and "swarmbook explain not-confirmed" in said
     code, said = cli("run", str(book), "--approve", "0" * 64)
-    assert code == 2 and "for another plan" in said
+    assert code == 2 and "swarmbook explain approved-another-plan" in said
     assert not (home / "clusters").exists() and not (home / "runs").exists()
 
 
@@ -149,17 +149,17 @@ def test_a_plan_that_does_not_fit_what_is_there(book: Path, home: Path) -> None:
         code, said = cli("run", *arguments, "--plan", str(file), *(("--approve", digest) if believed else ()))
         assert code == 2 and all(word in said for word in words), said
 
-    refused("the plan is not believed", "unsigned", "--approve sha256:")
+    refused("swarmbook explain record-not-believed", "unsigned", "--approve sha256:")
     refused("not confirmed", arguments=(str(book),))
     other = home / "other.yaml"
     other.write_text(book.read_text().replace("0.5", "0.6"))
-    refused("not those of the plan", "lab_hourly_cost: 0.5 then, 0.6 now", arguments=(str(other),))
+    refused("differ from those of the plan", "lab_hourly_cost: 0.5 then, 0.6 now", arguments=(str(other),))
     other.write_text(book.read_text().replace("cluster: lab", "cluster: shop"))
-    refused("the plan is another cluster's", arguments=(str(other),))
-    refused("determine themselves what runs", arguments=("--only", "03"))
+    refused("the plan belongs to a different cluster", arguments=(str(other),))
+    refused("cannot be combined", arguments=("--only", "03"))
     params = Params(cluster="lab", nodes=["sw1"], swarm_managers=1).model_dump(exclude={"confirm"})
     Plan("lab", params, {"02": notebook_hash(home, "02")}, (), (), "0.0.1").save(file)
-    refused("made by another swarmbook", "0.0.1", __version__, believed=True)
+    refused("a different version of swarmbook", "0.0.1", __version__, believed=True)
     Plan("lab", params, {"02": "another"}, (), (), __version__).save(file)
     refused("02 was changed since the plan was made", believed=True)
     Plan("lab", {**params, "swarm_managers": 2}, {}, (), (), __version__).save(file)

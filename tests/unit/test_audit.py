@@ -70,7 +70,7 @@ def test_unsigned_and_failed_runs_fit_too(cluster: Cluster, recorded: Recorded, 
     report = audit(recorded(cluster, status=status), home)
     assert (report.exit_code, report.status, report.signature) == (4, status, "unsigned"), "fits, and is not verified"
     (home / "signers").touch()
-    misfit(home / "runs/lab/one", "unsigned, where", signers=str(home / "signers"))
+    misfit(home / "runs/lab/one", "unsigned, but", signers=str(home / "signers"))
 
 
 @settings(max_examples=40)
@@ -117,7 +117,7 @@ def test_a_ledger_written_anew(run: Path) -> None:
     Ledger(run).extend(
         (e.pop("event"), {k: v for k, v in e.items() if k not in ("seq", "prev", "time")}) for e in events
     )
-    misfit(run, FILE, "written again")
+    misfit(run, FILE, "rewritten")
 
 
 def test_an_edited_line_is_named(run: Path) -> None:
@@ -162,7 +162,7 @@ def test_a_manifest_of_another_run(unsigned: Path) -> None:
         ("ledger", {**sealed["ledger"], "lines": 1}),
     ):
         (unsigned / "manifest.json").write_bytes(canonical({**sealed, name: value}))
-        misfit(unsigned, f"manifest.json: its {name} is not that of the ledger")
+        misfit(unsigned, f"manifest.json: its {name} does not match the ledger")
     for odd in ({**sealed, "more": 1}, {**sealed, "files": [{}]}, {**sealed, "run": None}, {**sealed, "ledger": 1}):
         (unsigned / "manifest.json").write_bytes(canonical(odd))
         misfit(unsigned, "manifest.json was changed")
@@ -180,7 +180,7 @@ def _sign(run: Path, key: Path) -> None:
 def test_anybodys_signature_on_an_unsigned_manifest(unsigned: Path, home: Path) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / "foreign")], check=True)
     _sign(unsigned, home / "foreign")
-    misfit(unsigned, "a foreign signature", "where the manifest says unsigned")
+    misfit(unsigned, "unexpected signature", "where the manifest says unsigned")
 
 
 def test_a_public_key_that_did_not_sign(run: Path, home: Path) -> None:
@@ -211,13 +211,13 @@ def test_signatures(run: Path, home: Path) -> None:
         )
 
     sign()
-    misfit(run, "a foreign signature", "where the manifest says SHA256:")
+    misfit(run, "untrusted signature", "where the manifest says SHA256:")
     manifest = json.loads((run / "manifest.json").read_bytes())
     forged = Signing(Cluster("lab", home), str(home / "foreign"))
     (run / "signer.pub").write_text(forged.public() + "\n")
     (run / "manifest.json").write_bytes(make(run, "lab", forged.fingerprint()))  # all is forged, and fits
     sign()
-    misfit(run, "a foreign signature", "is not among the allowed signers of")
+    misfit(run, "untrusted signature", "is not among the allowed signers of")
     for name in LISTS:
         (home / name).unlink()
     assert "not checked against any" in audit(run, home).signature
@@ -237,7 +237,7 @@ def test_signers_named_by_the_environment_and_by_git(run: Path, home: Path, monk
     monkeypatch.setenv("SWARMBOOK_ALLOWED_SIGNERS", str(home / "other"))
     misfit(run, f"not among the allowed signers of {home}/other")
     (home / "other").write_text(line.replace("namespaces=", 'valid-before="20200101",namespaces='))
-    misfit(run, "a foreign signature")  # it was no longer allowed when the run was signed
+    misfit(run, "untrusted signature")  # it was no longer allowed when the run was signed
     (home / "other").write_text(line.replace("namespaces=", 'valid-after="20200101",namespaces='))
     assert "by swarmbook@lab" in audit(run, home).signature
 
@@ -247,13 +247,13 @@ def test_a_stripped_signature_is_unsigned_at_best(run: Path, home: Path) -> None
     for name in ("manifest.json.sig", "signer.pub"):
         (run / name).unlink()
     (run / "manifest.json").write_bytes(make(run, "lab", None))
-    misfit(run, "unsigned, where a signature")
-    misfit(run, "unsigned, where a signature", signers=str(signers))
+    misfit(run, "unsigned, but a signature")
+    misfit(run, "unsigned, but a signature", signers=str(signers))
     (run / "manifest.intoto.jsonl").unlink()
     for name in LISTS:
         (home / name).unlink()
-    misfit(run, "unsigned, and there is no list", code=4)
-    with pytest.raises(UsageError, match="allowed_signers file is not there"):
+    misfit(run, "unsigned, and there is no allowed signers file", code=4)
+    with pytest.raises(UsageError, match="allowed_signers file was not found"):
         audit(run, home, str(home / "none"))
 
 
@@ -262,7 +262,7 @@ def test_without_ssh_keygen(run: Path, unsigned: Path, home: Path, monkeypatch: 
     for name in LISTS:
         (home / name).unlink()
     assert audit(unsigned, home).exit_code == 4
-    misfit(run, "all else fits", "ssh-keygen", code=3)
+    misfit(run, "all other checks passed", "ssh-keygen", code=3)
     (run / NOTEBOOK).write_text("{}")
     misfit(run, f"{NOTEBOOK} was changed")
 
@@ -282,7 +282,7 @@ def retell(folder: Path, change: Callable[[dict[str, Any]], None], name: str) ->
             lambda d: d["metadata"]["papermill"].update(status="failed"),
             "02_post_provision.ipynb is failed, the ledger says completed",
         ),
-        (NOTEBOOK, lambda d: d.clear(), "not what swarmbook writes"),
+        (NOTEBOOK, lambda d: d.clear(), "not in the format that swarmbook writes"),
         ("summary.json", lambda d: d.update(exit_code=1), "summary.json: exit_code 1, the ledger says 0"),
         ("summary.json", lambda d: d["chapters"][1].update(status="failed"), "05 verify_swarm is failed"),
         ("summary.json", lambda d: d["chapters"].pop(), "05 is missing"),
@@ -295,20 +295,18 @@ def test_one_story(unsigned: Path, name: str, change: Callable[[dict[str, Any]],
 
 def test_killed(unsigned: Path) -> None:
     (unsigned / "manifest.json").unlink()
-    misfit(unsigned, "manifest.json is missing, though the ledger comes to its end")
+    misfit(unsigned, "manifest.json is missing although the ledger is complete")
     whole = (unsigned / FILE).read_bytes()
     lines = whole.splitlines(keepends=True)
     (unsigned / FILE).write_bytes(b"".join(lines[:7]))
-    misfit(unsigned, "not the one that this computer recorded")
+    misfit(unsigned, "differs from what this computer recorded")
     shutil.rmtree(unsigned.parents[2] / "clusters/.records")
-    misfit(unsigned, "ended without an end: killed", "7 events fit")
+    misfit(unsigned, "the run is unfinished", "7 events fit")
     (unsigned / FILE).write_bytes(b"".join(lines[:7]) + lines[7][:30])
     assert "line 8 is torn" in misfit(unsigned, "killed", "7 events fit").notes[0]
     (unsigned / ".02_post_provision.ipynb.k3j2").write_text("{")
     notes = misfit(unsigned, "killed", "7 events fit").notes
-    assert len(notes) == 2 and notes[0].startswith(
-        ".02_post_provision.ipynb.k3j2: as a save leaves it that is cut short"
-    )
+    assert len(notes) == 2 and notes[0].startswith(".02_post_provision.ipynb.k3j2: left over from an interrupted save")
     (unsigned / FILE).write_bytes(whole.replace(b'"sw2"', b'"sw3"'))
     misfit(unsigned, FILE, "was changed")
 
@@ -351,7 +349,10 @@ def test_the_command(run: Path, home: Path) -> None:
     assert said["ok"] is True and said["events"] > 10
     (run / "zz").touch()
     done = cli.invoke(main, ["audit", str(run)])
-    assert (done.exit_code, done.output) == (1, f"{run}: does not fit: zz was added: the manifest does not name it\n")
+    assert (done.exit_code, done.output) == (
+        1,
+        f"{run}: failed verification: zz was added: it is not listed in the manifest\n",
+    )
     assert json.loads(cli.invoke(main, ["audit", str(run), "--json"]).output)["finding"].startswith("zz was added")
     assert cli.invoke(main, ["audit", str(home)]).exit_code == 2
     assert cli.invoke(main, ["audit", str(run), "--allowed-signers", "none"]).exit_code == 2
@@ -363,5 +364,5 @@ def test_a_report_of_a_sealed_run_tells_its_signature(run: Path, tmp_path: Path)
     assert "by swarmbook@lab, SHA256:" in out.read_text()
     (run / NOTEBOOK).write_text("{}")
     assert CliRunner().invoke(main, ["report", str(run), "--out", str(out)]).exit_code == 0
-    assert f"does not fit: {NOTEBOOK} was changed" in out.read_text()
+    assert f"failed verification: {NOTEBOOK} was changed" in out.read_text()
     assert CliRunner().invoke(main, ["report", str(run)]).exit_code == 2, "a sealed folder stays as it is"

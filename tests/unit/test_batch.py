@@ -52,7 +52,7 @@ def cli(*arguments: str) -> tuple[int, str]:
 def test_nothing_runs_where_a_file_is_wrong(home: Path, started: list[dict[str, Any]]) -> None:
     (home / "twin.yaml").write_text("cluster: shop\n")
     code, said = cli("shop.yaml", "free.yaml", "twin.yaml")
-    assert code == 2 and "two files are of cluster shop" in said and "shop.yaml, twin.yaml" in said
+    assert code == 2 and "two files name the cluster shop" in said and "shop.yaml, twin.yaml" in said
     (home / "odd.yaml").write_text("cluster: odd\nclutser: x\n")
     code, said = cli("shop.yaml", "odd.yaml", "none.yaml")
     assert (
@@ -81,7 +81,7 @@ def test_one_approval_each(started: list[dict[str, Any]]) -> None:
     digest = said.partition("digest ")[2].split()[0]
     code, said = cli("shop.yaml", "blog.yaml", "--approve", digest)
     assert code == 2 and [job["cluster"] for job in started] == ["shop"]
-    assert "blog" in said and "NOT" not in said.partition("blog")[0] and "its plan among those" in said
+    assert "blog" in said and "NOT" not in said.partition("blog")[0] and "an approval of this cluster's plan" in said
 
 
 def test_values_and_yes_go_to_all(started: list[dict[str, Any]]) -> None:

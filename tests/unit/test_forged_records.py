@@ -150,7 +150,7 @@ def test_a_genuine_copy_is_accepted(runs: Path, home: Path, tmp_path_factory: py
     status, said = cli("audit", copy, "--run", THIRD, *options)
     assert status == 0 and f"{SECOND}, which is not here to be compared" in said, said
     assert cli("audit", copy, "--run", THIRD, "--cluster", "lab")[0] == 0
-    refused(Code.RECORD_NOT_VOUCHED, "nothing vouches", of=copy, exit_code=4, options=("--run", THIRD))
+    refused(Code.RECORD_NOT_VOUCHED, "not trusted", of=copy, exit_code=4, options=("--run", THIRD))
 
 
 # -- twelve and more forged ones -----------------------------------------------------------------------------------------
@@ -161,13 +161,13 @@ def test_a_ledger_written_again_and_stripped_of_its_signature(runs: Path) -> Non
     rewrite(runs / THIRD, innocent)
     strip(runs / THIRD)
     refused(
-        Code.RECORD_UNSIGNED, "unsigned, where a signature by one of", "clusters/lab/allowed_signers", of=runs / THIRD
+        Code.RECORD_UNSIGNED, "unsigned, but a signature from a key in", "clusters/lab/allowed_signers", of=runs / THIRD
     )
 
 
 def test_unsigned_where_a_list_exists(cluster: Cluster, runs: Path, recorded: Recorded) -> None:
     unsigned = recorded(cluster, "2026-11-23T15-09-00Z")
-    refused(Code.RECORD_UNSIGNED, "unsigned, where", of=unsigned)
+    refused(Code.RECORD_UNSIGNED, "unsigned, but", of=unsigned)
     assert cli("audit", runs)[0] == 1
 
 
@@ -175,13 +175,13 @@ def test_the_attackers_key_and_a_cluster_that_has_no_list(runs: Path, attacker: 
     """The review's second: the doubted run named the list that it was held to."""
     rewrite(runs / THIRD, lambda event: event.update(cluster="Lab") if event["event"] == "run" else None)
     sign(runs / THIRD, attacker, "Lab")
-    refused(Code.RECORD_OF_ANOTHER_CLUSTER, "the record says Lab", "held to lab", of=runs / THIRD)
+    refused(Code.RECORD_OF_ANOTHER_CLUSTER, "the record says Lab", "expected lab", of=runs / THIRD)
 
 
 def test_the_attackers_key(runs: Path, attacker: Path) -> None:
     rewrite(runs / THIRD, innocent)
     sign(runs / THIRD, attacker)
-    refused(Code.RECORD_FOREIGN_KEY, "a foreign signature", "not among the allowed signers", of=runs / THIRD)
+    refused(Code.RECORD_FOREIGN_KEY, "untrusted signature", "not among the allowed signers", of=runs / THIRD)
 
 
 def test_the_key_of_another_cluster_that_the_list_knows(runs: Path, attacker: Path, home: Path) -> None:
@@ -197,7 +197,7 @@ def test_a_key_that_was_no_longer_allowed(runs: Path, home: Path) -> None:
     line = (home / "clusters/lab/allowed_signers").read_text()
     (home / "ours").write_text(line.replace("namespaces=", 'valid-before="20200101",namespaces='))
     refused(
-        Code.RECORD_FOREIGN_KEY, "a foreign signature", of=runs / THIRD, options=("--allowed-signers", home / "ours")
+        Code.RECORD_FOREIGN_KEY, "untrusted signature", of=runs / THIRD, options=("--allowed-signers", home / "ours")
     )
 
 
@@ -207,12 +207,12 @@ def test_an_old_run_in_a_new_folder(runs: Path) -> None:
     refused(Code.RECORD_REPLAYED, f"it says {FIRST}", "held to 2026-11-23T15-05-00Z", of=replayed)
     shutil.rmtree(runs / THIRD)
     replayed.rename(runs / THIRD)
-    refused(Code.RECORD_REPLAYED, f"it says {FIRST}", f"held to {THIRD}", of=runs / THIRD)
+    refused(Code.RECORD_REPLAYED, f"it says {FIRST}", f"expected {THIRD}", of=runs / THIRD)
 
 
 def test_the_run_before_it_was_deleted(runs: Path) -> None:
     shutil.rmtree(runs / SECOND)
-    refused(Code.RUN_BEFORE_MISSING, f"the run before it is missing: {SECOND}", of=runs / THIRD)
+    refused(Code.RUN_BEFORE_MISSING, f"the previous run is missing: {SECOND}", of=runs / THIRD)
     status, said = cli("audit", runs)
     assert status == 1 and f"{SECOND} is missing: this computer recorded it" in said, said
 
@@ -221,8 +221,8 @@ def test_the_run_before_it_was_replaced(runs: Path, attacker: Path, home: Path) 
     """Even by a run that a listed key has signed."""
     rewrite(runs / SECOND, innocent)
     sign(runs / SECOND, home / "clusters/.records/lab/signing_ed25519")
-    refused(Code.RUN_BEFORE_DIFFERS, SECOND, "is not the one that it was", of=runs / THIRD)
-    refused(Code.RECORD_CHANGED, "not the one that this computer recorded", of=runs / SECOND)
+    refused(Code.RUN_BEFORE_DIFFERS, SECOND, "its ledger was replaced or truncated", of=runs / THIRD)
+    refused(Code.RECORD_CHANGED, "differs from what this computer recorded", of=runs / SECOND)
 
 
 def test_the_newest_run_was_deleted(runs: Path) -> None:
@@ -257,12 +257,12 @@ def _payload(folder: Path, change: Callable[[dict[str, Any]], None]) -> None:
 
 def test_the_envelopes_payload_was_changed(runs: Path) -> None:
     _payload(runs / THIRD, lambda said: said["predicate"]["runDetails"]["metadata"].update(finishedOn="2020-01-01"))
-    refused(Code.ENVELOPE_WRONG, "its signature does not fit its payload", of=runs / THIRD)
+    refused(Code.ENVELOPE_WRONG, "its signature does not match its payload", of=runs / THIRD)
 
 
 def test_the_envelope_of_another_run(runs: Path) -> None:
     shutil.copy(runs / SECOND / envelope.FILE, runs / THIRD / envelope.FILE)
-    refused(Code.ENVELOPE_WRONG, f"that of another run: {SECOND}", of=runs / THIRD)
+    refused(Code.ENVELOPE_WRONG, f"belongs to a different run: {SECOND}", of=runs / THIRD)
 
 
 @pytest.mark.parametrize("name", ["_STATEMENT", "_PREDICATE", "_BUILD"])
@@ -274,20 +274,20 @@ def test_a_statement_of_a_later_format_is_no_forged_one(
         later.setattr(envelope, name, "urn:of:later")
         envelope.write(folder, (folder / "manifest.json").read_bytes(), Signing(cluster, None))
     status, said = cli("audit", folder)
-    assert status == 2 and "a format that this swarmbook does not read: urn:of:later" in said, said
+    assert status == 2 and "unsupported format: found urn:of:later" in said, said
 
 
 def test_an_envelope_by_the_attacker(runs: Path, attacker: Path) -> None:
     aside = shutil.copytree(runs / THIRD, runs.parent / "aside" / THIRD)
     sign(aside, attacker)
     shutil.copy(aside / envelope.FILE, runs / THIRD / envelope.FILE)
-    refused(Code.ENVELOPE_WRONG, "another key than the manifest", of=runs / THIRD)
+    refused(Code.ENVELOPE_WRONG, "a different key than the manifest", of=runs / THIRD)
 
 
 def test_an_envelope_on_an_unsigned_run(cluster: Cluster, recorded: Recorded, attacker: Path, runs: Path) -> None:
     unsigned = recorded(Cluster("bare", cluster.root), "2026-11-23T15-09-00Z")
     shutil.copy(runs / THIRD / envelope.FILE, unsigned / envelope.FILE)
-    refused(Code.ENVELOPE_WRONG, "it is signed, and the manifest is not", of=unsigned)
+    refused(Code.ENVELOPE_WRONG, "it is signed, but the manifest is not", of=unsigned)
 
 
 # -- what nothing vouches for --------------------------------------------------------------------------------------------
@@ -295,7 +295,7 @@ def test_an_envelope_on_an_unsigned_run(cluster: Cluster, recorded: Recorded, at
 
 def test_unsigned_where_no_list_exists_is_not_verified(home: Path, recorded: Recorded) -> None:
     folder = recorded(Cluster("bare", home), "2026-11-23T15-09-00Z")
-    refused(Code.RECORD_NOT_VOUCHED, "nothing vouches for it", "unsigned", of=folder, exit_code=4)
+    refused(Code.RECORD_NOT_VOUCHED, "intact, but not trusted", "unsigned", of=folder, exit_code=4)
     code, said = cli("audit", folder, "--remember")
     assert code == 2 and "no key to remember" in said
 
@@ -307,7 +307,7 @@ def test_the_key_first_seen_is_remembered_and_another_is_refused(
     auditor = tmp_path_factory.mktemp("auditor")
     theirs = shutil.copytree(runs, auditor / "runs" / "lab")
     monkeypatch.setenv("SWARMBOOK_HOME", str(auditor))
-    refused(Code.RECORD_NOT_VOUCHED, "no list that knows this key", "--remember", of=theirs / FIRST, exit_code=4)
+    refused(Code.RECORD_NOT_VOUCHED, "no allowed signers file", "--remember", of=theirs / FIRST, exit_code=4)
     assert cli("audit", theirs)[0] == 4
     forged = shutil.copytree(theirs, auditor / "forged")
     rewrite(theirs / THIRD, innocent)
@@ -316,9 +316,9 @@ def test_the_key_first_seen_is_remembered_and_another_is_refused(
     assert status == 1 and "the first signed run here by" in said, said
     status, said = cli("audit", theirs / FIRST, "--remember")
     assert status == 0 and "clusters/.records/lab/allowed_signers allows" in said, said
-    refused(Code.RECORD_FOREIGN_KEY, "a foreign signature", of=theirs / THIRD)
+    refused(Code.RECORD_FOREIGN_KEY, "untrusted signature", of=theirs / THIRD)
     code, said = cli("audit", forged / FIRST, "--remember")
-    assert code == 2 and "for no cluster" in said and "--cluster NAME" in said
+    assert code == 2 and "a cluster name is required" in said and "--cluster NAME" in said
 
 
 def test_the_list_outlives_the_cluster(runs: Path, cluster: Cluster) -> None:
@@ -326,7 +326,7 @@ def test_the_list_outlives_the_cluster(runs: Path, cluster: Cluster) -> None:
     assert cli("audit", runs / THIRD)[0] == 0
     rewrite(runs / THIRD, innocent)
     strip(runs / THIRD)
-    refused(Code.RECORD_UNSIGNED, "unsigned, where", of=runs / THIRD)
+    refused(Code.RECORD_UNSIGNED, "unsigned, but", of=runs / THIRD)
 
 
 # -- killed runs -------------------------------------------------------------------------------------------------------
@@ -351,10 +351,10 @@ def test_a_killed_run_is_held_by_the_one_after_it(
     assert cli("audit", runs)[0] == 1, "nothing vouches for it yet"
     recorded(cluster, "2026-11-23T15-04-00Z", signing=Signing(cluster))
     status, said = cli("audit", runs)
-    assert status == 0 and "is believed, holds its head" in said, said
+    assert status == 0 and "is trusted, recorded its last hash" in said, said
     assert cli("run", "--resume", killed)[0] == 0 and len(started) == 1, "this computer saw it begin"
     rewrite(killed, poison)
-    refused(Code.RECORD_CHANGED, "not the one that this computer recorded", of=killed)
+    refused(Code.RECORD_CHANGED, "differs from what this computer recorded", of=killed)
     assert cli("audit", runs)[0] == 1
 
 
@@ -387,7 +387,7 @@ def test_what_was_appended_to_a_killed_run_is_not_believed(
 
 def not_run(code: Code, *words: str, arguments: tuple[object, ...], started: list[dict[str, Any]]) -> None:
     status, said = cli("run", *arguments)
-    assert status == 2 and "not believed" in said and all(word in said for word in words), said
+    assert status == 2 and "not trusted" in said and all(word in said for word in words), said
     assert not started
     with pytest.raises(UsageError) as caught:
         running.run.main([*map(str, arguments)], standalone_mode=False)
@@ -413,7 +413,7 @@ def test_a_forged_run_is_not_resumed(runs: Path, attacker: Path, started: list[d
     shutil.copytree(whole / THIRD, runs / THIRD)
     rewrite(runs / THIRD, poison)
     sign(runs / THIRD, attacker)
-    not_run(Code.RECORD_FOREIGN_KEY, "a foreign signature", arguments=("--resume", runs / THIRD), started=started)
+    not_run(Code.RECORD_FOREIGN_KEY, "untrusted signature", arguments=("--resume", runs / THIRD), started=started)
     strip(runs / THIRD)
     not_run(Code.RECORD_UNSIGNED, "unsigned", arguments=("--resume", runs / THIRD), started=started)
 
@@ -423,7 +423,7 @@ def test_a_run_that_nobody_vouches_for_needs_its_parameters_beside_it(
 ) -> None:
     copy = shutil.copytree(runs / THIRD, tmp_path_factory.mktemp("sent") / THIRD)
     strip(copy)
-    not_run(Code.RECORD_NOT_VOUCHED, "name its parameters", arguments=("--resume", copy), started=started)
+    not_run(Code.RECORD_NOT_VOUCHED, "pass your own parameter file", arguments=("--resume", copy), started=started)
     file = home / "params.yaml"
     shutil.rmtree(home / "clusters")
     file.write_text("nodes: [sw1, sw2]\nswarm_managers: 1\n")
@@ -431,7 +431,12 @@ def test_a_run_that_nobody_vouches_for_needs_its_parameters_beside_it(
     rewrite(copy, lambda event: event.update(chapters=[{**event["chapters"][0], "number": "91"}]) if event["event"] == "run" else None)  # fmt: skip
     strip(copy)
     started.clear()
-    not_run(Code.RECORD_NOT_VOUCHED, "takes a cluster away", arguments=(file, "--resume", copy), started=started)
+    not_run(
+        Code.RECORD_NOT_VOUCHED,
+        "a destructive run cannot be resumed",
+        arguments=(file, "--resume", copy),
+        started=started,
+    )
 
 
 @pytest.fixture
@@ -449,13 +454,13 @@ def test_a_forged_plan_is_not_applied(
     sign_plan(plan, Signing(cluster))
     assert cli("run", "--plan", plan)[0] == 0 and started.pop()
     Plan("lab", {**PARAMETERS, "packages": ["evil"]}, {}, (), (), __version__).save(plan)
-    not_run(Code.RECORD_CHANGED, "does not fit the plan", arguments=("--plan", plan), started=started)
+    not_run(Code.RECORD_CHANGED, "does not match the plan", arguments=("--plan", plan), started=started)
     sign_plan(plan, Signing(Cluster("lab", home / "elsewhere"), str(attacker)))
     not_run(Code.RECORD_FOREIGN_KEY, "no allowed signer of cluster lab", arguments=("--plan", plan), started=started)
     renamed = Plan("shop", {**PARAMETERS, "cluster": "shop"}, {}, (), (), __version__)
     renamed.save(plan)
     sign_plan(plan, Signing(Cluster("shop", home / "elsewhere"), str(attacker)))
-    not_run(Code.RECORD_NOT_VOUCHED, "there is none", arguments=("--plan", plan), started=started)
+    not_run(Code.RECORD_NOT_VOUCHED, "there is no allowed signers file", arguments=("--plan", plan), started=started)
 
 
 def test_a_plan_in_a_runs_folder_is_held_to_the_run(runs: Path, plan: Path, started: list[dict[str, Any]]) -> None:
@@ -526,7 +531,7 @@ def test_without_an_envelope_the_run_says_why(
 
     subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", passphrase, "-f", str(home / "odd")], check=True)
     signing = Signing(cluster, str(home / "odd"))
-    with pytest.raises(Unsigned, match=r"no ed25519 key|without a passphrase"):
+    with pytest.raises(Unsigned, match=r"not an ed25519 key|without a passphrase"):
         signing.sign_ed25519(b"m")
     if not passphrase:
         folder = recorded(cluster, THIRD, signing=signing)

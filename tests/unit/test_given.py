@@ -89,9 +89,9 @@ def test_a_plan_is_held_to_what_it_was_made_with(file: Path, home: Path) -> None
         (("-p", "wait_timeout=90", "-p", "recover_member=sw1"), "recover_member: '' then, 'sw1' now"),
     ):
         code, said = cli("run", str(file), *more, "--plan", str(made))
-        assert code == 2 and "not those of the plan" in said and words in said and "-p NAME=VALUE" in said, said
+        assert code == 2 and "differ from those of the plan" in said and words in said and "-p NAME=VALUE" in said, said
     code, said = cli("run", "-p", "wait_timeout=90", "--plan", str(made))
-    assert code == 2 and "-p wait_timeout" in said and "none is named" in said
+    assert code == 2 and "-p wait_timeout" in said and "no file was given" in said
 
 
 def test_a_store_of_runs_has_an_option_of_its_own(file: Path) -> None:

@@ -133,7 +133,7 @@ def test_an_answer_without_end_is_no_answer(home: Path, listener: Listener) -> N
 def test_what_will_not_pass_is_said_once(home: Path, listener: Listener, answer: int, tries: int) -> None:
     listener.answers = [answer]
     lines = call(hooks_of(Params(on_finish=listener.url), home), result(home), "lab", "run", 30)
-    assert lines == [f"on_finish: the webhook answers HTTP {answer}"] and len(listener.bodies) == tries
+    assert lines == [f"on_finish: the webhook returned HTTP {answer}"] and len(listener.bodies) == tries
 
 
 def test_no_one_listens(home: Path, listener: Listener) -> None:
@@ -147,10 +147,10 @@ def test_no_one_listens(home: Path, listener: Listener) -> None:
 def test_a_program_that_fails_or_hangs_is_said_and_leaves_nothing(home: Path) -> None:
     ended, failing = result(home), program(home, "echo first >&2; echo why >&2; exit 3")
     lines = call(hooks_of(Params(on_finish=failing), home), ended, "lab", "run", 30)
-    assert lines == [f"on_finish: {home / 'tell me'} ended with exit code 3: why"]
+    assert lines == [f"on_finish: {home / 'tell me'} exited with code 3: why"]
     hanging = program(home, f"echo $$ > {home}/pid; sleep 600 & sleep 600")
     lines = call(hooks_of(Params(on_finish=hanging), home), ended, "lab", "run", 0.5)
-    assert lines == [f"on_finish: {home / 'tell me'} has not ended within 0.5 s (wait_timeout), and was stopped"]
+    assert lines == [f"on_finish: {home / 'tell me'} did not finish within 0.5 s (wait_timeout) and was stopped"]
     group = int((home / "pid").read_text())
     deadline = time.monotonic() + 30
     while True:
@@ -190,8 +190,8 @@ def test_one_that_does_not_read_is_no_trouble(home: Path) -> None:
     [
         ("nowhere/program", "not there"),
         ("plain", "not executable"),
-        ("file:secret", "leads to no URL"),
-        ("env:SWARMBOOK_TEST_NO_SUCH", "is not there"),
+        ("file:secret", "does not refer to a valid URL"),
+        ("env:SWARMBOOK_TEST_NO_SUCH", "was not found"),
     ],
 )
 def test_a_hook_that_cannot_be_called_is_refused_before_anything_runs(home: Path, given: str, words: str) -> None:

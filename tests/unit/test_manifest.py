@@ -194,7 +194,7 @@ def test_a_named_key_comes_first(cluster: Cluster, home: Path, monkeypatch: pyte
     assert Signing(cluster, str(home / "a")).fingerprint() == fingerprint(a)
     Signing(cluster, str(home / "a")).sign(b"m")
     assert " ".join(a.split()[:2]) in (cluster.folder / "allowed_signers").read_text()
-    with pytest.raises(UsageError, match="the key to sign with is not there"):
+    with pytest.raises(UsageError, match="the signing key was not found"):
         Signing(cluster, str(home / "none"))
 
 
@@ -211,7 +211,7 @@ def test_gits_key(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch)
 def test_an_agents_key(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     public = key(home / "a", "a passphrase")
     without = Signing(cluster, str(home / "a"))
-    with pytest.raises(Unsigned, match="ssh-keygen refuses"):
+    with pytest.raises(Unsigned, match="ssh-keygen failed"):
         without.sign(b"m")
     said = subprocess.run(
         ["ssh-agent", "-a", str(home / "agent"), "-s"], check=True, capture_output=True, text=True
@@ -263,10 +263,10 @@ def test_unsigned_runs_say_so(
     folder = recorded(cluster)
     assert seal(folder, "lab", None) == "unsigned: no key to sign with"
     monkeypatch.setenv("PATH", "/nowhere")
-    assert seal(folder, "lab", Signing(cluster)) == "unsigned: ssh-keygen is not there"
+    assert seal(folder, "lab", Signing(cluster)) == "unsigned: ssh-keygen is not installed"
     monkeypatch.undo()
     (home / "bad").write_text("no key\n")
-    assert seal(folder, "lab", Signing(cluster, str(home / "bad"))).startswith("unsigned: ssh-keygen refuses: ")
+    assert seal(folder, "lab", Signing(cluster, str(home / "bad"))).startswith("unsigned: ssh-keygen failed: ")
     assert not list(folder.glob("signer.*")) and not (folder / "manifest.json.sig").exists()
     assert json.loads((folder / "manifest.json").read_text())["signer"] is None
 

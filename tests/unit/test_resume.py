@@ -96,7 +96,7 @@ def test_what_is_no_run_to_resume(killed: Callable[..., Path], home: Path) -> No
     refused("written by a newer swarmbook", "format 3")
     path.unlink()
     Ledger(folder).append("run", format=1, run="killed", cluster="lab")
-    refused("does not say what it ran")
+    refused("does not record what was run")
     # What another format calls an event need not be known.
     path.write_bytes(raw.split(b"\n", 1)[0].replace(b'"format":2', b'"format":3') + b'\n{"event":"dream"}\n')
     refused("written by a newer swarmbook", "format 3")
@@ -131,11 +131,11 @@ def test_the_command_refuses_what_does_not_belong_together(killed: Callable[...,
     for text, words in (
         (
             "cluster: other\nnodes: [sw1, sw2]\nswarm_managers: 1\n",
-            ("another cluster's", "wanted: other", "seen:   lab"),
+            ("belongs to a different cluster", "wanted: other", "seen:   lab"),
         ),
         (
             "nodes: [sw1, sw2]\nswarm_managers: 1\nmariadb_port: 3310\n",
-            ("not those of the run to resume", "mariadb_port: 0 then, 3310 now"),
+            ("differ from those of the run to resume", "mariadb_port: 0 then, 3310 now"),
         ),
     ):
         file.write_text(text)

@@ -394,7 +394,7 @@ def test_what_does_not_travel_is_refused_and_not_repeated(
 
 BAD = {
     "short": ["a", "x9$kQ", "7 chars"],
-    "hardly any different": ["aaaaaaaaaa", "ababababab", "1111222233334444"],
+    "too few different": ["aaaaaaaaaa", "ababababab", "1111222233334444"],
     "row": ["abcdefgh", "12345678", "qwertyuiop", "87654321"],
     "common": ["password", "Passwort1", "P4ssw0rd!", "letmein123", "changeme!!", "Welcome2026", "Galera-2026!", "123consul456", "MariaDB11.8", "swarmbook"],
     "digits": ["19840712", "2026-11-27"],

@@ -175,4 +175,4 @@ def test_the_wheel_carries_the_book(root: Path, tmp_path: Path) -> None:
     assert sorted(p.name for p in (tmp_path / "mine" / "notebooks").iterdir()) == sorted(
         p.name for p in (root / "notebooks").glob("*.ipynb")
     )
-    assert "same as this version ships" in swarmbook("init", "mine", "--diff")
+    assert "no differences" in swarmbook("init", "mine", "--diff")

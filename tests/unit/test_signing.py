@@ -150,7 +150,7 @@ def test_what_is_no_public_key(cluster: Cluster, home: Path, text: str) -> None:
 
 def test_without_ssh_keygen(cluster: Cluster, signature: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
-    with pytest.raises(WorldError, match="ssh-keygen is not there"):
+    with pytest.raises(WorldError, match="ssh-keygen is not installed"):
         verify(b"m", signature, [])
 
 

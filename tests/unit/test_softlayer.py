@@ -777,7 +777,7 @@ def test_the_question(
         Session(params(), ["01"], "run").approved(cluster)
     said = capsys.readouterr().out
     assert (
-        "This will be ordered, and costs money" in said
+        "will be ordered and charged" in said
         and "sw1: REHEARSAL: instance ordered, 0.090 an hour" in said
         and "3 machines, 0.270 an hour" in said
     )

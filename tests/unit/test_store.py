@@ -87,7 +87,7 @@ def test_a_bucket_with_a_lock(runs: Path, bucket: str) -> None:
     assert said("report", f"{address}/lab/{SECOND}", "--out", str(runs / "one.html"))[0] == 0
     assert "<html" in (runs / "one.html").read_text()
     code, words = said("audit", f"{address}/lab/2020-01-01T00-00-00Z")
-    assert code == 2 and "nothing is there" in words
+    assert code == 2 and "no files were found" in words
 
 
 def test_plain_papermill_reads_and_writes_there_too(bucket: str, home: Path, root: Path) -> None:

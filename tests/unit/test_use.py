@@ -46,12 +46,16 @@ def test_it_runs_when_it_is_asked_for_alone() -> None:
 def test_it_says_what_comes_first(home: Path) -> None:
     (home / "p.yaml").write_text("cluster: nowhere-at-all\n")
     done = CliRunner().invoke(main, ["use", str(home / "p.yaml")])
-    assert done.exit_code == 2 and "there is nothing to use" in done.output and "next:   swarmbook run" in done.output
+    assert (
+        done.exit_code == 2
+        and "swarmbook explain cluster-not-there" in done.output
+        and "next:   swarmbook run" in done.output
+    )
 
 
 def test_a_line_says_how_it_is() -> None:
     assert words(Seen(0.0)) == "0 s · 0 commits · 0 per second · writer none"
-    assert words(SEEN) == "10 s · 70 commits · 10 per second · 95 of 100 within 20 ms · writer galera-sw2"
+    assert words(SEEN) == "10 s · 70 commits · 10 per second · p95 latency 20 ms · writer galera-sw2"
     assert words(Seen(12.0, SEEN.commits, (), SEEN.met)).endswith("writer galera-sw2 · no commit for 2.1 s")
 
 
