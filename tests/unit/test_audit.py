@@ -180,7 +180,7 @@ def _sign(run: Path, key: Path) -> None:
 def test_anybodys_signature_on_an_unsigned_manifest(unsigned: Path, home: Path) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / "foreign")], check=True)
     _sign(unsigned, home / "foreign")
-    misfit(unsigned, "unexpected signature", "where the manifest says unsigned")
+    misfit(unsigned, "unexpected signature", "the manifest says unsigned")
 
 
 def test_a_public_key_that_did_not_sign(run: Path, home: Path) -> None:
@@ -211,7 +211,7 @@ def test_signatures(run: Path, home: Path) -> None:
         )
 
     sign()
-    misfit(run, "untrusted signature", "where the manifest says SHA256:")
+    misfit(run, "unexpected signature", "the manifest says SHA256:")
     manifest = json.loads((run / "manifest.json").read_bytes())
     forged = Signing(Cluster("lab", home), str(home / "foreign"))
     (run / "signer.pub").write_text(forged.public() + "\n")
@@ -301,11 +301,11 @@ def test_killed(unsigned: Path) -> None:
     (unsigned / FILE).write_bytes(b"".join(lines[:7]))
     misfit(unsigned, "differs from what this computer recorded")
     shutil.rmtree(unsigned.parents[2] / "clusters/.records")
-    misfit(unsigned, "the run is unfinished", "7 events fit")
+    misfit(unsigned, "the run is unfinished", "intact, with 7 events")
     (unsigned / FILE).write_bytes(b"".join(lines[:7]) + lines[7][:30])
-    assert "line 8 is torn" in misfit(unsigned, "killed", "7 events fit").notes[0]
+    assert "line 8 is incomplete" in misfit(unsigned, "killed", "intact, with 7 events").notes[0]
     (unsigned / ".02_post_provision.ipynb.k3j2").write_text("{")
-    notes = misfit(unsigned, "killed", "7 events fit").notes
+    notes = misfit(unsigned, "killed", "intact, with 7 events").notes
     assert len(notes) == 2 and notes[0].startswith(".02_post_provision.ipynb.k3j2: left over from an interrupted save")
     (unsigned / FILE).write_bytes(whole.replace(b'"sw2"', b'"sw3"'))
     misfit(unsigned, FILE, "was changed")

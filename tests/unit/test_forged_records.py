@@ -204,7 +204,7 @@ def test_a_key_that_was_no_longer_allowed(runs: Path, home: Path) -> None:
 def test_an_old_run_in_a_new_folder(runs: Path) -> None:
     """The review's third: the record of a run that went well, for one that did not."""
     replayed = shutil.copytree(runs / FIRST, runs / "2026-11-23T15-05-00Z")
-    refused(Code.RECORD_REPLAYED, f"it says {FIRST}", "held to 2026-11-23T15-05-00Z", of=replayed)
+    refused(Code.RECORD_REPLAYED, f"it says {FIRST}", "expected 2026-11-23T15-05-00Z", of=replayed)
     shutil.rmtree(runs / THIRD)
     replayed.rename(runs / THIRD)
     refused(Code.RECORD_REPLAYED, f"it says {FIRST}", f"expected {THIRD}", of=runs / THIRD)
@@ -456,7 +456,9 @@ def test_a_forged_plan_is_not_applied(
     Plan("lab", {**PARAMETERS, "packages": ["evil"]}, {}, (), (), __version__).save(plan)
     not_run(Code.RECORD_CHANGED, "does not match the plan", arguments=("--plan", plan), started=started)
     sign_plan(plan, Signing(Cluster("lab", home / "elsewhere"), str(attacker)))
-    not_run(Code.RECORD_FOREIGN_KEY, "no allowed signer of cluster lab", arguments=("--plan", plan), started=started)
+    not_run(
+        Code.RECORD_FOREIGN_KEY, "not an allowed signer of cluster lab", arguments=("--plan", plan), started=started
+    )
     renamed = Plan("shop", {**PARAMETERS, "cluster": "shop"}, {}, (), (), __version__)
     renamed.save(plan)
     sign_plan(plan, Signing(Cluster("shop", home / "elsewhere"), str(attacker)))
