@@ -45,17 +45,19 @@ _LAST_WORDS = 12
     type=click.Choice(["run", "plan", "verify"]),
     default="run",
     show_default=True,
-    help="What is done to each cluster.",
+    help="Command to run for each cluster.",
 )
-@click.option("--jobs", type=click.IntRange(1, 64), default=2, show_default=True, help="How many at the same time.")
-@click.option("--each", is_flag=True, help="Ask for each cluster's plan, and not once for all.")
+@click.option(
+    "--jobs", type=click.IntRange(1, 64), default=2, show_default=True, help="Number of clusters to process at once."
+)
+@click.option("--each", is_flag=True, help="Ask for confirmation separately for each cluster.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option(
     "--approve",
     "digests",
     multiple=True,
     metavar="DIGEST",
-    help="Do not ask for confirmation: apply the plans with this digest, which is that of all together, or of one. Repeatable.",
+    help="Approve without prompting. Pass the digest of the whole batch or of one cluster's plan. Repeatable.",
 )
 @with_json
 def batch(
@@ -68,9 +70,9 @@ def batch(
     digests: tuple[str, ...],
     as_json: bool,
 ) -> None:
-    """Run, plan or verify many clusters, some at a time; one that fails stops none of the others.
+    """Run, plan or verify several clusters in parallel.
 
-    The exit code is 0 if all went well, else the highest of theirs.
+    A failure in one cluster does not stop the others. The exit code is the highest exit code of any cluster.
     """
     from swarmbook.runner.batch import Job, Outcome, run_jobs
 
@@ -112,18 +114,18 @@ def _read(files: Sequence[str], given: Sequence[str]) -> dict[str, tuple[str, Pa
             continue
         if params.cluster in found:
             raise UsageError(
-                f"two files are of cluster {params.cluster}; nothing was touched",
+                f"two files name the cluster {params.cluster}; nothing was changed",
                 where=f"{found[params.cluster][0]}, {path}",
                 wanted="one file for each cluster",
-                next="leave one of them out, or name another cluster in it",
+                next="omit one of the files, or change its cluster name",
             )
         found[params.cluster] = (path, params)
     if wrong:
         raise ParameterError(
-            f"{many(len(wrong), 'parameter file')} cannot be used; nothing was touched",
-            wanted=f"{many(len(files), 'file')} without a mistake",
+            f"{many(len(wrong), 'parameter file')} cannot be used; nothing was changed",
+            wanted=f"{many(len(files), 'file')} without errors",
             seen="\n".join(wrong),
-            next="correct what is listed above and run again",
+            next="correct the errors above and run again",
         )
     return found
 
@@ -153,10 +155,10 @@ def _refused(
     if digests:
         if strangers := [d for d in digests if not any(p.approved_by(d) for p in (together, *plans.values()))]:
             raise UsageError(
-                "an approval is for another plan; nothing was touched",
+                "an approval is for a different plan; nothing was changed",
                 wanted="\n".join([f"{together.digest} for all", *(f"{p.digest} for {n}" for n, p in plans.items())]),
                 seen=", ".join(strangers),
-                next="read the new plans (swarmbook batch PARAMS... --what plan), and approve their digests",
+                next="review the new plans (swarmbook batch PARAMS... --what plan), and approve their digests",
                 code=Code.APPROVED_ANOTHER_PLAN,
             )
         if any(together.approved_by(digest) for digest in digests):
@@ -179,10 +181,10 @@ def _refused(
 
 def _missing(name: str, plan: Plan) -> ConfirmationMissing:
     return ConfirmationMissing(
-        "not confirmed; nothing was touched",
+        "not confirmed; nothing was changed",
         where=f"cluster {name}",
-        wanted="the digest of its plan among those that are approved",
-        next=f"the same command with --approve {plan.digest} as well",
+        wanted="an approval of this cluster's plan",
+        next=f"repeat the command and add --approve {plan.digest}",
     )
 
 

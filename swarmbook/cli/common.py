@@ -79,7 +79,7 @@ given_option = click.option(
     "given",
     multiple=True,
     metavar="NAME=VALUE",
-    help="Let this value count in the place of the one in PARAMS. Repeatable.",
+    help="Override a value in PARAMS. Repeatable.",
 )
 
 
@@ -88,7 +88,7 @@ without_option = click.option(
     multiple=True,
     shell_complete=node_names,
     metavar="NODE",
-    help="Go on without this node, which is gone; what is on it stays. Repeatable.",
+    help="Skip a node that is unavailable. Nothing on that node is changed. Repeatable.",
 )
 
 
@@ -97,7 +97,7 @@ def require_machines(params: Params, verb: str) -> None:
 
     Args:
         params: The parameters.
-        verb: What the command would do.
+        verb: The command's name.
 
     Raises:
         OutOfOrder: The cluster has no machines.
@@ -106,7 +106,7 @@ def require_machines(params: Params, verb: str) -> None:
 
     if not Cluster(params.cluster).exists():
         raise OutOfOrder(
-            f"there is nothing to {verb}: the cluster has no machines",
+            f"cannot run {verb}: the cluster has no machines",
             where=params.cluster,
             next="swarmbook run PARAMS",
             code=Code.CLUSTER_NOT_THERE,

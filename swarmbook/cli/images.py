@@ -24,14 +24,15 @@ __all__ = ["images", "prune"]
 @click.option(
     "--refresh",
     is_flag=True,
-    help="Build base and images again, with the packages of today. The next run sends them to the nodes and changes the services to them, one member after the other.",
+    help="Rebuild all images with the latest packages. The next run deploys them, one member at a time.",
 )
-@click.option("--sizes", is_flag=True, help="List what is in the images that the cluster runs, the largest first.")
+@click.option("--sizes", is_flag=True, help="List the packages and files in the cluster's images, largest first.")
 @with_json
 def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
-    """Show the images that were built on this computer, and which of them the cluster's services run.
+    """List or rebuild the locally built Docker images.
 
-    An image is named by its recipe and its content: images with one tag are the same everywhere.
+    The list shows which images the cluster uses. Each tag is derived from the image's build files and content, so the
+    same tag always refers to the same image.
     """
     from swarmbook.machines.host_engine import engine_there
     from swarmbook.phases.support.images import image_of
@@ -44,13 +45,13 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
             made = refresh_images(book)
         say("\n".join(f"built {tag}" for tag in made.values()), err=as_json)
         if book.cluster.exists():
-            say("to bring them in: swarmbook run PARAMS", err=as_json)
+            say("to deploy them: swarmbook run PARAMS", err=as_json)
     runs = {image_of(book, name) for name in images_of(book)} if book.cluster.exists() else set()
     if sizes:
         table = _sizes(engine_there(), runs)
-        nothing = f"No image of the cluster {params.cluster} is on this computer; first: swarmbook run PARAMS"
+        nothing = f"Cluster {params.cluster} has no images on this computer. Build them with: swarmbook run PARAMS"
     else:
-        table, nothing = _built(engine_there(), runs, params.cluster), "No images were built here."
+        table, nothing = _built(engine_there(), runs, params.cluster), "No images have been built on this computer."
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()) if table.rows else nothing)
     book.close()
 
@@ -91,7 +92,10 @@ def _sizes(engine: Engine | None, runs: set[str]) -> Table:
 @click.command(epilog=example("swarmbook prune"))
 @with_json
 def prune(as_json: bool) -> None:
-    """Remove the images that swarmbook built here, and stop the Docker Engine if swarmbook started it."""
+    """Remove the Docker images that swarmbook built locally.
+
+    If swarmbook started the local Docker Engine and nothing is running on it, the engine is also stopped.
+    """
     from swarmbook.machines.host_engine import engine_there, stop_own_engine
     from swarmbook.machines.images import remove_images
 

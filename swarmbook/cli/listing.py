@@ -28,31 +28,36 @@ __all__ = ["export", "hosts"]
     type=click.Path(path_type=Path, dir_okay=False),
     required=True,
     metavar="FILE",
-    help="An Ansible inventory (INI or YAML), what `tofu output -json` printed, an SSH configuration, or a table (CSV).",
+    help="An Ansible inventory (INI or YAML), the output of `tofu output -json`, an SSH configuration file, or a CSV file.",
 )
 @click.option(
-    "--format", type=click.Choice(FORMATS), help="What FILE is.  [default: seen from its name and first lines]"
+    "--format", type=click.Choice(FORMATS), help="Format of FILE.  [default: detected from its name and content]"
 )
 @click.option(
     "--only",
     default="",
     metavar="NAME",
-    help="Only these: a host (* and ? stand for others), a group, or the name of an output.",
+    help="Import only this host, group or OpenTofu output. Host names can contain the wildcards * and ?.",
 )
 @click.option(
     "--out",
     type=click.Path(path_type=Path, dir_okay=False),
     metavar="PARAMS",
-    help="Write them into a new parameter file, whose cluster has its name.",
+    help="Write a new parameter file. The cluster is named after the file.",
 )
 @with_json
 def hosts(source: Path, format: str | None, only: str, out: Path | None, as_json: bool) -> None:
-    """Read your own hosts from where you keep them, and print them as parameters (provider: generic)."""
+    """Import hosts from an existing inventory.
+
+    Prints the hosts as parameters for `provider: generic`.
+    """
     values = read_hosts(source, format=format or "", only=only)
     if out is not None:
         if out.exists():
             raise ForeignData(
-                "the file exists, and is not written over", where=str(out), next="name another: --out PARAMS"
+                "the file already exists and was not overwritten",
+                where=str(out),
+                next="choose a different file with --out",
             )
         values = {"cluster": near_name(out.stem), **values}
         write_atomic(out, f"# Hosts from: {source}\n{_text(values)}")
@@ -69,11 +74,12 @@ def _text(values: dict[str, Any]) -> str:
 
 @click.command(epilog=example("swarmbook export params/lab.yaml --as ansible > inventory.yaml"))
 @with_parameters
-@click.option("--as", "what", type=click.Choice(["ansible", "cloud-init"]), required=True, help="What it is for.")
+@click.option("--as", "what", type=click.Choice(["ansible", "cloud-init"]), required=True, help="Output format.")
 def export(params: Params, what: str) -> None:
-    """Print an inventory of the cluster for Ansible, or cloud-init user data for machines that are to become its hosts.
+    """Print an Ansible inventory or cloud-init user data.
 
-    Neither holds a secret: the inventory names files of this computer, and the user data has the public half of the key.
+    The inventory describes the existing cluster. The user data prepares new machines for use as hosts. Neither contains
+    secrets: the inventory refers to local files, and the user data contains only the public SSH key.
     """
     say(_inventory(params) if what == "ansible" else _user_data(params), nl=False)
 
@@ -105,10 +111,10 @@ def _user_data(params: Params) -> str:
     file = home() / Path(params.ssh_key_file).expanduser() if params.ssh_key_file else Cluster(params.cluster).key_file
     if not file.is_file():
         raise UsageError(
-            "there is no key that the machines could let in",
+            "there is no SSH key to put in the user data",
             where=str(file),
-            wanted="ssh_key_file: a private key of yours",
-            next="ssh-keygen -t ed25519 -f KEY, and name it as ssh_key_file",
+            wanted="the path of your private key in ssh_key_file",
+            next="run ssh-keygen -t ed25519 -f KEY, and set ssh_key_file to that file",
         )
     key = public_beside(file) or public_part(file)
     users = sorted({_user(entry.partition("=")[2], params) for entry in params.hosts} or {"root"})

@@ -6,6 +6,7 @@ import difflib
 import json
 import os
 import sys
+from itertools import islice
 from pathlib import Path
 
 import click
@@ -35,19 +36,22 @@ __all__ = ["explain", "logs", "ls", "scp", "show_params", "ssh", "status"]
 @with_parameters
 @with_json
 def status(params: Params, as_json: bool) -> None:
-    """Show the state of every node, and how to reach the cluster."""
+    """Show the state of every node and how to connect.
+
+    Exits with code 1 if a node is unhealthy, or 3 if a node is unreachable.
+    """
     from swarmbook.diagnosis.status import how_to_reach, status_table
     from swarmbook.diagnosis.status import status as ask
     from swarmbook.phases import certificates
 
-    require_machines(params, "look at")
+    require_machines(params, "status")
     book = open_book(params)
     rows = ask(book)
     table = status_table(rows)
     say(
         json.dumps(table.to_json(), indent=2)
         if as_json
-        else f"{table.to_text(screen())}\n\nCertificates end in: {certificates.summary(book.cluster)}\n"
+        else f"{table.to_text(screen())}\n\nCertificates expire in: {certificates.summary(book.cluster)}\n"
         f"\nHow to reach it:\n{how_to_reach(book)}"
     )
     book.close()
@@ -61,24 +65,27 @@ def status(params: Params, as_json: bool) -> None:
     "--out",
     type=click.Path(path_type=Path, file_okay=False),
     metavar="FOLDER",
-    help="Folder to write to. Default: logs/CLUSTER/STAMP in the book's folder.",
+    help="Directory to write to.  [default: logs/CLUSTER/STAMP in the project directory]",
 )
 @click.option(
     "--since",
     metavar="WHEN",
-    help="Only logs from this time on: an age (30m, 2h, 1d) or a time (2026-11-25T02:57:37Z). Default: the last 400 lines of each log.",
+    help="Collect entries newer than an age (30m, 2h, 1d) or a timestamp (2026-11-25T02:57:37Z).  [default: the last 400 lines of each log]",
 )
 @with_json
 def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | None, as_json: bool) -> None:
-    """Collect logs from all nodes at once: engine, swarm, Consul, members, disk, memory, network. Changes nothing on them.
+    """Collect logs and diagnostics from the nodes.
 
-    Name a NODE to collect from it alone. Writes NODE.txt for each node, with secrets masked, and prints the lines that matter. Exit code 3: a node did not answer.
+    Covers Docker, the swarm, Consul, Galera, disks, memory and the network. Writes one file per node, with secrets
+    masked, and prints the most relevant lines. Collects from all nodes unless you name some.
+
+    Exits with code 3 if a node is unreachable.
     """
     from swarmbook.diagnosis.logs import collect, parse_since
     from swarmbook.record.stamp import new_folder
 
     moment = parse_since(since) if since else None
-    require_machines(params, "look at")
+    require_machines(params, "logs")
     book = open_book(params)
     known_secrets(params)
     try:
@@ -103,7 +110,7 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
             "\n".join(
                 ["\nThe lines that matter:", *(f"  {line}" for line in found.lines)]
                 if found.lines
-                else ["\nNo line stands out."]
+                else ["\nNo relevant log lines were found."]
             )
         )
     sys.exit(0 if all(node.answered for node in found.nodes) else 3)
@@ -140,7 +147,7 @@ def _has(cluster: str, node: str) -> bool:
 which_cluster = click.option(
     "--cluster",
     metavar="NAME",
-    help="Name of the cluster. Needed only if several have such a node.",
+    help="Cluster to use. Required only if more than one cluster matches.",
     shell_complete=cluster_names,
 )
 
@@ -165,7 +172,10 @@ def one_node(cluster: Cluster, name: str) -> Node:
 @which_cluster
 @with_json
 def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -> None:
-    """List the nodes and their addresses; with NODE and PORT, print that port's address as HOST:PORT."""
+    """List the nodes and their addresses.
+
+    With NODE and PORT, prints the HOST:PORT address at which you can reach that port.
+    """
     from swarmbook.model.checks import Table
 
     if node is not None:
@@ -178,7 +188,7 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
 
             raise UsageError(
                 f"port {port} of {node} can only be reached through SSH",
-                wanted="a tunnel, in a terminal of its own",
+                wanted="an SSH tunnel, running in a separate terminal",
                 next=by_ssh(found, to, [port]),
             )
         say(str(to.reach(port)))
@@ -196,12 +206,35 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
 
 
-@click.command(context_settings={"ignore_unknown_options": True}, epilog=example("swarmbook ssh sw1 docker ps"))
+class _Remote(click.Command):
+    """A command that ends in a remote command, whose ``-h`` and ``--help`` belong to the remote program."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        own: list[str] = []
+        rest: list[str] = []
+        words = iter(args)
+        for word in words:
+            if word == "--":
+                rest += words
+            elif word == "--cluster":
+                own += [word, *islice(words, 1)]
+            elif word.startswith("--cluster=") or (word in ctx.help_option_names and len(rest) < 2):
+                own.append(word)
+            else:
+                rest.append(word)
+        # An unfinished --cluster stays last, so that click reports or completes it.
+        unchanged = len(rest) < 2 or own[-1:] == ["--cluster"]
+        return super().parse_args(ctx, args if unchanged else [*own, "--", *rest])
+
+
+@click.command(
+    cls=_Remote, context_settings={"ignore_unknown_options": True}, epilog=example("swarmbook ssh sw1 docker ps")
+)
 @click.argument("node", shell_complete=node_names)
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
 @which_cluster
 def ssh(node: str, command: tuple[str, ...], cluster: str | None) -> None:
-    """Log in to a node, or run a command there."""
+    """Log in to a node, or run a command on it."""
     found = the_cluster(cluster, node)
     _exec(["ssh", "-F", str(found.ssh_config), one_node(found, node).name, *command])
 
@@ -212,7 +245,10 @@ def ssh(node: str, command: tuple[str, ...], cluster: str | None) -> None:
 @click.argument("arguments", nargs=-1, required=True, type=click.UNPROCESSED)
 @which_cluster
 def scp(arguments: tuple[str, ...], cluster: str | None) -> None:
-    """Copy files to or from a node; a path on a node is written NODE:PATH."""
+    """Copy files to or from a node.
+
+    Write a remote path as NODE:PATH.
+    """
     node = next((path.partition(":")[0] for path in arguments if ":" in path), "")
     _exec(["scp", "-F", str(the_cluster(cluster, node).ssh_config), *arguments])
 
@@ -221,13 +257,16 @@ def _exec(command: list[str]) -> None:
     try:
         os.execvp(command[0], command)
     except FileNotFoundError:
-        raise UsageError(f"{command[0]} is not installed here", next="install OpenSSH's client") from None
+        raise UsageError(f"{command[0]} is not installed", next="install the OpenSSH client") from None
 
 
 @click.command("params", epilog=example("swarmbook params --json"))
 @with_json
 def show_params(as_json: bool) -> None:
-    """List every parameter with its type, its default, the notebooks that use it, and its meaning."""
+    """List all parameters and their defaults.
+
+    Also shows each parameter's type, its description and the notebooks that use it.
+    """
     from swarmbook.model.checks import Table
     from swarmbook.params import phase_params
 
@@ -249,7 +288,10 @@ def show_params(as_json: bool) -> None:
 @click.argument("name", required=False, shell_complete=failure_names)
 @with_json
 def explain(name: str | None, as_json: bool) -> None:
-    """Explain a known failure and how to fix it; without NAME, list them all. NAME may also be an error's code."""
+    """Explain an error and how to fix it.
+
+    NAME is an error code or the name of a known failure. Without NAME, lists all known failures.
+    """
     from swarmbook.base.known import known
     from swarmbook.model.checks import Table
 
@@ -279,4 +321,4 @@ def explain(name: str | None, as_json: bool) -> None:
             )
         )
     else:
-        say(f"{failure.title}\n\nWhat it usually means\n{failure.means}\n\nHow to fix it\n{failure.fix}")
+        say(f"{failure.title}\n\nCause\n{failure.means}\n\nFix\n{failure.fix}")

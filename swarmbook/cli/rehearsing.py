@@ -44,7 +44,7 @@ def _faults(context: click.Context, option: click.Parameter, texts: tuple[str, .
     "--up",
     type=click.FloatRange(0),
     metavar="SECONDS",
-    help="Minimum seconds until an instance runs.  [default: 20]",
+    help="Minimum time for a simulated instance to start.  [default: 20]",
 )
 @click.option(
     "--fault",
@@ -55,15 +55,19 @@ def _faults(context: click.Context, option: click.Parameter, texts: tuple[str, .
     help="Inject a fault: KIND[,on=CALL or HOSTNAME][,times=N][,seconds=S].",
 )
 @click.option("--behave", is_flag=True, help="Clear all injected faults.")
-@click.option("--serve", is_flag=True, help="Serve the rehearsed account to slcli until Ctrl-C, and show each call.")
-@click.option("--port", default=0, show_default=True, help="Port to listen on, on 127.0.0.1; 0: any free port.")
+@click.option(
+    "--serve", is_flag=True, help="Serve the simulated API for slcli and print each call, until you press Ctrl-C."
+)
+@click.option("--port", default=0, show_default=True, help="Port for --serve on 127.0.0.1. Use 0 for any free port.")
 def rehearse_command(
     path: Path | None, out: Path | None, up: float | None, faults: list[Fault], behave: bool, serve: bool, port: int
 ) -> None:
-    """Rehearse a run on rented machines: same parameters, but on lab machines; nothing is rented, nothing is charged.
+    """Simulate a SoftLayer deployment on lab machines.
 
-    Writes a parameter file that differs from PARAMS only in `cluster` and `sl_endpoint`; every command accepts it. The account is
-    made up and kept in rehearsal/; `swarmbook cancel` empties it again. None of your keys is sent anywhere.
+    Writes a copy of PARAMS with different values for `cluster` and `sl_endpoint`. You can use the copy with any
+    command. Nothing is ordered or charged, and your keys are not sent anywhere.
+
+    The simulated account is stored in rehearsal/. Remove its machines with `swarmbook cancel`.
     """
     from swarmbook.machines.rehearsal.service import set_up
 
@@ -83,7 +87,7 @@ def rehearse_command(
     if faults or behave or up is not None:
         up_s, injected = set_up(home(), up_s=up, faults=faults, behave=behave)
         say(
-            f"an instance takes {up_s:g} s at least; {'injected faults: ' + '; '.join(injected) if injected else 'no faults are injected'}"
+            f"an instance takes at least {up_s:g} s to start; {'injected faults: ' + '; '.join(injected) if injected else 'no faults are injected'}"
         )
     if serve:
         _serve(port)
@@ -92,16 +96,20 @@ def rehearse_command(
 def _write(path: Path, out: Path, params: Params) -> None:
     if params.provider != "softlayer":
         raise UsageError(
-            "only rented machines can be rehearsed",
+            "only the SoftLayer provider can be rehearsed",
             where=str(path),
             wanted="provider: softlayer",
             seen=f"provider: {params.provider}",
-            next=f"this one costs nothing: swarmbook run {typed(path)}"
+            next=f"a lab costs nothing, so run it directly: swarmbook run {typed(path)}"
             if params.provider == "lab"
-            else "name another file, such as params/softlayer.yaml",
+            else "use a SoftLayer parameter file, such as params/softlayer.yaml",
         )
     if out.exists() and not out.read_text(encoding="utf-8").startswith(_HEAD):
-        raise ForeignData("the file exists, and no rehearsal wrote it", where=str(out), next="name another: --out FILE")
+        raise ForeignData(
+            "the file already exists and is not a rehearsal file",
+            where=str(out),
+            next="choose a different file with --out FILE",
+        )
     kept = [
         line
         for line in path.read_text(encoding="utf-8").splitlines()
@@ -129,7 +137,7 @@ def _serve(port: int) -> None:
         try:
             threading.Event().wait()
         except KeyboardInterrupt:
-            say("rehearsal ended; its account and its machines stay", err=True)
+            say("simulator stopped; its account and machines are kept", err=True)
 
 
 @click.command(
@@ -138,11 +146,12 @@ def _serve(port: int) -> None:
 @with_parameters
 @click.option("--down", is_flag=True, help="Remove these machines instead.")
 def lab_hosts(params: Params, down: bool) -> None:
-    """Create lab machines that stand in for the hosts of PARAMS (provider: generic); only SSH reaches them.
+    """Create lab machines for testing the generic provider.
 
-    Every host in PARAMS must be at 127.0.0.1, on a port of its own. If the file ssh_key_file does not exist, a key is generated.
+    Creates one machine for each host in PARAMS, reachable only over SSH. Each host must use the address 127.0.0.1 and a
+    different port. If ssh_key_file does not exist, a key is generated.
     """
     from swarmbook.machines.lab.hosts import stand_up, take_down
 
     lines = take_down(params, home()) if down else stand_up(params, home())
-    say("\n".join(lines) or ("nothing to remove" if down else "they exist already"))
+    say("\n".join(lines) or ("nothing to remove" if down else "the machines already exist"))

@@ -27,20 +27,22 @@ _VARIABLE = "_SWARMBOOK_COMPLETE"
 @click.option(
     "--diff",
     is_flag=True,
-    help="Write nothing; show how DIR (default: the book here) differs from the book that this version ships.",
+    help="Compare DIR, or the current project, with the files of the installed version. Nothing is written.",
 )
 @click.option(
     "--from",
     "conf",
     type=click.Path(path_type=Path, exists=True, dir_okay=False, readable=True),
     metavar="swarm.conf",
-    help="Take the settings of the 2016 walkthrough into DIR/params: its swarm.conf, or your swarm.local.",
+    help="Convert a swarm.conf or swarm.local file from the 2016 docker-swarm-mariadb walkthrough into a parameter file in DIR/params.",
 )
 @with_json
 def init(folder: Path | None, diff: bool, conf: Path | None, as_json: bool) -> None:
-    """Copy the notebooks and parameters into DIR, where you can run and change them.
+    """Create a project directory with notebooks and parameters.
 
-    Existing files stay as they are. With --diff, exit code 1 means that something differs, by your changes or by this version's.
+    Copies the notebooks, sample parameter files and documentation into DIR. Existing files are not overwritten.
+
+    With --diff, exits with code 1 if the project differs from the installed version.
     """
     from swarmbook.cli.shipped import copy_to, differences
 
@@ -55,11 +57,11 @@ def init(folder: Path | None, diff: bool, conf: Path | None, as_json: bool) -> N
             say(
                 f"{many(len(found), 'file')} {'differs' if len(found) == 1 else 'differ'}"
                 if found
-                else "same as this version ships"
+                else "no differences from the installed version"
             )
         sys.exit(1 if found else 0)
     if folder is None:
-        raise UsageError("which folder?", wanted="a folder", next="swarmbook init mybook")
+        raise UsageError("no directory was given", wanted="a directory for the project", next="swarmbook init mybook")
     taken = _taken(folder, conf) if conf is not None else None
     written = copy_to(folder)
     if taken is not None:
@@ -72,7 +74,7 @@ def init(folder: Path | None, diff: bool, conf: Path | None, as_json: bool) -> N
         say(
             f"{folder}: {many(len(written), 'file')} written"
             if written
-            else f"{folder}: all files exist already; swarmbook init {folder} --diff compares them"
+            else f"{folder}: all files already exist; to compare them, run: swarmbook init {typed(folder)} --diff"
         )
         say(
             f"next: cd {typed(folder)} && "
@@ -97,7 +99,7 @@ def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
         raise UsageError(
             f"{folder / file} is there already",
             where=str(folder / file),
-            next="move it away, or give the file that you take the settings from another name",
+            next="move the existing file, or rename the file that you pass to --from",
         )
     text = rendered(parameters_of(conf.read_text(encoding="utf-8", errors="replace"), name), conf.name)
     with tempfile.TemporaryDirectory(prefix="swarmbook-") as aside:
@@ -110,7 +112,10 @@ def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
 @click.command(epilog=example("swarmbook completion bash > ~/.local/share/bash-completion/completions/swarmbook"))
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def completion(shell: str) -> None:
-    """Print what makes SHELL complete commands, options, and the names of nodes, clusters and known failures."""
+    """Print a shell completion script.
+
+    The script completes commands, options, and the names of nodes, clusters and known failures.
+    """
     made = get_completion_class(shell)
     assert made is not None
     say(made(click.Group(), {}, "swarmbook", _VARIABLE).source())
