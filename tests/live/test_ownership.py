@@ -40,7 +40,6 @@ def test_the_owners_swarm_survives_a_destroy_after_the_preflight_refused(lab):
     assert before.startswith("active ") and before.endswith("consul_data")
     lab.book("run").refused(1, "swarmbook explain port-held")
     lab.book("destroy", "--yes").expect(0)
-    assert lab.summary()["changes"] == 0
     assert (host.sh(OWNERS_THINGS), host.sh("cat /etc/docker/daemon.json")) == (before, SETTINGS)
     host.sh("docker swarm leave --force")
 

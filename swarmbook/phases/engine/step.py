@@ -151,7 +151,7 @@ class Configure(Step[Mapping[str, Engine], Wanted]):
         def prepare(host: Host) -> None:
             # Before the first change, so that 90 can undo a run that stopped at any point.
             if not seen[host.name].drop_in:
-                host.run(lines(sh("set -e"), claim(book.cluster.name), _keep_record(seen[host.name])))
+                host.run(lines(sh("@!{claim} || exit", claim=claim(book.cluster.name)), _keep_record(seen[host.name])))
             for change in hosts[host.name]:
                 _APPLY[change.action](book, host, wanted, seen[host.name])
 
