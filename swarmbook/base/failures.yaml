@@ -251,9 +251,9 @@ members-not-synced:
 # -- machines ----------------------------------------------------------------------------------------------------------
 
 engine-not-there:
-  title: No Docker Engine is available for the lab
+  title: No Docker Engine is available on the control host
   codes: [engine-not-there]
-  means: Lab machines are containers on the control host. swarmbook connects to `DOCKER_HOST` if it is set, and to the default socket otherwise. When run as root on Debian or Ubuntu, swarmbook installs and starts Docker itself.
+  means: The control host needs Docker to build the images and to run lab machines. swarmbook connects to `DOCKER_HOST` if it is set, and to the default socket otherwise. When run as root on Debian or Ubuntu, swarmbook installs and starts Docker itself.
   fix: |
     Start Docker, or run `unset DOCKER_HOST`. Use `docker info` to check that Docker is running and that you have access to it.
   test: tests/live/test_no_lab.py::test_no_engine
@@ -429,7 +429,7 @@ ports-closed:
 wall-taken-back:
   title: The firewall blocked required traffic and was rolled back
   codes: [wall-taken-back]
-  means: After the firewall rules were loaded, an SSH login or a connection between two nodes failed. The rules were rolled back. An unreachable node rolls back its own rules within a minute.
+  means: After the firewall rules were loaded, an SSH login or a connection between two nodes failed. The rules were rolled back. An unreachable node rolls back its own rules within `wait_timeout`.
   fix: |
     `swarmbook ls` lists the node addresses that the firewall allows. If a node sends traffic from a different address, set that address in `private_addresses`. You can also set `firewall: never` and protect the cluster's ports with an external firewall.
   test: tests/live/test_attacks.py::test_a_wall_that_shuts_out_ssh_falls_by_itself

@@ -87,6 +87,18 @@ def test_a_swarm_that_elects_none_is_said_to_have_none(monkeypatch: pytest.Monke
         listed(cast(Any, one), "sw1")
 
 
+def test_a_node_that_consul_has_forgotten_needs_no_force_leave():
+    def answering(words):
+        def write(*_):
+            raise shrinking.ConsulBusy("Consul failed", seen=words)
+
+        return SimpleNamespace(write=write)
+
+    shrinking._force_leave(answering("500 agent: No node found with name 'sw4'"), "sw4")
+    with pytest.raises(shrinking.ConsulBusy):
+        shrinking._force_leave(answering("500 No cluster leader"), "sw4")
+
+
 def test_no_server_of_consul_goes_while_one_that_stays_has_no_vote(monkeypatch: pytest.MonkeyPatch) -> None:
     """Once the last voter had left, the rest could elect no leader for ever."""
     rafts = [{"sw1": False, "sw2": True}, {"sw1": True, "sw2": True}]

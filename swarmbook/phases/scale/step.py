@@ -20,7 +20,7 @@ from swarmbook.phases.galera.ease import at_ease
 from swarmbook.phases.scale.extent import Extent, extent_of, listing, raft_peers
 from swarmbook.phases.scale.plan import checks, plan_scale
 from swarmbook.phases.support import stack
-from swarmbook.phases.support.consul_api import ConsulApi, api, patiently
+from swarmbook.phases.support.consul_api import ConsulApi, ConsulBusy, api, patiently
 from swarmbook.phases.support.members import running_of
 from swarmbook.phases.support.preconditions import require_swarm
 from swarmbook.phases.swarm.probe import LOCAL
@@ -63,6 +63,15 @@ class Shrink(Step[Extent, Params]):
 
 
 shrink = Shrink()
+
+
+def _force_leave(consul: ConsulApi, name: str) -> None:
+    """Remove a node from Consul's member list. Consul answers with an error if the node is no longer listed."""
+    try:
+        consul.write("PUT", f"agent/force-leave/{name}?prune", None)
+    except ConsulBusy as error:
+        if "No node found with name" not in (error.seen or ""):
+            raise
 
 
 class _Leaving:
@@ -155,8 +164,7 @@ class _Leaving:
         )
         asked = api(self._book, servers[0])
         if not said_goodbye:
-            force = f"agent/force-leave/{name}?prune"
-            patiently(self._book, f"Consul lets {name} go", lambda: asked.write("PUT", force, None))
+            patiently(self._book, f"Consul lets {name} go", lambda: _force_leave(asked, name))
         self._raft_whole(servers, name)
 
     def _agent_leaves(self, name: str) -> bool:
