@@ -14,9 +14,10 @@ from .conftest import free_ports
 pytestmark = pytest.mark.systems
 HOSTS = ["h1", "h2"]
 APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold"
+#: A mirror may serve a snapshot of testing, whose signed index is past its date.
 TESTING = f"""
 mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -v security | head -n 1)
-echo "deb $mirror testing main" > /etc/apt/sources.list.d/testing.list
+echo "deb [check-valid-until=no] $mirror testing main" > /etc/apt/sources.list.d/testing.list
 printf 'Package: *\\nPin: release a=testing\\nPin-Priority: 100\\n' > /etc/apt/preferences.d/testing
 {APT} update
 """
