@@ -76,7 +76,11 @@ class Guest:
 
     def power_on(self):
         mac = "52:54:" + ipaddress.ip_address(self.address).packed.hex(":")
+        # Each system call switches between two host processes, which is much faster on one core.
+        cores = sorted(os.sched_getaffinity(0))
+        core = cores[int(ipaddress.ip_address(self.address)) % len(cores)]
         command = [
+            *("taskset", "--cpu-list", str(core)),
             *("setpriv", "--pdeathsig", "KILL", "./linux", "mem=2G", "root=/dev/ubda", "rw", f"uml_dir={self.folder}"),
             *(f"ubd0={self.name}.0", f"ubd1={self.name}.1", "con=null", "con0=null,fd:1", "ssl=null"),
             f"vec0:transport=tap,ifname={self.tap},depth=128,gro=1,mac={mac}",  # large downloads hang without gro
