@@ -55,6 +55,7 @@ def engine(monkeypatch: pytest.MonkeyPatch) -> Engine:
     monkeypatch.setattr(instances, "local_engine", lambda: engine.engine)
     monkeypatch.setattr(instances, "ensure_engine", lambda: engine.engine)
     monkeypatch.setattr(instances, "ensure_image", lambda *_: ("node", False))
+    monkeypatch.setattr(instances, "require_lab_host", lambda _: None)
     monkeypatch.setattr(instances, "node_image", lambda _: None)
     monkeypatch.setattr(instances, "_FRESH_S", 0.0)
     return engine

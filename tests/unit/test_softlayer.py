@@ -797,6 +797,16 @@ def steps(
     return make
 
 
+def test_nothing_is_ordered_that_could_not_become_a_cluster(steps, cloud, monkeypatch, tmp_path):
+    with pytest.raises(UsageError, match="docker_source: docker"):
+        provision.machines(steps(confirm="ORDER", sl_os="DEBIAN_12_64"))
+    monkeypatch.setattr("platform.machine", lambda: "aarch64")
+    monkeypatch.setattr("swarmbook.machines.images.builder._EMULATORS", tmp_path)
+    with pytest.raises(WorldError, match="qemu-user-static"):
+        provision.machines(steps(confirm="ORDER"))
+    assert cloud.guests == {}
+
+
 def test_the_steps(steps: Callable[..., Book], cloud: Cloud, home: Path) -> None:
     price = provision.price(steps()).table.to_text()
     assert "REHEARSAL: 2 cores" in price and "per hour" in price and "0.090" in price and "0.270" in price

@@ -63,6 +63,10 @@ class Provider(Protocol):
         """Return Docker's name for the CPU architecture of new machines (``amd64``, ``arm64``); empty if unknown. Orders nothing."""
         return ""
 
+    def system(self) -> str:
+        """Return the provider's name for the operating system of new machines; empty if unknown. Orders nothing."""
+        return ""
+
     def offers(self, names: Sequence[str]) -> list[Offer]:
         """Describe what the machines would be and cost; nothing is ordered."""
 

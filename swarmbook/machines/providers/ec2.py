@@ -190,6 +190,9 @@ class Ec2Provider:
             )
         return _ARCHITECTURES.get(image.architecture, image.architecture)
 
+    def system(self) -> str:
+        return self._image(self._book.params.ec2_image).name
+
     @cached_property
     def _subnets(self) -> list[Subnet]:
         """The subnets over which new instances are spread, sorted by zone. Empty if ``ec2_subnet`` is set or EC2 must choose.

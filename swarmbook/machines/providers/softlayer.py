@@ -169,6 +169,9 @@ class SoftLayerProvider:
     def architecture(self) -> str:
         return "amd64"
 
+    def system(self) -> str:
+        return self._book.params.sl_os
+
     def offers(self, names: Sequence[str]) -> list[Offer]:
         spec, price = self._priced
         return [Offer(name, self._shown(spec.what()), price.hourly, price.monthly) for name in names]

@@ -12,6 +12,7 @@ from swarmbook.machines.host_engine import ensure_engine
 from swarmbook.machines.images import Recipe, ensure_image, node_image
 from swarmbook.machines.lab.machines import Machine, Machines
 from swarmbook.machines.rehearsal import Condition
+from swarmbook.machines.lab.requirements import require_lab_host
 from swarmbook.model.health import MachineState
 
 __all__ = ["LabInstances"]
@@ -121,6 +122,7 @@ class LabInstances:
                 if machine.state is MachineState.CREATED:  # the process that made it was killed
                     machines.start(name, self._keys[id])
                 return
+        require_lab_host(machines.engine)
         image, _ = ensure_image(machines.engine, Recipe("node", self._base_image))
         with self._networking:
             machines.ensure_network()

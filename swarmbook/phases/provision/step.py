@@ -23,18 +23,20 @@ from swarmbook.access.ssh_keys import (
     take_key,
     usable,
 )
-from swarmbook.base.errors import ForeignData, PlanMismatch
+from swarmbook.base.errors import ForeignData, PlanMismatch, UsageError
 from swarmbook.base.words import many
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
 from swarmbook.machines.images.builder import require_builder
 from swarmbook.machines.providers import costs_money, provider_for
-from swarmbook.machines.providers.base import Found
+from swarmbook.machines.providers.base import Found, Provider
 from swarmbook.machines.providers.own_keys import key_checks
 from swarmbook.model.change import NEW_NODE, Action, Change, Todo, Word
 from swarmbook.model.checks import Check, CheckTable, Table, equal
+from swarmbook.phases.support.engine_data import OLDEST_ENGINE
 from swarmbook.phases.support.images import images_to_build
+from swarmbook.phases.support.systems import lacks_engine_package, release_named
 
 __all__ = ["cancel", "doomed", "key", "machines", "price", "reach"]
 
@@ -213,9 +215,8 @@ class ProvideMachines(Step[Machines, Wanted]):
 
     def apply(self, book: Book, wanted: Wanted, seen: Machines, changes: list[Change]) -> None:
         provider = provider_for(book)
-        if any(change.action in NEW_NODE for change in changes) and images_to_build(book):
-            # A provider that was written for version 0.1.0 lacks this method.
-            require_builder(getattr(provider, "architecture", str)())
+        if any(change.action in NEW_NODE for change in changes):
+            _require_usable(book, provider)
         provider.provision([c for c in changes if c.action not in (Action.INVENTORY, Action.PIN)])
         nodes = provider.wait(book.params.nodes)
         if not provider.logs_in:  # what is known of the cluster is not given up for machines that let no one in
@@ -239,6 +240,25 @@ class ProvideMachines(Step[Machines, Wanted]):
 
 
 machines = ProvideMachines()
+
+
+def _require_usable(book: Book, provider: Provider) -> None:
+    """Refuse to order machines on which the cluster could not be built.
+
+    Raises:
+        UsageError: Their system has no supported Docker package.
+        WorldError: This computer cannot build their images.
+    """
+    # A provider that was written for version 0.1.0 lacks both methods.
+    system, architecture = (getattr(provider, method, str)() for method in ("system", "architecture"))
+    if book.params.docker_source == "system" and lacks_engine_package(release_named(system)):
+        raise UsageError(
+            f"{system} has no package of Docker {OLDEST_ENGINE} or later; nothing was ordered",
+            where="docker_source",
+            next="set docker_source: docker, or choose Debian 13 or Ubuntu; then run again",
+        )
+    if images_to_build(book):
+        require_builder(architecture)
 
 
 def _prove(book: Book, nodes: Sequence[Node]) -> None:

@@ -22,6 +22,7 @@ __all__ = [
     "install_engine",
     "lacks_engine_package",
     "read_os_release",
+    "release_named",
 ]
 
 #: Gives the fact ``os``, which :func:`read_os_release` reads.
@@ -195,6 +196,18 @@ def lacks_engine_package(system: Mapping[str, str], candidate: str = "") -> bool
     if candidate and "ubuntu" not in names:
         return engine_too_old(candidate)
     return (id, system.get("VERSION_ID")) == ("debian", "12")
+
+
+def release_named(image: str) -> dict[str, str]:
+    """Guess the os-release of a cloud image from its name, as far as :func:`lacks_engine_package` needs it.
+
+    Example:
+        >>> release_named("debian-12-amd64-20250316-2053"), release_named("REDHAT_9_64"), release_named("UBUNTU_24_64")
+        ({'ID': 'debian', 'VERSION_ID': '12'}, {'ID': 'rhel'}, {})
+    """
+    if debian := re.match(r"debian[-_ ](\d+)", image.lower()):
+        return {"ID": "debian", "VERSION_ID": debian[1]}
+    return {"ID": "rhel"} if re.match("rocky|alma|rhel|redhat|centos", image.lower()) else {}
 
 
 def install_engine(host: str, system: Mapping[str, str], source: str) -> list[Script]:
