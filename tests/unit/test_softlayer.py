@@ -23,7 +23,9 @@ from swarmbook.base.errors import (  # fmt: skip
     PlanMismatch,
     ProviderError,
     SwarmbookError,
+    UsageError,
     WaitTimeout,
+    WorldError,
 )
 from swarmbook.book.book import Book
 from swarmbook.cli.session import Session

@@ -11,8 +11,8 @@ from swarmbook.access.docker_api import Engine, local_engine
 from swarmbook.machines.host_engine import ensure_engine
 from swarmbook.machines.images import Recipe, ensure_image, node_image
 from swarmbook.machines.lab.machines import Machine, Machines
-from swarmbook.machines.rehearsal import Condition
 from swarmbook.machines.lab.requirements import require_lab_host
+from swarmbook.machines.rehearsal import Condition
 from swarmbook.model.health import MachineState
 
 __all__ = ["LabInstances"]

@@ -113,11 +113,11 @@ class Server:
         held = self._held
         while True:
             timeout_s = max(held[0].due - time.monotonic(), 0.0) if held else None
-            ready, _, _ = select.select([listener, self._changed], [], [], timeout_s)
+            ready, _, _ = select.select([listener.fileno(), self._changed], [], [], timeout_s)
             changed = self._changed in ready and os.eventfd_read(self._changed)
             while held and (changed or held[0].due <= time.monotonic()):
                 self._reply(held.popleft())
-            if listener in ready:
+            if listener.fileno() in ready:
                 self._accept(listener)
 
     def _accept(self, listener: socket.socket) -> None:
