@@ -71,6 +71,7 @@ class Action(str, Enum):
     AUTOLOCK = "autolock"  # on or off
     HEARTBEAT = "heartbeat"  # the period, in seconds
     UNLOCK = "unlock"
+    RECORD_SWARM = "record-swarm"
     LABEL = "label"  # KEY=VALUE
     AWAIT_NODE = "await-node"
     LEAVE_OUT = "leave-out"  # swarm node id

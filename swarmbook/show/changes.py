@@ -172,6 +172,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.HEARTBEAT: _with("every node reports each {} s, and counts as down after three times that"),
     Action.UNLOCK: _with("manager unlocked"),
     Action.PROMOTE: _with("promoted to manager"),
+    Action.RECORD_SWARM: lambda change: "swarm recorded as this cluster's, so that destroy removes it",
     Action.LABEL: _with("node label {}"),
     Action.AWAIT_NODE: _why("waited for until the swarm finds it ready"),
     Action.LEAVE_OUT: _with("given no more tasks by the swarm until a run takes it back"),

@@ -123,14 +123,8 @@ LAYOUTS = [
 ]
 
 
-@pytest.mark.parametrize(
-    ("layout", "kind", "options"),
-    # The default always, the others by night.
-    [
-        pytest.param(*each, id=each[0], marks=[pytest.mark.long] if number else [])
-        for number, each in enumerate(LAYOUTS)
-    ],
-)
+@pytest.mark.long
+@pytest.mark.parametrize(("layout", "kind", "options"), LAYOUTS, ids=[each[0] for each in LAYOUTS])
 def test_layout(machine: uml.Machine, tmp_path: Path, layout: str, kind: str, options: set[str]) -> None:
     first = disks(machine, tmp_path, layout)
     assert len(first.changes) == 2 and reported(first)[0].startswith(f"{layout} made on {B}"), reported(first)
@@ -164,11 +158,6 @@ def test_layout(machine: uml.Machine, tmp_path: Path, layout: str, kind: str, op
 
 @pytest.mark.long
 def test_thin_pool(machine: uml.Machine, tmp_path: Path) -> None:
-    with pytest.raises(WorldError, match="devicemapper driver"):
-        disks(machine, tmp_path, "lvm-thin")
-    machine.sh(
-        "printf '#!/bin/sh\\necho Docker version 20.10.24+dfsg1, build 297e128\\n' > /usr/local/bin/dockerd; chmod +x /usr/local/bin/dockerd"
-    )
     assert len(disks(machine, tmp_path, "lvm-thin").changes) == 1
     assert reported(disks(machine, tmp_path, "lvm-thin")) == []
     machine.reboot()

@@ -326,6 +326,7 @@ def test_taken_away_and_the_hosts_stay(lab: Lab) -> None:
 @pytest.mark.long
 def test_by_way_of_a_jump_host(lab: Lab) -> None:
     """Both are reached through the first one, at addresses that only it knows."""
+    lab.book("destroy", "--yes").expect(0)  # a cluster that an earlier test has left
     jump = lab.params["hosts"][0].partition("=")[2]
     inner = {name: lab.host(name).sh("hostname -I").split()[0] for name in ("h1", "h2")}
     through = {"hosts": [f"{name}=deploy@{address}" for name, address in inner.items()], "ssh_jump": jump}

@@ -36,7 +36,11 @@ def at(lab: Lab, last: str) -> None:
     """The lab with every phase up to this one done."""
     done = getattr(lab, "done", "00")
     if done < last:
+        if done < "02" < last:
+            at(lab, "02")
         lab.book("run", "--to", last).expect(0)
+        if last == "02":
+            lab.done_listing = {node: listing(lab, node) for node in NODES}  # type: ignore[attr-defined]
         lab.done = last  # type: ignore[attr-defined]
 
 
@@ -604,9 +608,8 @@ def test_destroy_leaves_the_machines_and_nothing_else(lab: Lab) -> None:
     for node in NODES:
         machine = lab.machine(node)
         assert lab.ssh(node, "hostname").expect(0).out.strip() == node
-        if listed := getattr(lab, "done_listing", None):
-            new = listing(lab, node) - listed[node] - {"/var/lib/containerd"}  # empty, but its package's
-            assert not new, f"on {node}: {sorted(new)}"
+        new = listing(lab, node) - lab.done_listing[node] - {"/var/lib/containerd"}  # empty, but its package's
+        assert not new, f"on {node}: {sorted(new)}"
         assert machine.sh("ls -A /var/lib/docker") == ""
         assert machine.sh("findmnt -n -o FSTYPE /var/lib/docker") == "btrfs", "02's work stays"
         running = machine.sh("ps -eo comm").split()

@@ -52,6 +52,14 @@ def test_a_host_of_another_cluster_is_refused_and_left_alone(lab):
     assert lab.host("h1").sh("docker info -f '{{.Swarm.LocalNodeState}}'") == "active"
 
 
+def test_a_cluster_without_records_gets_them(lab):
+    """Version 0.1.0 wrote none."""
+    host = lab.host("h1")
+    swarm = host.sh("rm /etc/swarmbook/cluster /etc/swarmbook/swarm; docker info -f '{{.Swarm.Cluster.ID}}'")
+    lab.book("run", "--only", "03").expect(0)
+    assert host.sh("cat /etc/swarmbook/cluster /etc/swarmbook/swarm").split() == [lab.name, swarm]
+
+
 def test_a_swarm_that_the_owner_formed_in_place_of_ours_survives(lab):
     host = lab.host("h1")
     host.sh(f"docker swarm leave --force\n{OWNERS_SWARM}")

@@ -125,7 +125,9 @@ def test_firewalld(hosts):
     builds_a_verified_cluster(lab)
     on_all(lab, "firewall-cmd -q --reload")
     lab.book("verify").expect(0)
+    lab.host("h2").sh("systemctl stop firewalld")
     lab.book("destroy", "--yes").expect(0)
+    lab.host("h2").sh("systemctl start firewalld")
     assert on_all(lab, listing) == rules
 
 

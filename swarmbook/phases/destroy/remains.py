@@ -13,7 +13,7 @@ from swarmbook.model.health import EngineBefore, SwarmState
 from swarmbook.phases.support.engine_data import MOUNT_POINT
 from swarmbook.phases.support.host_firewall import HOST_FIREWALL, read_host_firewall
 from swarmbook.phases.support.member_data import MARK
-from swarmbook.phases.support.ownership import DROP_IN, IN_FOREIGN_SWARM, OWNER
+from swarmbook.phases.support.ownership import DROP_IN, OWNER, SWARM_OWNERSHIP
 from swarmbook.phases.support.wall import THERE as WALL_THERE
 
 __all__ = ["ENGINE_FILES", "HELD", "RECORD", "Remains", "remains_on"]
@@ -122,7 +122,7 @@ echo "$kept" | as kept
 ls -d @{files} 2>/dev/null | as files
 findmnt -rn -o TARGET | as mounts
 { @!{wall} && echo yes; } | as wall
-{ @!{foreign} && echo yes; } | as foreign
+@!{ownership}
 @!{owner} | as owner
 @!{host_firewall}
 cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
@@ -133,7 +133,7 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         mark=f"{data}/{MARK}",
         files=ENGINE_FILES,
         wall=WALL_THERE,
-        foreign=IN_FOREIGN_SWARM,
+        ownership=SWARM_OWNERSHIP,
         owner=OWNER,
         host_firewall=HOST_FIREWALL,
     )
@@ -142,7 +142,7 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         engine = "".join(facts["engine"]).strip()
         if (owner := word("".join(facts.get("owner", ())))) not in ("", cluster):
             return Remains(other_cluster=owner)
-        foreign = any(facts.get("foreign", ()))
+        foreign = "foreign" in facts.get("ownership", ())
         # Names and labels count only in an engine that swarmbook configured: the owner's stack may be called "consul" too.
         configured = bool(engine) or DROP_IN in facts["files"]
         our_swarm = configured and not foreign

@@ -15,7 +15,7 @@ from swarmbook.base.plain import plain
 from swarmbook.model.health import SwarmState
 from swarmbook.phases.engine.settings import DRIVER_FACTS, FOLDER, SETTINGS
 from swarmbook.phases.engine.unit import options_of, start_line
-from swarmbook.phases.support.ownership import DROP_IN, IN_FOREIGN_SWARM
+from swarmbook.phases.support.ownership import DROP_IN, SWARM_OWNERSHIP
 from swarmbook.phases.support.resolver import RESOLV_CONF, nameservers
 from swarmbook.phases.support.systems import OS_RELEASE, read_os_release
 
@@ -102,9 +102,9 @@ base64 -w0 @{folder}/cert.pem 2>/dev/null | as certificate
 base64 -w0 @{folder}/ca.pem 2>/dev/null | as authority
 sha256sum @{folder}/key.pem 2>/dev/null | cut -d' ' -f1 | as key
 { [ ! -e /run/docker.pid ] || find @{folder} -type f -newer /run/docker.pid; ls -d @{undo}; } 2>/dev/null | as unread
-{ @!{foreign} && echo yes; } | as foreign
+@!{ownership}
 printf '%s\\n' "$info" | as info""",
-    foreign=IN_FOREIGN_SWARM,
+    ownership=SWARM_OWNERSHIP,
     settings=SETTINGS,
     drop_in=DROP_IN,
     folder=FOLDER,
@@ -145,7 +145,7 @@ def _read(facts: Facts) -> Engine:
         release=read_os_release(facts["os"]),
         under=tuple(one_line(each) for each in facts["under"] if each),
         unread=tuple(one_line(each) for each in facts["unread"] if each),
-        foreign_swarm=any(facts.get("foreign", ())),
+        foreign_swarm="foreign" in facts.get("ownership", ()),
     )
 
 

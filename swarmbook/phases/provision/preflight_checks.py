@@ -122,7 +122,7 @@ def _platform(params: Params, node: Node, facts: Facts, architecture: str) -> li
             f"none, or {params.cluster}",
             facts.owner or "no record",
             facts.owner in ("", params.cluster),
-            "use another host, or run swarmbook destroy with that cluster's parameters first",
+            f"use another host; if that cluster no longer uses this one: swarmbook ssh {node.name} rm /etc/swarmbook/cluster",
         ),
     ]
 

@@ -22,6 +22,7 @@ from swarmbook.phases.scale.plan import checks, plan_scale
 from swarmbook.phases.support import stack
 from swarmbook.phases.support.consul_api import ConsulApi, ConsulBusy, api, patiently
 from swarmbook.phases.support.members import running_of
+from swarmbook.phases.support.ownership import RELEASE
 from swarmbook.phases.support.preconditions import require_swarm
 from swarmbook.phases.swarm.probe import LOCAL
 
@@ -227,6 +228,7 @@ class _Leaving:
         # A node with a different ID has joined another swarm, which is not ours to change.
         if local.state is SwarmState.ACTIVE and local.id == self._seen.swarm[name].id:
             host.run(sh("docker swarm leave >/dev/null"), timeout_s=self._params.wait_timeout)
+            host.run(RELEASE)
 
     def _forget(self, id: str) -> None:
         """Remove a node's entry. It has left, and the swarm would take a minute to see that; raft takes a moment to let it go."""

@@ -28,6 +28,12 @@ __all__ = [
 _UFW_MARKER = " comment 'swarmbook'"
 #: firewalld's rules have no comments, so an unusual priority is the marker. A positive priority leaves the owner's deny rules in force.
 _FIREWALLD_MARKER = 'rule priority="4567" '
+#: The command that changes each of firewalld's rule stores. "offline" is the permanent store while the service is stopped.
+_FIREWALLD_STORES = {
+    "runtime": ("firewall-cmd",),
+    "permanent": ("firewall-cmd", "--permanent"),
+    "offline": ("firewall-offline-cmd",),
+}
 #: ufw takes at most 15 ports in one rule.
 _PORTS_PER_RULE = 15
 
@@ -39,18 +45,20 @@ elif command -v ufw >/dev/null && grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf; the
 
 #: Gives the facts that :func:`read_host_firewall` reads. firewalld's rules are printed as ``STORE ZONE RULE``.
 HOST_FIREWALL = sh(
-    """manager=$(@!{active})
+    """zone_rules() { awk -v store=$1 '/^[^ \\t]/ { zone = $1 } $1 == "rule" || $1 == "interfaces:" { sub(/^[ \\t]+/, ""); print store, zone, $0 }'; }
+manager=$(@!{active})
 echo "$manager" | as manager
 if [ "$manager" = firewalld ]; then
   firewall-cmd --get-default-zone | as zones
-  for store in runtime permanent; do
-    firewall-cmd $([ $store = runtime ] || echo --permanent) --list-all-zones |
-      awk -v store=$store '/^[^ \t]/ { zone = $1 } $1 == "rule" || $1 == "interfaces:" { sub(/^[ \t]+/, ""); print store, zone, $0 }'
-  done | as host_rules
   ip -o -4 address show | awk '{ split($4, a, "/"); print a[1], $2 }' | as interfaces
-elif command -v ufw >/dev/null; then
-  LC_ALL=C ufw show added | grep '^ufw ' | as host_rules
-fi""",
+fi
+{ if [ "$manager" = firewalld ]; then
+  firewall-cmd --list-all-zones | zone_rules runtime
+  firewall-cmd --permanent --list-all-zones | zone_rules permanent
+elif command -v firewall-offline-cmd >/dev/null; then
+  firewall-offline-cmd --list-all-zones | zone_rules offline
+fi
+! command -v ufw >/dev/null || LC_ALL=C ufw show added | grep '^ufw '; } | as host_rules""",
     active=ACTIVE,
 )
 
@@ -146,8 +154,9 @@ def _commands(rules: Iterable[str], *, add: bool) -> Script:
             batches.setdefault((store, zone), []).append(f"--{'add' if add else 'remove'}-rich-rule={text}")
     # Both stores are changed directly. A reload would drop the owner's runtime rules and Docker's.
     for (store, zone), options in batches.items():
-        where = [*(["--permanent"] if store == "permanent" else []), f"--zone={zone}"]
-        commands.append(sh("firewall-cmd -q @{where} @{options}", where=where, options=options))
+        commands.append(
+            sh("@{command} @{options}", command=_FIREWALLD_STORES[store], options=[f"--zone={zone}", *options])
+        )
     return lines(*commands)
 
 

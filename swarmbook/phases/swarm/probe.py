@@ -11,7 +11,7 @@ from swarmbook.access.commands import sh
 from swarmbook.access.docker_types import SwarmNode
 from swarmbook.access.probe import Facts, Probe, line, network, node_id, word
 from swarmbook.model.health import SwarmState
-from swarmbook.phases.support.ownership import IN_FOREIGN_SWARM
+from swarmbook.phases.support.ownership import SWARM_OWNERSHIP
 
 __all__ = ["LISTING", "LOCAL", "NOT_INSTALLED", "Local"]
 
@@ -34,6 +34,7 @@ class Local:
         answers: Whether an engine answered at all.
         silence: How its engine is where it does not answer: ``stopped``, ``not installed``, or what systemd says.
         foreign: Whether its swarm is one that swarmbook did not create.
+        unrecorded: Whether its swarm is the cluster's, but the node has no record of it.
     """
 
     state: SwarmState = SwarmState.INACTIVE
@@ -47,6 +48,7 @@ class Local:
     answers: bool = True
     silence: str = ""
     foreign: bool = False
+    unrecorded: bool = False
 
 
 def _silence(unit: Sequence[str]) -> str:
@@ -75,7 +77,8 @@ def _local(facts: Facts) -> Local:
         int((spec.get("Dispatcher") or {}).get("HeartbeatPeriod") or 0) / 1e9,
         line(str(swarm.get("Error") or "")),
         tuple(network(route) for route in facts["routes"] if "/" in route),
-        foreign=any(facts.get("foreign", ())),
+        foreign="foreign" in facts.get("ownership", ()),
+        unrecorded="unrecorded" in facts.get("ownership", ()),
     )
 
 
@@ -84,9 +87,9 @@ LOCAL: Probe[Local] = Probe(
     sh(
         "docker info --format '{{json .Swarm}}' 2>&1 | as swarm; "
         "systemctl show -p LoadState -p ActiveState docker.service 2>/dev/null | as unit; "
-        "{ @!{foreign} && echo yes; } | as foreign; "
+        "@!{ownership}; "
         "ip -4 -o route show scope link | cut -d' ' -f1 | as routes",
-        foreign=IN_FOREIGN_SWARM,
+        ownership=SWARM_OWNERSHIP,
     ),
     _local,
 )

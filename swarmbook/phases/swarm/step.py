@@ -23,7 +23,7 @@ from swarmbook.model.health import Role
 from swarmbook.params import Params
 from swarmbook.phases.support.autolock import lock
 from swarmbook.phases.support.join_tokens import NEW_JOIN_TOKENS
-from swarmbook.phases.support.ownership import record_new_swarm, record_swarm
+from swarmbook.phases.support.ownership import claim, record_new_swarm
 from swarmbook.phases.swarm.probe import LOCAL, Local
 from swarmbook.phases.swarm.state import Swarm, gone, late, observe
 from swarmbook.phases.swarm.verify import swarm_checks
@@ -87,6 +87,8 @@ class Form(Step[Swarm, Params]):
                 if seen.local[name].foreign:
                     raise _not_ours(name)
                 changes.append(label)
+            if seen.local[name].foreign or seen.local[name].unrecorded:
+                changes.append(Change(name, Action.RECORD_SWARM))
             if _LEFT_OUT in node.labels:
                 changes.append(Change(name, Action.TAKE_BACK, (node.id,)))
             if late(node):  # its engine answers: it is on its way, after a manager was lost, say
@@ -107,16 +109,19 @@ class Form(Step[Swarm, Params]):
         with Todo(changes) as todo:
             new = []
             for change in todo.take(Action.INIT_SWARM):
-                book.fleet[change.host].run(record_new_swarm(_init(address[change.host], wanted.swarm_address_pool)))
+                book.fleet[change.host].run(
+                    record_new_swarm(book.cluster.name, _init(address[change.host], wanted.swarm_address_pool))
+                )
                 new.append(change.host)
             leader = _leader(wanted, seen)
             forgotten = [_forget(change) for change in todo.take(Action.FORGET)]
             if forgotten:
                 book.fleet[leader].run(lines(sh("set -e"), *forgotten))
             joins = todo.take(Action.JOIN_SWARM)
+            if claimed := [change.host for change in (*todo.take(Action.RECORD_SWARM), *joins)]:
+                record = claim(book.cluster.name, seen.id or book.fleet[leader].ask(LOCAL).swarm)
+                book.fleet.each(lambda host: host.run(record), claimed)
             if joins:
-                record = record_swarm(seen.id or book.fleet[leader].ask(LOCAL).swarm)
-                book.fleet.each(lambda host: host.run(record), [change.host for change in joins])
                 _join_all(book, joins, address, leader)
                 book.fleet[leader].run(NEW_JOIN_TOKENS)
                 new += [change.host for change in joins]

@@ -31,8 +31,8 @@ answer: |
    /var/lib/docker
   wall
    yes
-  foreign
-   yes
+  ownership
+   foreign
   engine
    absent
 gives:

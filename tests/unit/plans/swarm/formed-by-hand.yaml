@@ -6,4 +6,5 @@ observed:
   foreign: [sw1]
   members:
     a: {hostname: sw1, role: manager, manager: leader, labels: {name: sw1}}
-changes: []
+changes:
+  - {host: sw1, action: record-swarm}
