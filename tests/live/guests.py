@@ -26,6 +26,10 @@ systemctl enable systemd-networkd systemd-resolved
 systemctl mask apt-daily.timer apt-daily-upgrade.timer getty.target
 ln -sf ../run/systemd/resolve/stub-resolv.conf /etc/resolv.conf
 echo '/dev/ubda / ext4 defaults 0 1' > /etc/fstab
+# A reboot executes the kernel again in the same process, which cannot open the tap device while it is still open.
+mkdir -p /usr/lib/systemd/system-shutdown
+printf '#!/bin/sh\\nip link set vec0 down\\n' > /usr/lib/systemd/system-shutdown/release-tap
+chmod +x /usr/lib/systemd/system-shutdown/release-tap
 rm /etc/ssh/ssh_host_*
 : > /etc/machine-id
 """
