@@ -9,8 +9,8 @@ BIN := .venv/bin
 # The book itself has no hash; its build backend is among the locked.
 SELF := -m pip install -q --disable-pip-version-check --no-deps --no-build-isolation --no-index -e .
 # Where Python is to write no bytecode, each command would compile all that it imports again. pip would use one core, and compile what no
-# run imports: the packages' own tests, the debugger and the build backend. As pip does, this passes over files that are for another Python.
-COMPILED = -m compileall -qq -j 0 -x '/(tests|debugpy|setuptools)/' swarmbook $(@D)/lib || true
+# run imports. The pattern leaves out large packages of which little or nothing is imported. Files for another Python version are skipped.
+COMPILED = -m compileall -qq -j 0 -x '/(tests|debugpy|setuptools|moto|libcloud|mypyc?|playwright|lexers)/' swarmbook $(@D)/lib || true
 READY := .venv/.ready
 DEV := .venv/.ready-dev
 # JupyterLab has an environment of its own: beside it, every kernel of a run would start more slowly.
@@ -148,7 +148,7 @@ bench-idle: $(DEV) ## compare an idle lab's CPU use and failover time with an ea
 	@$(BIN)/python -m tools.idle $(or $(AGAINST),2463755) $(if $(REPEAT),--repeat $(REPEAT))
 
 .PHONY: bench-operate
-bench-operate: $(DEV) ## measure rolling restarts, scaling and endpoint overhead; writes bench-results/ (ONLY=roll or ONLY=calm, REPEAT=5)
+bench-operate: $(DEV) ## measure rolling restarts, scaling and endpoint overhead; writes bench-results/ (ONLY=roll, calm or proxy; REPEAT=5)
 	@tools/needs.sh root docker sysbench stress-ng
 	@$(BIN)/python -m tools.operate $(if $(REPEAT),--repeat $(REPEAT)) $(if $(ONLY),--only $(ONLY))
 

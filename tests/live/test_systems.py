@@ -176,6 +176,7 @@ echo 'deb [trusted=yes] file:/srv/repo ./' > /etc/apt/sources.list.d/test.list &
     assert on_all(lab, "cat /etc/kernel-new.conf /etc/kernel-meta.conf") == ["version 2\nedited"]
 
 
+@pytest.mark.timeout(3600)  # bootstrapping Debian under emulation is slow
 def test_an_image_is_built_for_nodes_of_another_architecture(docker_engine):
     """Requires qemu-user-static, registered with the kernel."""
     engine = local_engine()
