@@ -58,6 +58,7 @@ EXAMPLES: dict[str, list[Any]] = {
     "dns_secondary": ["", "149.112.112.112"],
     "dns_search_domain": ["service.consul", "", "corp.example.com"],
     "log_max_size": ["10m", "1G"],
+    "consul_version": [""],  # any other value contradicts consul_source: debian
     "consul_gossip_key": ["generate"],
     "consul_management_token": ["generate"],
     "overlay_network": ["backend", "n2"],

@@ -176,7 +176,8 @@ def test_an_engine_that_does_not_answer_has_not_stopped_its_tasks(asked: Callabl
 def test_a_worker_cannot_list_services_and_that_is_no_failure(asked: Callable[[str], Any]) -> None:
     done = asked("service")
     seen = remains_on("lab", "").answer(done.stdout, "sw1")
-    assert done.returncode == 0 and (seen.up, seen.services, seen.volumes) == (True, (), ("x",))
+    # swarmbook has not configured this engine, so nothing in it is ours.
+    assert done.returncode == 0 and (seen.up, seen.services) == (True, ()) and "volume x" in seen.theirs
 
 
 def test_only_what_was_planned_is_run(home: Path) -> None:

@@ -66,6 +66,11 @@ def test_modes_and_times_do_not_count(monkeypatch: pytest.MonkeyPatch, tmp_path:
     assert Recipe("galera", "a").tag == before
 
 
+@pytest.fixture(autouse=True)
+def _native_nodes(monkeypatch):
+    monkeypatch.setattr(delivery, "architecture_to_emulate", lambda *_: "")
+
+
 class FakeEngine:
     """An engine as far as images go: their content by tag."""
 

@@ -84,6 +84,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.restore.replay:recovered": [("swarmbook-restore", "/x/restore.new", "galera:1")],
     "swarmbook.phases.support.throwaway:starts": [("swarmbook-trial",)],
     "swarmbook.phases.support.sql:_there": [("galera_sw1",)],
+    "swarmbook.phases.rolling.turn:_engine_upgrade": [(FAMILIES["debian"],)],
     "swarmbook.phases.rolling.gate:_short": [("lab",)],
     "swarmbook.phases.restore.place:place_on": [(Params(), "sw1")],
     "swarmbook.phases.support.source:followed_by": [("galera_sw1",)],

@@ -102,5 +102,7 @@ def test_ssh_passes_options_to_the_remote_command(
 
 
 @pytest.mark.parametrize("line", ["-h", "sw1 --help", "--cluster lab sw1 -h", "-h sw1 df"])
-def test_ssh_shows_its_own_help_before_the_remote_command(line: str) -> None:
+def test_ssh_shows_its_own_help_before_the_remote_command(line: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    # click caches the help option from a command's first context, and other tests create contexts without -h.
+    monkeypatch.setattr(looking.ssh, "_help_option", None)
     assert "Usage:" in CliRunner().invoke(main, ["ssh", *line.split()]).output

@@ -47,6 +47,11 @@ def book(cluster: Cluster) -> Book:
     return book
 
 
+@pytest.fixture(autouse=True)
+def _native_nodes(monkeypatch):
+    monkeypatch.setattr(refresh, "architecture_to_emulate", lambda *_: "")
+
+
 @pytest.fixture
 def built(monkeypatch: pytest.MonkeyPatch) -> dict[str, Recipe]:
     found: dict[str, Recipe] = {}
@@ -96,7 +101,7 @@ def test_a_build_that_fails_leaves_the_cluster_its_images(book: Book, monkeypatc
 def test_a_rebuild_takes_one_new_base_and_nothing_of_a_cache(monkeypatch: pytest.MonkeyPatch) -> None:
     bases, builds = [], []
 
-    def base(engine: Any, wanted: str, fresh: bool = False) -> Base:
+    def base(engine: Any, wanted: str, fresh: bool = False, architecture: str = "") -> Base:
         bases.append((wanted, fresh))
         return Base("debian@sha256:" + "0" * 64, True)
 
@@ -138,3 +143,10 @@ def test_the_command_shows_what_is_here_and_what_the_cluster_runs(
     assert rows[consul]["of cluster lab"] == "yes" and rows[consul]["size"] == "157 MiB"
     assert rows["swarmbook/node:1-2"]["of cluster lab"] == ""
     assert rows[galera]["built (UTC)"] == "not on this computer"
+
+
+def test_new_images_are_built_for_the_nodes_architecture(book, built, monkeypatch):
+    monkeypatch.setattr(refresh, "ensure_engine", lambda: FakeEngine("1.8.7"))
+    monkeypatch.setattr(refresh, "architecture_to_emulate", lambda *_: "arm64")
+    refresh_images(book)
+    assert built["galera"].architecture == built["consul"].architecture == "arm64"

@@ -111,14 +111,15 @@ def renew_system(book: Book, name: str) -> None:
     _wait(book, f"the tasks on {name} run again", well, name, f"swarmbook ssh {name} docker ps -a")
 
 
+def _engine_upgrade(family: Family) -> Probe[str]:
+    """Ask which engine version a system upgrade would install; empty if the engine stays."""
+    script = sh("{ @!{ask}; } | as version", ask=family.engine_upgrade)
+    return Probe(script, lambda facts: word("".join(facts["version"][:1])))
+
+
 def _refuse_incompatible_engine(book: Book, host: Host, family: Family) -> None:
     """Refuse an engine upgrade that would cut a node off from an encrypted overlay."""
-    upgrade = host.ask(
-        Probe(
-            sh("{ @!{ask}; } | as version", ask=family.engine_upgrade),
-            lambda facts: word("".join(facts["version"][:1])),
-        )
-    )
+    upgrade = host.ask(_engine_upgrade(family))
     if not upgrade:
         return
     manager = swarm_manager(book, host.name)
