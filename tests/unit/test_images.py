@@ -199,7 +199,7 @@ def test_a_cluster_from_an_earlier_release_keeps_its_consul_until_the_parameter_
     monkeypatch.setattr(book, "engines", lambda names=None: {"sw1": node})
     monkeypatch.setattr(delivery, "local_engine", lambda: here)
     monkeypatch.setattr(images, "build_image", build)
-    monkeypatch.setattr(images, "find_base", lambda *_: Base("base", True))
+    monkeypatch.setattr(images, "find_base", lambda *_, **__: Base("base", True))
     monkeypatch.setattr(images, "tag_image", lambda _, tag, new: here.content.update({new: here.content[tag]}))
     for name in ("labelled_images", "read_contents", "untag_image"):
         monkeypatch.setattr(images, name, lambda *_: "")

@@ -8,7 +8,7 @@ from dataclasses import replace
 from swarmbook.access.commands import sh
 from swarmbook.access.hosts import Host
 from swarmbook.access.probe import Probe, names
-from swarmbook.base.wait import wait_for
+from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
@@ -109,7 +109,7 @@ def _none(host: Host, tasks: Probe[tuple[str, ...]], what: str, next: str) -> No
     wait_for(
         f"the services' containers on {host.name} {what}",
         look,
-        timeout_s=max(_STOPPED_WITHIN, host.patience_s),
+        timeout_s=scaled(_STOPPED_WITHIN, host.patience_s),
         where=host.name,
         next=next,
     )
