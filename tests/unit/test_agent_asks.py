@@ -6,12 +6,12 @@ import time
 
 import pytest
 
-from swarmbook.machines.images.galera import agent as module
-from swarmbook.machines.images.galera.agent import Agent, _is_able
-from swarmbook.machines.images.galera.pace import CALM_S, FRESH_S
-from swarmbook.machines.images.galera.patience import SETTLED_S
-from swarmbook.machines.images.galera.word import Word
-from swarmbook.machines.images.galera.writer import Memory, Place, Row, Seen
+from swarmbook.agent import agent as module
+from swarmbook.agent.agent import Agent, _is_able
+from swarmbook.agent.election import Memory, Place, Row, Seen
+from swarmbook.agent.pace import CALM_S, FRESH_S
+from swarmbook.agent.patience import SETTLED_S
+from swarmbook.agent.word import Word
 
 A, B, C, D = (Place(f"id-{name}", f"galera-{name}") for name in "abcd")
 

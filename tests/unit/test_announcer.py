@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 from swarmbook.access.pki import Authority, Use
-from swarmbook.machines.images.galera import announcer as module
-from swarmbook.machines.images.galera.announcer import Announcer, Check, Consul, checks
+from swarmbook.agent import announcer as module
+from swarmbook.agent.announcer import Announcer, Check, Consul, checks
 
 SERVES = {"fresh": True, "state": "Synced", "primary": True, "members": 3, "term": 0, "writer": False, "reader": True}
 ABOUT = {

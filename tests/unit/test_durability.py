@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from swarmbook.machines.images.galera.durability import AT_ONCE, EACH_SECOND, wanted
+from swarmbook.agent.durability import AT_ONCE, EACH_SECOND, wanted
 
 
 @pytest.mark.parametrize(

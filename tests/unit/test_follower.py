@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.machines.images.galera.follower import (
+from swarmbook.agent.replica import (
     EVERY_S,
     RETRY_S,
     Follower,
@@ -17,7 +17,7 @@ from swarmbook.machines.images.galera.follower import (
     read_following,
     read_replica,
 )
-from swarmbook.machines.images.galera.word import Word, metrics
+from swarmbook.agent.word import Word, metrics
 
 ROW = ["following", "lab/galera", "10.0.0.1:3306 10.0.0.2:3306", "standby_7", "7-7-0,5-5-3", "1"]
 SAID = """*************************** 1. row ***************************

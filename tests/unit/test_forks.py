@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
+from swarmbook.agent import forks
+from swarmbook.agent.forks import FORK, Forks
 from swarmbook.base.wait import wait_for
-from swarmbook.machines.images.galera import forks
-from swarmbook.machines.images.galera.forks import FORK, Forks
 
 from .test_member_scripts import FOLDER, PEERS, view
 

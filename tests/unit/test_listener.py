@@ -6,7 +6,7 @@ import socket
 import threading
 import time
 
-from swarmbook.machines.images.galera.listener import ASKS_S, Heard, Server, cluster_of
+from swarmbook.agent.listener import ASKS_S, Heard, Server, cluster_of
 
 
 def test_everyone_who_asks_has_asked_twice() -> None:
@@ -49,7 +49,7 @@ def test_who_asks_for_the_writer_is_noted() -> None:
 
 
 def test_a_poller_waits_for_a_change_and_others_are_answered_at_once(monkeypatch):
-    monkeypatch.setattr("swarmbook.machines.images.galera.listener.HOLD_S", 3600)
+    monkeypatch.setattr("swarmbook.agent.listener.HOLD_S", 3600)
     said = [503]
     server = Server(lambda *_: (said[0], ""), Heard(), lambda _: True)
     listener = socket.create_server(("127.0.0.1", 0))

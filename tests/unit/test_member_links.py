@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.machines.images.galera.links import Links, connected
+from swarmbook.agent.links import Links, connected
 
 # As a member's kernel said it, beside a listener, a client of the agent's that has gone, and a connection that is being tried.
 TABLE = """\

@@ -7,7 +7,7 @@ from signal import SIGKILL, SIGTERM
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.machines.images.galera.outcast import AGAIN_S, OUT_S, Outcast
+from swarmbook.agent.outcast import AGAIN_S, OUT_S, Outcast
 
 
 def test_one_that_stays_out_is_asked_to_end_and_then_made_to() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.machines.images.galera.pace import BUSY_S, EASY_S, EVERY_S, FRESH_S, SILENT_S, SOON_S, Pace
+from swarmbook.agent.pace import BUSY_S, EASY_S, EVERY_S, FRESH_S, SILENT_S, SOON_S, Pace
 
 
 def test_ten_looks_a_second_where_a_look_takes_nothing() -> None:

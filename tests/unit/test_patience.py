@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.machines.images.galera.patience import (
+from swarmbook.agent.patience import (
     BROKEN,
     LARGE,
     MOST,

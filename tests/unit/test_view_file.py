@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.machines.images.galera.view import Keeper, last_view
+from swarmbook.agent.view import Keeper, last_view
 
 
 def test_the_file_and_its_name_are_synced_when_it_is_another_one(

@@ -8,8 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmbook.machines.images.galera.follower import Following
-from swarmbook.machines.images.galera.writer import (
+from swarmbook.agent.election import (
     CLAIM_S,
     DONOR_S,
     GRACE_S,
@@ -22,6 +21,7 @@ from swarmbook.machines.images.galera.writer import (
     Seen,
     decide,
 )
+from swarmbook.agent.replica import Following
 
 A, B, C = (Place(f"id-{name}", f"galera-{name}") for name in "abc")
 ALL = (A, B, C)

@@ -73,9 +73,15 @@ class Recipe:
 
 
 def _context(name: str) -> dict[str, bytes]:
-    folder = files("swarmbook.machines.images") / name
+    """Return the build context: the files in the image's folder, and for the Galera image the package ``swarmbook.agent``."""
+    folders = {"": files("swarmbook.machines.images") / name}
+    if name == "galera":
+        folders["agent/"] = files("swarmbook.agent")
     return {
-        entry.name: entry.read_bytes() for entry in sorted(folder.iterdir(), key=lambda e: e.name) if entry.is_file()
+        prefix + entry.name: entry.read_bytes()
+        for prefix, folder in folders.items()
+        for entry in sorted(folder.iterdir(), key=lambda e: e.name)
+        if entry.is_file()
     }
 
 

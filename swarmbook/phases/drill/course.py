@@ -9,13 +9,13 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from swarmbook.agent.patience import PATIENT
 from swarmbook.application.session import Session
 from swarmbook.application.tally import Seen
 from swarmbook.base.border import ours
 from swarmbook.base.errors import SwarmbookError, WaitTimeout
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.machines.images.galera.patience import PATIENT
 from swarmbook.model.checks import CheckTable
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.moments import Look, detected, overlap, whole

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from swarmbook.access.commands import Script, sh
 from swarmbook.access.probe import Facts, Probe, line
-from swarmbook.machines.images.galera.follower import highest
+from swarmbook.agent.replica import highest
 from swarmbook.params import Params
 from swarmbook.phases.support.member_data import ORIGIN, data_folder
 from swarmbook.phases.support.members import of_service, service_name

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from typing import TypeVar
 
 from swarmbook.access.hosts import Host
+from swarmbook.agent.replica import highest
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
 from swarmbook.book.book import Book
-from swarmbook.machines.images.galera.follower import highest
 from swarmbook.model.gtids import number_in
 from swarmbook.params import Params
 from swarmbook.phases.endpoint.agents import Says, agents_of, writer_among

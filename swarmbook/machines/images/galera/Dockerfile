@@ -83,9 +83,9 @@ RUN set -eu; \
 # server's certificate to it: one that has ended would keep out root, the agent and the health check, by which the swarm would end the member.
 RUN printf '[client]\nloose_skip_ssl\n' > /etc/mysql/conf.d/swarmbook.cnf && mariadb --print-defaults | grep skip_ssl
 COPY galera-certificates galera-copy galera-entrypoint galera-health galera-peers galera-status galera-script /usr/local/bin/
-COPY agent.py announcer.py client.py durability.py follower.py forks.py links.py listener.py outcast.py pace.py patience.py view.py word.py writer.py /usr/local/lib/swarmbook/swarmbook/machines/images/galera/
+COPY agent/ /usr/local/lib/swarmbook/swarmbook/agent/
 RUN chmod 0755 /usr/local/bin/galera-* && python3 -m compileall -q --invalidation-mode unchecked-hash /usr/local/lib/swarmbook \
-    && PYTHONPATH=/usr/local/lib/swarmbook python3 -BPs -c 'import swarmbook.machines.images.galera.agent, swarmbook.machines.images.galera.announcer'
+    && PYTHONPATH=/usr/local/lib/swarmbook python3 -BPs -c 'import swarmbook.agent.agent, swarmbook.agent.announcer'
 
 ENV LANG=C.UTF-8
 VOLUME /var/lib/galera

@@ -2,8 +2,6 @@
 
 The row ``swarmbook.following``, which Galera replicates, says which cluster is followed. Each transaction that comes from there keeps
 its GTID in every member's binary log, so the member that runs the replica next goes on behind the last one that it has.
-
-This file runs in the member's container (Python 3 alone, no package), and is imported by the book's tests.
 """
 
 from __future__ import annotations

@@ -27,19 +27,19 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timezone
 
-from swarmbook.machines.images.galera import durability
-from swarmbook.machines.images.galera.client import ANSWER_S, LOCK_S, Client, NoServer, Trouble
-from swarmbook.machines.images.galera.follower import QUERY as _FOLLOWING
-from swarmbook.machines.images.galera.follower import Follower, read_following
-from swarmbook.machines.images.galera.forks import Forks
-from swarmbook.machines.images.galera.links import Links
-from swarmbook.machines.images.galera.listener import Heard, Server
-from swarmbook.machines.images.galera.outcast import Outcast, end
-from swarmbook.machines.images.galera.pace import CALM_S, EVERY_S, FRESH_S, Pace
-from swarmbook.machines.images.galera.patience import LARGE, PATIENT, Patience, as_options, statements
-from swarmbook.machines.images.galera.view import Keeper, last_view, view_version
-from swarmbook.machines.images.galera.word import Word, metrics
-from swarmbook.machines.images.galera.writer import Action, Decision, Memory, Place, Row, Seen, decide
+from swarmbook.agent import durability
+from swarmbook.agent.client import ANSWER_S, LOCK_S, Client, NoServer, Trouble
+from swarmbook.agent.election import Action, Decision, Memory, Place, Row, Seen, decide
+from swarmbook.agent.forks import Forks
+from swarmbook.agent.links import Links
+from swarmbook.agent.listener import Heard, Server
+from swarmbook.agent.outcast import Outcast, end
+from swarmbook.agent.pace import CALM_S, EVERY_S, FRESH_S, Pace
+from swarmbook.agent.patience import LARGE, PATIENT, Patience, as_options, statements
+from swarmbook.agent.replica import QUERY as _FOLLOWING
+from swarmbook.agent.replica import Follower, read_following
+from swarmbook.agent.view import Keeper, last_view, view_version
+from swarmbook.agent.word import Word, metrics
 
 PORT = 9200
 #: Seconds at most between the word that no new client is to come, and the fence: HAProxy asks every 100 ms, and on a busy machine later.

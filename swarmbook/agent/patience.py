@@ -7,8 +7,6 @@ transfer breaks off, it begins again, and the next one is left behind in turn. S
 It is a matter of size, too: what each says, each of the others confirms to all. Where fifteen members said every 0.3 s that they are there,
 and all were short of CPU, the group did nothing else (measured: two minutes without one message delivered). With one each second, fifteen
 idle members still used a whole core for it; with one every 3 s, half of one.
-
-This file runs in the member's container (Python 3 alone, no package), and is imported by the book's tests.
 """
 
 from __future__ import annotations

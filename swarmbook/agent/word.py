@@ -1,14 +1,11 @@
-"""What an agent says of its member, and how Prometheus is given it.
-
-This file runs in the member's container (Python 3 alone, no package), and is imported by the book's tests.
-"""
+"""What an agent says of its member, and how Prometheus is given it."""
 
 from __future__ import annotations
 
 import contextlib
 from dataclasses import dataclass
 
-from swarmbook.machines.images.galera.follower import Replica
+from swarmbook.agent.replica import Replica
 
 __all__ = ["CERTIFICATES", "Word", "metrics"]
 

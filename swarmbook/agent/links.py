@@ -5,8 +5,6 @@ again, and waits until the member has been silent for long enough. A machine tha
 
 To read the kernel's table of connections takes 10 ms of CPU, so that is done once for a group. After that, the server's open files tell:
 the agent belongs to the same user, and may see them.
-
-This file runs in the member's container (Python 3 alone, no package), and is imported by the book's tests.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ import contextlib
 import os
 from signal import Signals
 
-from swarmbook.machines.images.galera.links import PID
+from swarmbook.agent.links import PID
 
 __all__ = ["AGAIN_S", "OUT_S", "Outcast", "end"]
 

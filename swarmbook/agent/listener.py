@@ -1,7 +1,4 @@
-"""HTTP, as much of it as a health check speaks: what an agent answers with, and who has heard it.
-
-This file runs in the member's container (Python 3 alone, no package), and is imported by the book's tests.
-"""
+"""HTTP, as much of it as a health check speaks: what an agent answers with, and who has heard it."""
 
 from __future__ import annotations
 

@@ -4,8 +4,6 @@ The election is a row of a table that Galera replicates: who the writer is, and 
 so certification lets one of several win. A writer that goes fences itself first and gives the row away after that; one that is
 lost has left the primary component, and without it nothing can be committed. A writer is known by its ``wsrep_gcomm_uuid``,
 which is another one after every start: who comes back under the same name is not the writer any more.
-
-This file runs in the member's container (Python 3 alone, no package), and is imported by the book's tests.
 """
 
 from __future__ import annotations
@@ -13,7 +11,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from enum import Enum
 
-from swarmbook.machines.images.galera.follower import Following
+from swarmbook.agent.replica import Following
 
 __all__ = ["CLAIM_S", "DONOR_S", "GRACE_S", "WISH_S", "Action", "Decision", "Memory", "Place", "Row", "Seen", "decide"]
 
