@@ -30,26 +30,24 @@ from datetime import datetime, timezone
 from swarmbook.agent import durability
 from swarmbook.agent.client import ANSWER_S, LOCK_S, Client, NoServer, Trouble
 from swarmbook.agent.election import Action, Decision, Memory, Place, Row, Seen, decide
-from swarmbook.agent.forks import Forks
 from swarmbook.agent.links import Links
 from swarmbook.agent.listener import Heard, Server
 from swarmbook.agent.outcast import Outcast, end
 from swarmbook.agent.pace import CALM_S, EVERY_S, FRESH_S, Pace
+from swarmbook.agent.paths import SAVED_VIEW
 from swarmbook.agent.patience import LARGE, PATIENT, Patience, as_options, statements
+from swarmbook.agent.peers import PORT, own_report
 from swarmbook.agent.replica import QUERY as _FOLLOWING
 from swarmbook.agent.replica import Follower, read_following
-from swarmbook.agent.view import Keeper, last_view, view_version
 from swarmbook.agent.word import Word, metrics
 
-PORT = 9200
 #: Seconds at most between the word that no new client is to come, and the fence: HAProxy asks every 100 ms, and on a busy machine later.
 #: Who is there goes on meanwhile. One that came after the fence would be refused, and again at its second try.
 NOTICE_S = 5.0
 
-#: There while this member has no data to begin with yet, nor a server.
-_GATHERING = "/run/galera/gathering"
 _STATUS = (
     "wsrep_cluster_status",
+    "wsrep_cluster_state_uuid",
     "wsrep_local_state_comment",
     "wsrep_ready",
     "wsrep_gcomm_uuid",
@@ -88,12 +86,11 @@ class Agent:
         self._patience = Patience(self._network)
         self._links = Links()
         self._outcast = Outcast()
-        self._forks = Forks(PORT)
         self._view = ""  # the view in which the row was read behind everything else
         self._seen_view = ""
         self._leaving = False
         self._looked = 0.0
-        self._said = self._state = self._status = ""
+        self._said = self._state = self._status = self._history = ""
         self._changing = False
         self._addresses: dict[str, str] = {}
         self._peers: list[str] = []
@@ -127,7 +124,7 @@ class Agent:
         """Look and act until asked to stop, and then until nothing is left to hand over."""
         until, pace = 0.0, Pace()
         while True:
-            begun, answered, listens, view = time.monotonic(), True, True, view_version()
+            begun, answered, listens, view = time.monotonic(), True, True, _view_version()
             if self.stop.is_set() and not self._memory.stopping:
                 self._memory = replace(self._memory, stopping=True)
                 until = begun + 10
@@ -153,7 +150,7 @@ class Agent:
         while watchful and until - time.monotonic() > EVERY_S:
             time.sleep(EVERY_S)
             broken = self._patience.quick and self._links.broken(self._peers)
-            if broken or view != view_version() or (self.word.writer == 200 and not self._still_the_writer()):
+            if broken or view != _view_version() or (self.word.writer == 200 and not self._still_the_writer()):
                 self._stirred = time.monotonic()
             if self._stirred != stirred or self.stop.is_set():
                 return
@@ -191,8 +188,6 @@ class Agent:
         self._follower.look(seen.following, seen.serves, mine and not self._memory.stopping, time.monotonic())
         self._speak(seen)
         self._be_patient(seen)
-        if seen.primary:
-            self._forks.look(self._seen_view, self._others(seen))
         return seen.row is None or seen.row.writer.uuid != seen.me.uuid or not seen.primary
 
     # -- what it sees ----------------------------------------------------------------------------------------------
@@ -235,6 +230,7 @@ class Agent:
             following=read_following(followed[0]) if followed else None,
         )
         self._state, self._status = state, status["wsrep_cluster_status"]
+        self._history = status["wsrep_cluster_state_uuid"]
         self._changing = status["wsrep_evs_state"] != "OPERATIONAL"
         return seen
 
@@ -355,6 +351,8 @@ class Agent:
             term=seen.row.term if seen.row else 0,
             asked=seen.row.asked if seen.row else "",
             primary=seen.primary,
+            component=self._status,
+            history=self._history,
             members=len(seen.view),
             changing=self._changing,
             read_only=seen.read_only,
@@ -378,20 +376,30 @@ class Agent:
         fresh = self._leaving or time.monotonic() - word.at <= FRESH_S
         writer, reader = (word.writer, word.reader) if fresh else (504, 504)
         if path == "/":
+            report = own_report()
             said = {
                 "member": self._name, "writer": writer == 200, "reader": reader == 200, "leaving": writer == 404, "read_only": word.read_only,
                 "state": word.state, "primary": word.primary, "members": word.members, "term": word.term, "writer_is": word.who, "asked": word.asked, "fresh": fresh, "why": word.why,
-                "changing": word.changing, "gathering": os.path.exists(_GATHERING), "standby": word.standby() if word.follows else None,
-                "view": None if word.primary and fresh else last_view(), "forks": self._forks.last(),
+                "changing": word.changing, "standby": word.standby() if word.follows else None,
+                "component": word.component, "history": word.history, "forks": report.pop("forks", []), "startup": report,
+                "view": None,  # members of release 0.1.0 ignore the forks in an answer without this key
             }  # fmt: skip
             return 200, json.dumps(said)
         if path == "/wake":
             self._stirred = time.monotonic()
             return 200, word.state
         if path == "/metrics":
-            return 200, metrics(word, writer == 200, reader == 200, fresh)
+            return 200, metrics(word, writer == 200, reader == 200, fresh, own_report().get("waits_for", ()))
         code = {"/writer": writer, "/reader": reader}.get(path, 400)
         return code, word.state
+
+
+def _view_version() -> tuple[int, int] | None:
+    """Return a value that changes whenever Galera installs a primary view."""
+    with contextlib.suppress(OSError):
+        found = SAVED_VIEW.stat()
+        return found.st_ino, found.st_mtime_ns
+    return None
 
 
 def _send_away(server: Client, whom: str) -> None:
@@ -439,7 +447,6 @@ def main() -> None:
     agent = Agent(os.environ["GALERA_CLUSTER"], os.environ["GALERA_MEMBER"])
     signal.signal(signal.SIGTERM, lambda *_: agent.stop.set())
     listener = socket.create_server(("", PORT), backlog=64)
-    Keeper().start()
     threading.Thread(target=agent.http.serve, args=(listener,), daemon=True).start()
     agent.run()
 

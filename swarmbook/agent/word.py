@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from swarmbook.agent.paths import ROOT
 from swarmbook.agent.replica import Replica
 
 __all__ = ["CERTIFICATES", "Word", "metrics"]
@@ -25,6 +27,8 @@ class Word:
     term: int = 0
     asked: str = ""
     primary: bool = False
+    component: str = ""
+    history: str = ""
     members: int = 0
     changing: bool = False  # the group is agreeing on who belongs to it
     read_only: bool = True
@@ -40,10 +44,11 @@ class Word:
         return {"of": self.follows, "state": found.state, "seconds": found.seconds, "received": found.received, "error": found.error}  # fmt: skip
 
 
-def metrics(word: Word, writer: bool, reader: bool, fresh: bool) -> str:
+def metrics(word: Word, writer: bool, reader: bool, fresh: bool, waits_for: Sequence[str] = ()) -> str:
     """Say it as Prometheus reads it; of a look that is too old, that the member is neither, and in no primary component."""
     found = {
         "writer": writer, "synced": reader, "primary": fresh and word.primary, "open": fresh and not word.read_only, "term": word.term, "fresh": fresh,
+        "diverged_datadirs": len(list(ROOT.glob("forked-*"))),
     }  # fmt: skip
     if fresh and word.follows:
         found["follows"] = True
@@ -54,6 +59,9 @@ def metrics(word: Word, writer: bool, reader: bool, fresh: bool) -> str:
     lines = [
         f"# TYPE swarmbook_member_{name} gauge\nswarmbook_member_{name} {int(value)}" for name, value in found.items()
     ]
+    if waits_for:
+        lines.append("# TYPE swarmbook_member_waiting_for gauge")
+        lines += [f'swarmbook_member_waiting_for{{member="{name}"}} 1' for name in waits_for]
     with contextlib.suppress(OSError), open(CERTIFICATES, encoding="ascii") as file:
         lines.append(file.read().strip())
     return "\n".join(lines)

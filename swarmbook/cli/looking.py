@@ -40,7 +40,7 @@ def status(params: Params, as_json: bool) -> None:
 
     Exits with code 1 if a node is unhealthy, or 3 if a node is unreachable.
     """
-    from swarmbook.diagnosis.status import how_to_reach, status_table
+    from swarmbook.diagnosis.status import how_to_reach, outage, status_table
     from swarmbook.diagnosis.status import status as ask
     from swarmbook.phases import certificates
 
@@ -51,8 +51,8 @@ def status(params: Params, as_json: bool) -> None:
     say(
         json.dumps(table.to_json(), indent=2)
         if as_json
-        else f"{table.to_text(screen())}\n\nCertificates expire in: {certificates.summary(book.cluster)}\n"
-        f"\nHow to reach it:\n{how_to_reach(book)}"
+        else f"{table.to_text(screen())}\n\nCertificates expire in: {certificates.summary(book.cluster)}\n\n"
+        + (outage(rows) or f"How to reach it:\n{how_to_reach(book)}")
     )
     book.close()
     sys.exit(3 if not all(row.reachable for row in rows) else 0 if all(row.fine for row in rows) else 1)

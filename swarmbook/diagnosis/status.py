@@ -21,7 +21,7 @@ from swarmbook.phases.endpoint.agents import agents_of
 from swarmbook.phases.endpoint.ways import ways
 from swarmbook.phases.galera.members import Member, found_on
 
-__all__ = ["Row", "by_ssh", "endpoints", "how_to_reach", "read_row", "status"]
+__all__ = ["Row", "by_ssh", "endpoints", "how_to_reach", "outage", "read_row", "status"]
 
 
 @dataclass(frozen=True)
@@ -40,6 +40,7 @@ class Row:
         component: The part of the Galera cluster that it is in, as far as it says so.
         part: What its member is in the election of a writer: ``writer``, ``fenced`` or ``open``; without one ``fenced``
             while it takes no writes yet, and empty from then on.
+        waiting: Why its member cannot continue by itself after an outage; usually empty.
     """
 
     node: str
@@ -52,6 +53,7 @@ class Row:
     galera: GaleraState = GaleraState.ABSENT
     component: Component | None = None
     part: str = ""
+    waiting: str = ""
 
     @property
     def reachable(self) -> bool:
@@ -133,6 +135,7 @@ def row_of(name: str) -> Probe[Row]:
 
 
 def _with_member(row: Row, member: Member) -> Row:
+    row = replace(row, waiting=member.waiting)
     if member.wsrep is None:
         return replace(row, galera=GaleraState.STARTING if member.running else GaleraState.ABSENT)
     return replace(
@@ -162,6 +165,20 @@ def status(book: Book) -> list[Row]:
 def status_table(rows: list[Row]) -> Table:
     """Render the rows as a table."""
     return Table(["node", "ssh", "engine", "swarm", "consul", "galera"], [row.cells() for row in rows])
+
+
+def outage(rows: list[Row]) -> str:
+    """Explain what the members are waiting for, and what to type; empty unless they wait and none is serving."""
+    waiting = [f"  {row.node}: {row.waiting}" for row in rows if row.waiting]
+    if not waiting or any(row.component is Component.PRIMARY for row in rows):
+        return ""
+    return "\n".join(
+        [
+            "The database is down. It resumes by itself once every member has reported and no commit can be lost.",
+            *waiting,
+            "Bring back any missing member. To compare the members or to continue without one, run: swarmbook recover PARAMS",
+        ]
+    )
 
 
 def endpoints(book: Book) -> Table:

@@ -95,7 +95,8 @@ class Action(str, Enum):
     MAKE_FOLDER = "make-folder"  # path or volume
     SET_ASIDE = "set-aside"  # path
     WITHDRAW_MARK = "withdraw-mark"  # path of the data folder
-    ALONE = "alone"  # path of the data folder, "yes" or "no"
+    ALONE = "alone"  # only in records of release 0.1.0: path of the data folder, "yes" or "no"
+    LIST_MEMBERS = "list-members"  # path of the data folder, and the names of all members
     BOOTSTRAP = "bootstrap"
     AWAIT_FIRST = "await-first"
     REUNITE = "reunite"  # seconds

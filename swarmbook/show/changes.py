@@ -203,6 +203,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.BOOTSTRAP: _with("cluster bootstrapped"),
     Action.AWAIT_FIRST: _why("first member waited for"),
     Action.ALONE: lambda change: "may go on by itself" if change.things[-1] == "yes" else "no longer goes on by itself",
+    Action.LIST_MEMBERS: lambda change: f"member list set to {', '.join(change.things[1:])}",
     Action.REUNITE: _with("members that hold data given {} s to find each other"),
     Action.JOIN_CLUSTER: _with("joined by state transfer"),
     Action.AWAIT_MEMBER: _with("waited for until Synced"),

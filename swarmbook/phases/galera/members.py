@@ -23,9 +23,7 @@ from swarmbook.phases.support.ports import holder
 __all__ = ["Galera", "Member", "Position", "Wsrep", "found_on", "nobody_serves", "read_wsrep"]
 
 #: Lines at the head of a member's log that tell how it got its data, and when.
-_MILESTONES = (
-    "galera: (founding|joining|got the data|going on)|mariabackup [SI]ST completed on joiner|Synchronized with group"
-)
+_MILESTONES = "galera: (bootstrapping|joining|copied the data|resuming|continuing|founding|got the data|going on)|mariabackup [SI]ST completed on joiner|Synchronized with group"
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 #: More containers of one service than this are no answer.
 _MOST_CONTAINERS = 200
@@ -85,8 +83,8 @@ class Member:
         used: The mark was used up by a start.
         bootstrapped: The bootstrap was completed.
         restored: The snapshot from which a restore has put its data in place, until a member has started on it.
-        alone: It may go on by itself after a stop: there is no other member.
-        together: It is about to begin, together with the others of a new database.
+        listed: The configured members, as its data folder lists them.
+        waiting: Why it cannot continue by itself after an outage; usually empty.
         position: From grastate.dat; None where there is none.
         spec: Hash on its service, or nothing when there is no service.
         running: Whether its container runs.
@@ -105,8 +103,8 @@ class Member:
     used: bool = False
     bootstrapped: bool = False
     restored: str = ""
-    alone: bool = False
-    together: bool = False
+    listed: tuple[str, ...] = ()
+    waiting: str = ""
     position: Position | None = None
     spec: str = ""
     running: bool = False
@@ -122,7 +120,9 @@ class Member:
         """wsrep's word for how it is, or what can be seen from outside while it says nothing."""
         if self.script is not None:
             return str(self.script)
-        return (self.wsrep.state if self.wsrep else "") or ("starting" if self.running else "not running")
+        return (
+            self.waiting or (self.wsrep.state if self.wsrep else "") or ("starting" if self.running else "not running")
+        )
 
     @property
     def synced(self) -> bool:
@@ -141,6 +141,7 @@ class Galera:
         token: Whether Consul has the members' token; None where Consul could not be asked.
         strays: Nodes with a member that the parameters do not name.
         left_out: Nodes with a member that the run goes on without.
+        served: An earlier run saw this database serving.
     """
 
     members: Mapping[str, Member]
@@ -149,6 +150,7 @@ class Galera:
     token: bool | None = None
     strays: tuple[str, ...] = field(default=())
     left_out: tuple[str, ...] = field(default=())
+    served: bool = False
 
     @property
     def founder(self) -> str:
@@ -181,7 +183,8 @@ def nobody_serves(members: Mapping[str, Member]) -> WorldError:
 _SCRIPT = """
 d=@{folder}
 { [ -d "$d" ] && echo folder; [ -d "$d/data/mysql" ] || [ -e "$d/data/ibdata1" ] && echo data
-for f in bootstrap bootstrap.used bootstrapped alone together; do [ -e "$d/$f" ] && echo "$f"; done; } | as there
+for f in bootstrap bootstrap.used bootstrapped; do [ -e "$d/$f" ] && echo "$f"; done; } | as there
+[ ! -e "$d/members" ] || head -n 200 "$d/members" | as listed
 [ ! -e "$d/restored" ] || cut -d ' ' -f 1 "$d/restored" | as restored
 [ ! -e "$d/data/grastate.dat" ] || sed -n 's/^\\(uuid\\|seqno\\): */\\1 /p' "$d/data/grastate.dat" | as position
 found=$(@!{containers} -a --format '{{.ID}} {{.State}} {{.Status}}')
@@ -237,8 +240,8 @@ def read_member(facts: Facts, *, image: bool, spec: str) -> Member:
         used="bootstrap.used" in there,
         bootstrapped="bootstrapped" in there,
         restored=word("".join(facts.get("restored", ()))),
-        alone="alone" in there,
-        together="together" in there,
+        listed=tuple(word(each) for each in facts.get("listed", ()) if each),
+        waiting=_waiting("".join(facts.get("wsrep", ()))),
         position=_position(facts.get("position", ())),
         spec=spec,
         running=running,
@@ -284,6 +287,10 @@ def read_wsrep(text: str) -> Wsrep | None:
     )
 
 
+def _waiting(text: str) -> str:
+    return line(str(json.loads(text).get("waiting", ""))) if text.startswith("{") else ""
+
+
 def _script(lines: Sequence[str]) -> Progress | None:
     if len(lines) < 4:
         return None
@@ -307,6 +314,9 @@ def _transfer(log: Sequence[str]) -> str:
         ("IST completed", "IST"),
         ("founding", "bootstrap"),
         ("got the data", "a copy of the founder's"),
+        # The two above are the words of release 0.1.0.
+        ("bootstrapping", "bootstrap"),
+        ("copied the data", "a copy of the founder's"),
     ):
         if any(words in line for line in log):
             method = name

@@ -14,6 +14,7 @@ from swarmbook.phases.galera.stack import Parts
 from swarmbook.phases.support import stack
 from swarmbook.phases.support.authorities import replacements
 from swarmbook.phases.support.member_data import data_folder
+from swarmbook.phases.support.members import member_name
 
 __all__ = ["REUNION_S", "plan_galera", "retired_secrets", "token_name"]
 
@@ -93,17 +94,26 @@ def plan_galera(made: Parts, seen: Galera) -> list[Change]:
         for name, member in members.items()
         if member.mark or (member.restored and some_serve)
     ]
-    # The only member goes on after every stop; with others, one that did so might found a second cluster.
-    alone = len(members) == 1 and not seen.left_out
+    # Before any member joins: after an outage, the others must wait for it.
+    listed = tuple(sorted(member_name(params, name) for name in (*members, *seen.left_out)))
     changes += [
-        Change(name, Action.ALONE, (*folder, "yes" if alone else "no"))
+        Change(name, Action.LIST_MEMBERS, (*folder, *listed))
         for name, member in members.items()
-        if member.alone != alone
+        if member.listed != listed
     ]
     first = seen.founder
     serving = any(member.synced for member in members.values())
     if not serving:
         founding = _plan_first(first, members, folder)
+        if seen.served and any(change.action is Action.BOOTSTRAP for change in founding):
+            raise WorldError(
+                f"the database {params.mariadb_cluster_name} has served before, but no member has any data now",
+                where=", ".join(members),
+                wanted=f"the members' data in {folder[0]}",
+                next="mount the members' disks, or restore a backup: swarmbook restore PARAMS. To start with an empty "
+                f"database instead, delete positions.json in the folder clusters/{made.cluster}",
+                code=Code.NOBODY_SERVES,
+            )
         # Who holds data is then waited for, the first member too.
         serving = any(change.action is Action.REUNITE for change in founding)
         changes += founding
@@ -174,13 +184,8 @@ def _plan_first(first: str, members: Mapping[str, Member], folder: tuple[str, ..
     if founder.data or founder.bootstrapped or others:
         holders = [member for member in members.values() if member.data or member.bootstrapped]
         some_run = any(member.running for member in holders)
-        # After clean stops of all no one kept a view, and no one comes of itself. Who is about to begin has one.
-        some_crashed = any(
-            member.together or member.position is None or member.position.seqno < 0 for member in holders
-        )
-        if len(holders) > 1 and some_run and some_crashed and all(member.spec for member in holders):
-            # A node that was away, or all of them: what kept its view of the cluster goes on by itself once it sees the
-            # others.
+        if len(holders) > 1 and some_run and all(member.spec for member in holders):
+            # The members resume by themselves once all of them have reported.
             return [Change("cluster", Action.REUNITE, (str(REUNION_S),))]
         raise nobody_serves(members)
     return [Change(first, Action.BOOTSTRAP)]

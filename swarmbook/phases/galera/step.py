@@ -28,6 +28,7 @@ from swarmbook.phases.support.consul_api import api
 from swarmbook.phases.support.consul_tokens import Token, forget_others, lingering, tokens_there, write_token
 from swarmbook.phases.support.images import ensure_images, image_of, nodes_without_image
 from swarmbook.phases.support.members import ROLES, endpoint_name
+from swarmbook.phases.support.positions import kept_positions
 from swarmbook.phases.support.preconditions import ask_with_leader, require_swarm
 
 __all__ = ["bootstrap"]
@@ -78,6 +79,7 @@ class Bootstrap(Step[Galera, Parts]):
             _has_token(book),
             tuple(sorted(set(specs) - {*params.members(), *params.without})),
             tuple(sorted(set(specs) & set(params.without))),
+            bool(kept_positions(book.cluster, params.mariadb_cluster_name)),
         )
 
     def want(self, book: Book, seen: Galera) -> Parts:
@@ -104,8 +106,7 @@ class Bootstrap(Step[Galera, Parts]):
             work.make_folders({c.host: c.things[0] for c in todo.take(Action.MAKE_FOLDER)})
             for change in todo.take(Action.WITHDRAW_MARK):
                 work.withdraw(change.host, change.things[0])
-            for change in todo.take(Action.ALONE):
-                work.mark_alone(change.host, *change.things)
+            work.list_members({c.host: c.things for c in todo.take(Action.LIST_MEMBERS)})
             for change in todo.take(Action.SET_ASIDE):
                 work.set_aside(change.host, change.things[0])
             joining = [c.host for c in todo.take(Action.JOIN_CLUSTER)]

@@ -18,7 +18,7 @@ FAILED_LOG = "failed-start.log"
 #: Characters of a log that an error carries.
 LAST_WORDS = 4000
 #: In the words of a member that finds a founding half made.
-_REFUSES = "began to found the cluster and did not get to the end"
+_REFUSES = "an earlier bootstrap did not finish"
 
 
 def keep_log(book: Book, name: str) -> None:

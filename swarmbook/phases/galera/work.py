@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from secrets import randbits
-from uuid import uuid1
 
 from swarmbook.access.commands import sh
+from swarmbook.access.hosts import Host
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, WaitTimeout, WorldError
 from swarmbook.base.wait import scaled, wait_for
@@ -165,16 +164,26 @@ class Work:
         marks = [f"{folder}/{mark}" for mark in ("bootstrap", "together", RESTORED)]
         self._book.fleet[name].run(sh("rm -f @{marks}", marks=marks))
 
-    def mark_alone(self, name: str, folder: str, alone: str) -> None:
-        """Let the only member go on by itself after a stop, or no longer.
+    def list_members(self, lists: Mapping[str, Sequence[str]]) -> None:
+        """Tell members for which members they must wait after an outage.
 
         Args:
-            name: The node.
-            folder: Its data folder.
-            alone: ``yes`` or ``no``.
+            lists: The data folder followed by the names of all members, by node.
         """
-        mark = f"{folder}/alone"
-        self._book.fleet[name].run(sh("touch @{mark}", mark=mark) if alone == "yes" else sh("rm -f @{mark}", mark=mark))
+
+        def write(host: Host) -> None:
+            folder, *names = lists[host.name]
+            # The image of release 0.1.0 reads the file `alone` instead.
+            script = sh(
+                "cd @{folder} && @{alone} alone && printf '%s\\n' @{names} > members.new && sync members.new "
+                "&& mv -T members.new members && sync .",
+                folder=folder,
+                alone=["touch"] if len(names) == 1 else ["rm", "-f"],
+                names=names,
+            )
+            host.run(script)
+
+        self._book.fleet.each(write, lists)
 
     def join(self, names: list[str]) -> None:
         """Start joiners in waves, never more at once than there are members to donate.
@@ -271,7 +280,7 @@ class Work:
             ).wait()
 
     def reunite(self, within_s: int) -> None:
-        """Wait until a member serves. No member is bootstrapped for that: which one may go on is for Galera to know, or for a person to decide.
+        """Wait until a member serves. No member is bootstrapped for that: the members resume by themselves, or an operator decides.
 
         Args:
             within_s: Seconds that they may take.
@@ -294,14 +303,13 @@ class Work:
     # -- within --------------------------------------------------------------------------------------------------
 
     def _gather(self, names: list[str], mark: str) -> None:
-        """Tell members that they begin together, each by an id as Galera makes them; leave no such word of an earlier founding.
+        """Tell members that they start with a copy of the founder's data, or remove that order of an earlier bootstrap.
 
         Args:
             names: Their nodes, that of the founder first.
             mark: The file that says so.
         """
-        ids = (uuid1(node=randbits(48), clock_seq=randbits(14)) for _ in names)
-        lines = "".join(f"{member_name(self._params, name)} {id_}\n" for name, id_ in zip(names, ids, strict=True))
+        lines = "".join(f"{member_name(self._params, name)}\n" for name in names)
         put = sh("printf %s @{lines} > @{mark}", lines=lines, mark=mark) if names else sh("rm -f @{mark}", mark=mark)
         self._book.fleet.each(lambda host: host.run(put), names or self._made.services)
 

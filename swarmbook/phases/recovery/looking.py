@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import time
+from collections.abc import Mapping
 from dataclasses import replace
 
 from swarmbook.access.hosts import Host
@@ -12,7 +13,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.phases.recovery.innodb import position_in
 from swarmbook.phases.recovery.standing import standing_on
-from swarmbook.phases.recovery.verdict import Position, Standing
+from swarmbook.phases.recovery.verdict import Position, Standing, decide
 from swarmbook.phases.support.images import image_there
 
 __all__ = ["look_around"]
@@ -23,16 +24,16 @@ _BY_THEMSELVES_S = 60
 _STARTS_S = 20
 
 
-def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S) -> dict[str, Standing]:
+def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S, *, held: bool = False) -> dict[str, Standing]:
     """Ask all members where they stand, also those whose node does not answer.
 
     Members of which a server starts, or asks InnoDB, are asked again until they have something to say; where one does not
-    start, InnoDB is asked in its place. Those that can go on by themselves, because all of the last primary component are
-    there, are given some time for it.
+    start, InnoDB is asked in its place. Members that can resume by themselves are given time to do so.
 
     Args:
         book: The open book.
         by_themselves_s: That time, seconds; for the rest there is ``wait_timeout``.
+        held: The members were told to hold. Wait until all of them confirm it.
     """
     params = book.params
     began = time.monotonic()
@@ -75,12 +76,20 @@ def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S) -> dict[s
             return False, f"not known yet: {', '.join(late)}"
         if any(each.serves for each in seen.values()):
             return True, ""
-        # One with a view and no data was being sent it, and counts among them.
-        holding = sum(each.view > 0 or (each.data and not each.broken_off) for each in seen.values())
-        alone = max((each.view for each in seen.values()), default=0)
+        if held and (running := [name for name, each in seen.items() if each.supervised and not each.held]):
+            return False, f"not stopped yet: {', '.join(running)}"
         given = bool(stay_away or unreadable) or time.monotonic() - began >= by_themselves_s
-        return given or not 0 < alone <= holding, "all of the last view are there, and find each other"
+        return given or not _resume_unattended(seen), "the members are resuming by themselves"
 
     with contextlib.suppress(WaitTimeout):  # what is not known by then is a reason to refuse, and says so
         wait_for("where the members stand", ask, timeout_s=params.wait_timeout, first_s=0.2)
     return {name: seen[name] for name in everyone}
+
+
+def _resume_unattended(members: Mapping[str, Standing]) -> bool:
+    """Tell whether the members are going to form a primary component without help."""
+    if any(each.supervised for each in members.values()):
+        return bool(decide(members, {}).chosen) and not any(each.held for each in members.values())
+    # Members of release 0.1.0 wait only for their last view. One that was receiving a state transfer counts, too.
+    there = sum(each.view > 0 or (each.data and not each.broken_off) for each in members.values())
+    return 0 < max((each.view for each in members.values()), default=0) <= there

@@ -5,10 +5,13 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from swarmbook.access.commands import sh
-from swarmbook.access.probe import Facts, Probe, line, number
+from swarmbook.access.probe import Facts, Probe, number
+from swarmbook.agent.history import NOTHING, UUID, read_forks, read_position
+from swarmbook.agent.startup import HELD
 from swarmbook.book.book import Book
 from swarmbook.params import Params
 from swarmbook.phases.recovery.verdict import Position, Standing
@@ -18,25 +21,23 @@ from swarmbook.phases.support.positions import kept_positions
 
 __all__ = ["known_positions", "read_standing", "recovered", "standing_on"]
 
-_UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-_NOTHING = "00000000-0000-0000-0000-000000000000"
 #: A primary component of more members than this is no answer.
 _MOST_MEMBERS = 100
 
 _SCRIPT = """
 d=@{folder}
 { [ -d "$d/data/mysql" ] || [ -e "$d/data/ibdata1" ] && echo data
-[ -d "$d/data/.sst" ] || [ -e "$d/data/sst_in_progress" ] && echo transfer; } | as there
-sed -n 's/^\\(uuid\\|seqno\\|safe_to_bootstrap\\): */\\1 /p' "$d/data/grastate.dat" 2>/dev/null | as state
+[ -d "$d/data/.sst" ] && echo transfer; } | as there
+sed -n 's/^\\(uuid\\|seqno\\): */\\1 /p' "$d/data/grastate.dat" 2>/dev/null | as state
 grep -c '^member:' "$d/data/gvwstate.dat" 2>/dev/null | as view
-sed -n 's/^view_id: *//p' "$d/data/gvwstate.dat" 2>/dev/null | as view_id
+cat "$d/reached" 2>/dev/null | as before
 tail -n 200 "$d/forks" 2>/dev/null | as forks
 c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || exit 0
 echo "$c" | as running
 docker exec "$c" cat /run/galera/position 2>/dev/null | as position
 docker exec "$c" galera-status 2>/dev/null | as wsrep
-docker exec "$c" sh -c '[ /var/lib/galera/data/gvwstate.dat -nt /run/galera/my.cnf ] && echo since' | as since
+docker exec "$c" cat /run/galera/startup.json 2>/dev/null | as report
 """
 
 
@@ -60,54 +61,40 @@ def read_standing(facts: Facts) -> Standing:
     there = set(facts["there"])
     state = dict(each.split(" ", 1) for each in facts["state"] if each)
     view = min(number(next((each for each in facts["view"] if each), "0")), _MOST_MEMBERS)
-    view_id = line("".join(facts["view_id"]))
-    forks = _forks(facts.get("forks", ()))
-    data = "data" in there
-    wsrep = _wsrep("".join(facts.get("wsrep", ())))
+    wsrep, report = (_json("".join(facts.get(name, ()))) for name in ("wsrep", "report"))
+    seen = Standing(data="data" in there, supervised=bool(report), view=view, forks=read_forks(facts.get("forks", ())))
     serves = wsrep.get("cluster_status") == "Primary" and wsrep.get("ready") is True
-    if serves or (wsrep and wsrep.get("connected") is True):
-        # The server's settings are written when it starts: a view that is newer is one that it was in itself.
-        since = "since" in facts.get("since", ())
-        place = _live(wsrep)
-        return Standing(
-            data=data,
-            position=place,
-            serves=serves,
-            survives=not serves,
-            view=view,
-            view_id=view_id,
-            since=since,
-            forks=forks,
-        )
-    uuid, seqno = state.get("uuid", _NOTHING), state.get("seqno", "-1")
-    if not _UUID.fullmatch(uuid):
+    if serves or wsrep.get("connected") is True:
+        return replace(seen, position=_live(wsrep), serves=serves, survives=not serves)
+    uuid, seqno = state.get("uuid", NOTHING.uuid), state.get("seqno", "-1")
+    if not re.fullmatch(UUID, uuid):
         raise ValueError(f"no uuid: {uuid[:80]!r}")
-    clean = uuid != _NOTHING and seqno != "-1"
-    # Galera writes an empty uuid before the first byte of a transfer arrives. One that has a view, and no data, was in it to be sent some.
-    broken_off = "transfer" in there or ((data or view > 0) and uuid == _NOTHING)
-    position = Position(uuid, number(seqno)) if clean else recovered(facts.get("position", ()), uuid)
-    return Standing(
-        data=data,
-        position=None if broken_off else position,
-        clean=clean,
-        safe=state.get("safe_to_bootstrap") == "1" and clean,
-        broken_off=broken_off,
-        # The entrypoint has noted how it asked, and no position before that.
-        unreadable=not (clean or broken_off) and "".join(facts.get("position", ())).strip() == "recovered",
-        view=view,
-        view_id=view_id,
-        gtid="" if clean or broken_off else _gtid(facts.get("position", ())),
-        forks=forks,
+    clean = uuid != NOTHING.uuid and seqno != "-1"
+    before = read_position("".join(facts.get("before", ())))
+    if "transfer" in there or (not seen.data and (before is not None or view > 0)):
+        return replace(seen, broken_off=True, before=before)
+    if report.get("state") in ("waiting", "resuming"):
+        position = read_position(str(report.get("position"))) if seen.data else None
+        return replace(
+            seen,
+            position=position,
+            clean=clean,
+            unsafe=report.get("condition") == "unsafe",
+            unreadable=seen.data and position is None,
+            held=report.get("state") == "waiting" and report.get("why") == HELD,
+        )
+    if clean:
+        return replace(seen, position=Position(uuid, number(seqno)), clean=True)
+    # Release 0.1.0 writes the position to a file, and does not ask InnoDB about data that Galera has marked unsafe.
+    noted = facts.get("position", ())
+    if seen.data and uuid == NOTHING.uuid and not report:
+        return replace(seen, broken_off=True)
+    return replace(
+        seen, position=recovered(noted, uuid), unreadable="".join(noted).strip() == "recovered", gtid=_gtid(noted)
     )
 
 
-def _forks(lines: Sequence[str]) -> tuple[tuple[Position, str], ...]:
-    """Read ``UUID:SEQNO:TAG`` a line; pass over what a power cut has left of one."""
-    found = (re.fullmatch(rf"({_UUID.pattern}):([0-9]{{1,18}}):([0-9]{{1,20}})", each) for each in lines)
-    return tuple((Position(each[1], int(each[3])), each[4]) for each in found if each)
-
-
-def _wsrep(text: str) -> Mapping[str, Any]:
+def _json(text: str) -> Mapping[str, Any]:
     if not text.startswith("{"):
         return {}
     said = json.loads(text)
@@ -118,7 +105,7 @@ def _wsrep(text: str) -> Mapping[str, Any]:
 
 def _live(wsrep: Mapping[str, Any]) -> Position | None:
     uuid, seqno = str(wsrep.get("cluster_state_uuid", "")), wsrep.get("last_committed")
-    return Position(uuid, seqno) if _UUID.fullmatch(uuid) and isinstance(seqno, int) and seqno >= 0 else None
+    return Position(uuid, seqno) if re.fullmatch(UUID, uuid) and isinstance(seqno, int) and seqno >= 0 else None
 
 
 def recovered(lines: Sequence[str], uuid: str) -> Position | None:
@@ -128,8 +115,8 @@ def recovered(lines: Sequence[str], uuid: str) -> Position | None:
         lines: ``UUID:SEQNO``, and what else is said of it: how it was found, or its GTID.
         uuid: The history that grastate.dat names: it has to be of that one.
     """
-    found = re.fullmatch(rf"({_UUID.pattern}):([0-9]{{1,19}})([ ,].*)?", " ".join(lines).strip())
-    return Position(found[1], int(found[3])) if found and found[1] == uuid else None
+    found = read_position(" ".join(lines).strip())
+    return found if found and found.uuid == uuid and found.seqno >= 0 else None
 
 
 def _gtid(lines: Sequence[str]) -> str:

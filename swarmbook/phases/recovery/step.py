@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
@@ -42,27 +43,20 @@ class Outage:
 
 
 def in_words(member: Standing) -> str:
-    """Say where a member stands."""
+    """Describe a member's state."""
     if not member.reached:
         return "its node does not answer" + (f": {member.silence}" if member.silence else "")
     if member.serves:
         return f"serves, at {member.position}"
     if member.broken_off:
-        return "a state transfer into it has not ended"
+        return "a state transfer to it did not finish"
     if not member.data:
-        return "holds no data"
+        return "no data; is its disk mounted?"
     if member.unreadable:
-        return "its server cannot tell how far its data goes; its log says why"
-    how = (
-        "its server runs, not Primary"
-        if member.survives
-        else "stopped cleanly"
-        if member.clean
-        else "did not stop cleanly"
-    )
-    more = ", the last to stop" if member.safe else f", last view: {member.view} members" if member.view else ""
-    gtid = f" (GTID {member.gtid})" if member.gtid else ""
-    return f"{member.position or 'position unknown'}{gtid}; {how}{more}"
+        return "its server cannot determine its position; its log gives the reason"
+    stopped = "stopped cleanly" if member.clean else "did not stop cleanly"
+    how = "running, not Primary" if member.survives else "Galera marked the data unsafe" if member.unsafe else stopped
+    return f"{member.position or 'position unknown'}{member.gtid and f' (GTID {member.gtid})'}; {how}"
 
 
 @look(hosts=lambda book: len(book.params.members()))
@@ -120,13 +114,7 @@ class Recover(Step[Outage, Verdict]):
             late = [name for name, member in seen.members.items() if member.data and not member.serves]
             return [Change(name, Action.AWAIT_MEMBER) for name in late]
         chosen = seen.members[wanted.chosen]
-        lost = (
-            ""
-            if wanted.loss is None
-            else "UNKNOWN"
-            if wanted.loss.transactions is None
-            else str(wanted.loss.transactions)
-        )
+        lost = _lost(wanted)
         changes = [
             Change(
                 wanted.chosen,
@@ -148,7 +136,7 @@ class Recover(Step[Outage, Verdict]):
                 if change.things[1] == "living":
                     _tell_primary(book, change.host, change.things[0])
                 else:
-                    _mark(book, change.host, change.things[0])
+                    _bootstrap(book, wanted, seen)
             late = [*todo.take(Action.REJOIN), *todo.take(Action.AWAIT_MEMBER)]
             _rejoin(book, [change.host for change in late], wanted.stuck)
         keep_positions(book.cluster, book.params.mariadb_cluster_name, _served(look_around(book, 0)))
@@ -169,27 +157,25 @@ recover = Recover()
 
 
 def _refusal(wanted: Verdict, seen: Outage) -> WorldError:
-    """Build the error for a decision that must not be guessed: everything that a person needs to make it."""
+    """Build the error that lists everything an operator needs to choose a member."""
     choices = [
         f"{name} would lose {loss}: {loss.why}"
         for name, member in seen.members.items()
-        if member.data and not member.broken_off and member.position is not None
+        if member.usable
         for loss in [loss_of(seen.members, seen.known, name)]
     ]
     return WorldError(
-        f"who goes on must not be guessed: {'; '.join(wanted.refused)}",
+        f"no member is certain to have every commit: {'; '.join(wanted.refused)}",
         where=", ".join(seen.members),
-        wanted="all members with one history, each with its position, and none that serves",
+        wanted="the position of every member, all in one history",
         seen="\n".join([*(f"{name}: {in_words(member)}" for name, member in seen.members.items()), *choices]),
-        next="bring back what is missing, and run it again; or name the member that goes on all the same, and what is lost "
-        "with it: swarmbook recover PARAMS --member NODE",
+        next="bring back the missing members, or choose a member and accept the loss: swarmbook recover PARAMS --member NODE",
         code=Code.RECOVERY_UNDECIDED,
     )
 
 
 def _tell_primary(book: Book, name: str, position: str) -> None:
-    """Tell a server that runs, and is in no component, that its component is the primary one."""
-    # The entrypoint notes the fork where it starts the server. An image that knows no forks has not made the file.
+    """Make a running server of release 0.1.0 the primary component, and record the fork as its entrypoint would."""
     note = sh(
         "cd @{folder} && if [ -f forks ]; then echo @{position}:$(date +%s) >> forks && sync forks; fi",
         folder=data_folder(book.params),
@@ -207,23 +193,49 @@ def _tell_primary(book: Book, name: str, position: str) -> None:
     _serves(book, [name])
 
 
-def _mark(book: Book, name: str, position: str) -> None:
-    """Put the mark by which a member that waits goes on; it holds for this position, and for as long as we wait."""
-    host, params = book.fleet[name], book.params
-    folder = data_folder(params)
-    host.run(
-        sh(
-            "cd @{folder} && echo @{position} $(($(date +%s) + @{limit})) > recover.new && sync recover.new && mv -T recover.new recover",
-            folder=folder,
-            position=position,
-            limit=params.wait_timeout,
-        )
-    )
+def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
+    """Have the chosen member bootstrap. All members hold still meanwhile, so that they cannot resume without it."""
+    name, folder, limit = wanted.chosen, data_folder(book.params), book.params.wait_timeout
+    reached = [node for node, member in seen.members.items() if member.reached]
+    hold = sh("[ ! -d @{folder} ] || echo $(($(date +%s) + @{limit})) > @{folder}/hold", folder=folder, limit=2 * limit)
     try:
+        book.fleet.each(lambda host: host.run(hold), reached)
+        members = look_around(book, 0, held=True)
+        if any(member.serves for member in members.values()):
+            return
+        now = overrule(members, seen.known, name)
+        running = any(member.supervised and not member.held for member in members.values())
+        if running or now.chosen != name or _lost(now) not in ("", _lost(wanted)):
+            raise WorldError(
+                "the members changed while they were being stopped, so no member was bootstrapped",
+                where=", ".join(members),
+                wanted=wanted.why,
+                seen="\n".join(f"{node}: {in_words(member)}" for node, member in members.items()),
+                next="swarmbook recover PARAMS",
+                code=Code.RECOVERY_UNDECIDED,
+            )
+        # Release 0.1.0 reads only the first line.
+        mark = sh(
+            "cd @{folder} && { echo @{position} $(($(date +%s) + @{limit})); echo @{history}; } > recover.new "
+            "&& sync recover.new && mv -T recover.new recover",
+            folder=folder,
+            position=str(members[name].position),
+            limit=limit,
+            history="new-history" if now.loss else "same-history",
+        )
+        book.fleet[name].run(mark)
         _serves(book, [name])
-    except SwarmbookError:
-        host.run(sh("rm -f @{mark}", mark=f"{folder}/recover"), check=False)
-        raise
+    finally:
+        release = sh("rm -f @{folder}/hold @{folder}/recover", folder=folder)
+        with contextlib.suppress(SwarmbookError):  # both files expire
+            book.fleet.each(lambda host: host.run(release), [node for node in reached if node in book.fleet.hosts])
+
+
+def _lost(verdict: Verdict) -> str:
+    """Return what the operator types after LOSE; empty if nothing can be lost."""
+    if verdict.loss is None:
+        return ""
+    return "UNKNOWN" if verdict.loss.transactions is None else str(verdict.loss.transactions)
 
 
 def _rejoin(book: Book, names: list[str], stuck: tuple[str, ...]) -> None:

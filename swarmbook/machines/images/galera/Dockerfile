@@ -1,6 +1,6 @@
 # One member of a MariaDB Galera cluster: MariaDB and Galera 4 of Debian (11.8 of trixie, 10.11 of bookworm), and what its state transfer
 # needs.
-# A member gets its settings by environment, files and secrets: see galera-entrypoint.
+# A member gets its settings by environment, files and secrets: see swarmbook/agent/settings.py.
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 
@@ -44,7 +44,7 @@ RUN set -eu; \
 # The donor's script sleeps ten seconds between its two connections to the joiner (position first, then the backup), and no setting
 # turns that off. It covers a race: the joiner's first socat takes one connection and ends, and only then the second one listens;
 # a donor that connects in between is refused, and the transfer fails. So the sleep must not simply go. socat can try
-# again instead: the entrypoint sets `[sst] sockopt=retry=...,interval=...`, and where that is set the sleep is of no use any more.
+# again instead: the supervisor sets `[sst] sockopt=retry=...,interval=...`, and where that is set the sleep is of no use any more.
 # (Percona fixed the same race in the same way: percona/percona-xtradb-cluster pull 479.) It cannot connect too early, to the *first*
 # listener: under TLS the donor's first connection ends only after the joiner's socat accepted it, and socat closes its
 # listening socket on accept. A script that does not read as expected stays as it is: slower, not wrong.
@@ -82,10 +82,15 @@ RUN set -eu; \
 # What asks a member from within its container comes by the server's socket. Since 11.4 the client wants TLS there as well, and holds the
 # server's certificate to it: one that has ended would keep out root, the agent and the health check, by which the swarm would end the member.
 RUN printf '[client]\nloose_skip_ssl\n' > /etc/mysql/conf.d/swarmbook.cnf && mariadb --print-defaults | grep skip_ssl
-COPY galera-certificates galera-copy galera-entrypoint galera-health galera-peers galera-status galera-script /usr/local/bin/
+COPY galera-command /usr/local/bin/
 COPY agent/ /usr/local/lib/swarmbook/swarmbook/agent/
-RUN chmod 0755 /usr/local/bin/galera-* && python3 -m compileall -q --invalidation-mode unchecked-hash /usr/local/lib/swarmbook \
-    && PYTHONPATH=/usr/local/lib/swarmbook python3 -BPs -c 'import swarmbook.agent.agent, swarmbook.agent.announcer'
+RUN set -eu; \
+    chmod 0755 /usr/local/bin/galera-command; \
+    for name in entrypoint agent announcer certificates health script status; do ln -s galera-command "/usr/local/bin/galera-$name"; done; \
+    python3 -m compileall -q --invalidation-mode unchecked-hash /usr/local/lib/swarmbook; \
+    # The image has only part of the standard library.
+    cd /usr/local/lib/swarmbook; \
+    python3 -Bs -c 'from swarmbook.agent import agent, announcer, commands, supervisor'
 
 ENV LANG=C.UTF-8
 VOLUME /var/lib/galera

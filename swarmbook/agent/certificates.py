@@ -1,0 +1,95 @@
+"""Install a member's certificates for its server: at each start, and with ``galera-certificates reload`` while it runs."""
+
+from __future__ import annotations
+
+import grp
+import os
+import ssl
+import subprocess
+import sys
+from pathlib import Path
+
+from swarmbook.agent.paths import ROOT, RUN
+from swarmbook.agent.processes import Failure, log
+from swarmbook.agent.settings import write_private
+
+__all__ = ["EXPIRING_S", "install", "main"]
+
+#: A certificate that expires within this many seconds counts as expired, so that a run which has just begun can finish.
+EXPIRING_S = 3600
+_SECRETS = Path("/run/secrets")
+#: Phase 03 puts certificates here when those of the service have expired. The member could not start again without them.
+_RENEWED = ROOT / "renewed"
+#: The CA, the certificate and the key for each purpose.
+_FILES = {
+    "replication": ("ca.pem", "cert.pem", "key.pem"),
+    "database": ("client_ca.pem", "server_cert.pem", "server_key.pem"),
+}
+#: Only a standby has these, for the cluster that it follows.
+_SOURCE = ("source_ca.pem", "source_cert.pem", "source_key.pem")
+
+
+def _openssl(*arguments: str | Path) -> subprocess.CompletedProcess[str]:
+    command = ["openssl", *arguments]
+    return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+
+
+def install() -> Path:
+    """Copy the certificates and keys to a tmpfs where the server can read them, and return that folder.
+
+    Raises:
+        Failure: A file is missing or invalid. Otherwise this would show only as a failed handshake in another member's log.
+    """
+    in_memory = f" {RUN} tmpfs " in Path("/proc/mounts").read_text("utf-8")
+    folder = RUN / "tls" if in_memory else Path("/dev/shm/galera-tls")  # noqa: S108 - private to the container
+    folder.mkdir(0o750, exist_ok=True)
+    os.chown(folder, 0, grp.getgrnam("mysql").gr_gid)
+    metrics = ""
+    for purpose, (ca, certificate, key) in _FILES.items():
+        if missing := [name for name in (ca, certificate, key) if not (_SECRETS / name).exists()]:
+            raise Failure(f"the secret {missing[0]} is missing")
+        if not _openssl("x509", "-in", _SECRETS / certificate, "-noout", "-checkend", str(EXPIRING_S)).returncode:
+            for name in (certificate, key):
+                (_RENEWED / name).unlink(missing_ok=True)
+        source = _RENEWED if (_RENEWED / certificate).exists() and (_RENEWED / key).exists() else _SECRETS
+        for path in (_SECRETS / ca, source / certificate, source / key):
+            write_private(folder / path.name, path.read_text("utf-8"))
+        end = _check(folder / ca, folder / certificate, folder / key)
+        metrics += f'swarmbook_certificate_end_seconds{{purpose="{purpose}"}} {end}\n'
+    for name in _SOURCE:
+        if (_SECRETS / name).exists():
+            write_private(folder / name, (_SECRETS / name).read_text("utf-8"))
+    for path in (RUN, ROOT):  # for the agent, and for phase 03
+        write_private(path / "certificates", metrics)
+    return folder
+
+
+def _check(ca: Path, certificate: Path, key: Path) -> int:
+    """Check a certificate and its key, and return when the certificate expires."""
+    verified = _openssl("verify", "-CAfile", ca, "-untrusted", certificate, certificate)
+    if "has expired" in verified.stdout:
+        raise Failure(f"{certificate.name} has expired. To renew it, run: swarmbook run PARAMS")
+    if verified.returncode:
+        raise Failure(f"{certificate.name} does not verify against {ca.name}: {verified.stdout.splitlines()[-1]}")
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key)
+    except ssl.SSLError:
+        raise Failure(f"{key.name} is not the key of {certificate.name}") from None
+    end = _openssl("x509", "-in", certificate, "-noout", "-enddate").stdout
+    return ssl.cert_time_to_seconds(end.strip().partition("=")[2])
+
+
+def main() -> None:
+    """Install the certificates and print their folder. With ``reload``, the running server loads them."""
+    try:
+        folder = install()
+    except Failure as error:
+        log(f"ERROR: {error}")
+        sys.exit(1)
+    if sys.argv[1:] == ["reload"]:
+        client = ["mariadb", "--user=root", "-e"]
+        subprocess.run([*client, "FLUSH SSL"], check=True)
+        since_11_4 = [*client, "SET GLOBAL wsrep_provider_socket_ssl_reload = ON"]
+        if subprocess.run(since_11_4, stderr=subprocess.DEVNULL, check=False).returncode:
+            subprocess.run([*client, "SET GLOBAL wsrep_provider_options = 'socket.ssl_reload=1'"], check=True)
+    sys.stdout.write(f"{folder}\n")

@@ -1,0 +1,170 @@
+"""The commands that report on a member from inside its container: galera-status, galera-health and galera-script.
+
+They run often, so this module imports as little as possible.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+import time
+
+from swarmbook.agent.paths import READY, REPORT, SCRIPT, SOCKET, STARTING, VISIBLE
+
+__all__ = ["health", "script", "status"]
+
+#: The key in the output of galera-status, and the server's name for the value.
+_TEXTS = {
+    "state_comment": "wsrep_local_state_comment",
+    "cluster_status": "wsrep_cluster_status",
+    "cluster_state_uuid": "wsrep_cluster_state_uuid",
+    "node_name": "wsrep_node_name",
+    "provider_version": "wsrep_provider_version",
+    "version": "version",
+}
+_NUMBERS = {
+    "state": "wsrep_local_state",
+    "cluster_size": "wsrep_cluster_size",
+    "last_committed": "wsrep_last_committed",
+    "local_index": "wsrep_local_index",
+}
+_PAUSED = "wsrep_flow_control_paused_ns"
+#: SHOW works without a quorum, unlike SELECT. With wsrep_sync_wait, a member that lags would not answer.
+_QUERY = (
+    "SET SESSION wsrep_sync_wait = 0; SHOW GLOBAL STATUS LIKE 'wsrep%'; "
+    "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('wsrep_node_name', 'version')"
+)
+#: The index of a member that is in no group.
+_NO_INDEX = str(2**64 - 1)
+
+
+class _NoAnswer(Exception):
+    """The server did not answer a query."""
+
+
+def _sql(query: str, timeout_s: float) -> str:
+    command = ["mariadb", "--user=root", "--connect-timeout=3", "--batch", "--skip-column-names", "-e", query]
+    try:
+        done = subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=timeout_s, check=False)
+    except subprocess.TimeoutExpired:
+        raise _NoAnswer(f"no answer within {timeout_s} s") from None
+    if done.returncode:
+        raise _NoAnswer(" ".join(done.stderr.split()) or f"the client ended with {done.returncode}")
+    return done.stdout
+
+
+def _variables(timeout_s: float) -> dict[str, str]:
+    return dict(line.partition("\t")[::2] for line in _sql(_QUERY, timeout_s).split("\n"))
+
+
+def _is_writer() -> bool:
+    import socket
+
+    with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", 9200), timeout=1) as agent:
+        agent.sendall(b"GET /writer HTTP/1.0\r\n\r\n")
+        return agent.recv(64).startswith(b"HTTP/1.0 200")
+    return False
+
+
+def status() -> None:
+    """Print the member's state as JSON. Exit with 1 and print ``error`` if the server does not answer.
+
+    ``waiting`` gives the reason if the member cannot continue by itself. With ``--flow``, ``paused`` is the fraction of the
+    next half second for which flow control blocked writes.
+    """
+    facts: dict[str, object] = {}
+    with contextlib.suppress(OSError):
+        if (report := json.loads(REPORT.read_text("utf-8")))["waits_for"]:
+            facts["waiting"] = report["why"]
+    try:
+        seen = _variables(5)
+        facts |= {key: seen.get(name, "") for key, name in _TEXTS.items()}
+        for key, name in _NUMBERS.items():
+            value = seen.get(name, "")
+            facts[key] = int(value) if value.removeprefix("-").isdecimal() and value != _NO_INDEX else None
+        facts |= {key: seen.get(f"wsrep_{key}") == "ON" for key in ("ready", "connected")}
+        began, paused = time.monotonic_ns(), None
+        if "--flow" in sys.argv and facts["ready"]:
+            time.sleep(0.5)
+            paused_ns = int(_variables(5).get(_PAUSED, 0)) - int(seen.get(_PAUSED, 0))
+            paused = round(paused_ns / (time.monotonic_ns() - began), 3)
+        facts |= {"writer": _is_writer(), "paused": paused}
+    except _NoAnswer as error:
+        facts["error"] = str(error)
+    sys.stdout.write(f"{json.dumps(facts)}\n")
+    sys.exit("error" in facts)
+
+
+def health() -> None:
+    """Answer Docker's health check.
+
+    Docker adds a task to DNS when it is first healthy, and kills it when it becomes unhealthy. So a member becomes healthy
+    when it is Synced, or when the other members must find it after an outage. After that, it is unhealthy only if a restart
+    would help. In particular, a member without a quorum stays healthy.
+    """
+    # Starting a check costs a tenth of a second of CPU, so one check keeps looking for a while.
+    deadline = time.monotonic() + 2
+    while True:
+        ready = READY.exists()
+        healthy, words = _alive() if ready else _started()
+        if healthy or ready or time.monotonic() > deadline:
+            sys.stdout.write(f"{words}\n")
+            sys.exit(not healthy)
+        time.sleep(0.2)
+
+
+def _state(timeout_s: float) -> tuple[str, ...]:
+    seen = _variables(timeout_s)
+    return tuple(
+        seen.get(f"wsrep_{name}", "") for name in ("local_state_comment", "cluster_status", "ready", "connected")
+    )
+
+
+def _started() -> tuple[bool, str]:
+    with contextlib.suppress(FileNotFoundError):
+        return VISIBLE.exists(), f"starting: {STARTING.read_text('utf-8').strip()}"
+    if not SOCKET.exists():
+        return VISIBLE.exists(), "starting: the server is not listening yet"
+    try:
+        state = _state(2)
+        if state[:3] == ("Synced", "Primary", "ON"):
+            # The agent relaxes durability while the member catches up, and may be late to restore it on a busy machine.
+            _sql("SET GLOBAL innodb_flush_log_at_trx_commit = 1; FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS", 2)
+            READY.touch()
+    except _NoAnswer as error:
+        return VISIBLE.exists(), f"no answer: {error}"
+    return READY.exists() or VISIBLE.exists(), ", ".join(state[:2])
+
+
+def _alive() -> tuple[bool, str]:
+    try:
+        state, component, _, connected = _state(4)
+    except _NoAnswer as error:
+        return "ERROR 1040" in str(error), f"no answer: {error}"  # too many connections: a restart would not help
+    # Only a restart brings back a member that Galera has disconnected.
+    return state != "Inconsistent" and connected == "ON", f"{state}, {component}, connected {connected}"
+
+
+def script() -> None:
+    """Print the progress of the running init script, if any: name, bytes read, size, seconds and the current statement.
+
+    Only the first words of the statement are printed, because its values may be secret.
+    """
+    try:
+        reader, size, name = SCRIPT.read_text("utf-8").rstrip("\n").split(" ", 2)
+        seconds = int(time.time() - os.stat(SCRIPT).st_mtime)
+        with open(f"/proc/{reader}/fdinfo/0", encoding="ascii") as file:
+            position = file.readline().split()[1]
+    except (OSError, ValueError):
+        return
+    statement = ""
+    with contextlib.suppress(_NoAnswer):
+        statement = _sql(
+            "SELECT REGEXP_SUBSTR(LEFT(INFO, 200), '^[A-Za-z]+( +[A-Za-z_.0-9]+){0,2}') FROM information_schema.PROCESSLIST "
+            "WHERE COMMAND = 'Query' AND ID <> CONNECTION_ID() AND USER = 'root' ORDER BY TIME_MS DESC LIMIT 1",
+            4,
+        )
+    sys.stdout.write(f"{name}\n{position}\n{size}\n{seconds}\n{statement.strip()}\n")

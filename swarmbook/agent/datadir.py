@@ -1,0 +1,234 @@
+"""Read and change a member's data folder while its server is stopped."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import subprocess
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+from swarmbook.agent.history import NOTHING, UUID, Condition, Data, Fork, Position, read_forks, read_position
+from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SAVED_VIEW, SOCKET
+from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, as_mysql, log, show_errors
+from swarmbook.agent.startup import Orders, View
+
+#: The position that the member had when it last asked for a state transfer. Removed once the transfer is over.
+REACHED = ROOT / "reached"
+#: Names the members of a new database, the founder first. Removed before the first server starts that clients can use.
+TOGETHER = ROOT / "together"
+_GRASTATE = DATA / "grastate.dat"
+_FORKS = ROOT / "forks"
+_SERIES = ROOT / "series"
+_MOST_FORKS = 100
+
+
+def read(path: Path) -> str:
+    """Return the content of a file; empty if it does not exist."""
+    try:
+        return path.read_text("utf-8", "replace")
+    except FileNotFoundError:
+        return ""
+
+
+def sync(*paths: Path) -> None:
+    """Write files, or the entries of folders, to disk."""
+    for path in paths:
+        opened = os.open(path, os.O_RDONLY)
+        try:
+            os.fsync(opened)
+        finally:
+            os.close(opened)
+
+
+def write(path: Path, text: str) -> None:
+    """Replace a file so that a power cut leaves either the old or the new content."""
+    if read(path) != text:
+        new = path.with_name(f"{path.name}.new")
+        new.write_text(text, "utf-8")
+        new.chmod(0o644)
+        sync(new)
+        new.replace(path)
+        sync(path.parent)
+
+
+def remove(*paths: Path) -> None:
+    """Remove files and folders that may not exist."""
+    subprocess.run(["rm", "-rf", "--", *paths], check=True)
+
+
+def make_folder(path: Path, mode: str = "0750", owner: str = "mysql") -> None:
+    """Create a folder for the server, or correct its owner and mode."""
+    subprocess.run(["install", "-d", "-m", mode, "-o", owner, "-g", "mysql", path], check=True)
+
+
+def make_datadir(path: Path = DATA) -> None:
+    """Create a datadir without copy-on-write, with which btrfs writes almost twice as much per flush (docs/disks.md)."""
+    make_folder(path)
+    subprocess.run(["chattr", "+C", path], stderr=subprocess.DEVNULL, check=False)
+
+
+def prepare() -> None:
+    """Create the member's folders, and remove what an earlier start of this container left in /run."""
+    ROOT.chmod(0o755)
+    make_datadir()
+    make_folder(ROOT / "tmp", "0700")
+    make_folder(ROOT / "commit-index")
+    make_folder(RUN, owner="root")
+    make_folder(SOCKET.parent, "0755")
+    remove(*RUN.iterdir(), *SOCKET.parent.iterdir())
+
+
+def holds_data() -> bool:
+    """Tell whether the datadir has any content."""
+    return any(name != "lost+found" for name in os.listdir(DATA))
+
+
+def saved_state() -> Position:
+    """Return the position in grastate.dat. Its seqno is -1 unless the server stopped cleanly."""
+    with as_mysql():
+        found = re.search(rf"^uuid:\s*({UUID})\nseqno:\s*(-?[0-9]+)$", read(_GRASTATE), re.MULTILINE)
+    return Position(found[1], int(found[2])) if found else NOTHING
+
+
+def ask_innodb(processes: Processes) -> str:
+    """Return InnoDB's ``UUID:SEQNO[,GTID]``; empty if it has none. The server's configuration must have been written."""
+    output = RUN / "recover.log"
+    processes.run([*AS_MYSQL, "mariadbd", f"--defaults-file={CONFIG}", "--wsrep-recover"], output)
+    found: list[str] = re.findall(rf"WSREP: Recovered position: *({UUID}:[0-9]+(?:,[0-9-]+)?)", read(output))
+    if not found:
+        log("InnoDB did not report a position; its errors and last lines:")
+        show_errors(output)
+    return found[-1] if found else ""
+
+
+def examine(processes: Processes) -> tuple[Data, str]:
+    """Find out what the member holds. Return that, and InnoDB's answer if it was asked."""
+    forks = read_forks(read(_FORKS).split())[-_MOST_FORKS:]
+    if (DATA / ".sst").exists():
+        log("discarding an incomplete state transfer")
+        # .sst goes last, so that an interruption does not leave part of a datadir that looks whole.
+        remove(*(path for path in DATA.iterdir() if path.name not in (".sst", "lost+found")), DATA / ".sst")
+    (DATA / "sst_in_progress").unlink(missing_ok=True)
+    if not (DATA / "ibdata1").exists():
+        return Data(Condition.NONE, read_position(read(REACHED)), forks), ""
+    saved = saved_state()
+    if saved.uuid != NOTHING.uuid and saved.seqno >= 0:
+        return Data(Condition.SOUND, saved, forks), ""
+    log("the last stop was not clean; reading the position from InnoDB")
+    answer = ask_innodb(processes)
+    position = read_position(answer)
+    if position is None or position.uuid == NOTHING.uuid:
+        return Data(Condition.NONE, None, forks), ""
+    return Data(Condition.SOUND if position.uuid == saved.uuid else Condition.UNSAFE, position, forks), answer
+
+
+def members(own: str) -> tuple[str, ...]:
+    """Return the configured members. Release 0.1.0 wrote no list, but marked the only member with the file ``alone``."""
+    return tuple(read(ROOT / "members").split()) or ((own,) if (ROOT / "alone").exists() else ())
+
+
+def orders(own: str) -> Orders:
+    """Read the member's orders. ``hold`` holds a deadline; ``recover`` a position, a deadline and possibly ``new-history``."""
+    mark = read(ROOT / "recover").split()
+
+    def valid(deadline: Sequence[str]) -> bool:
+        return bool(deadline) and deadline[0].isdecimal() and time.time() <= int(deadline[0])
+
+    return Orders(
+        hold=valid(read(ROOT / "hold").split()),
+        chosen=read_position(mark[0]) if valid(mark[1:]) else None,
+        new_history="new-history" in mark,
+        founder=read(TOGETHER).split()[:1] == [own],
+    )
+
+
+def use_up_orders() -> None:
+    """Make sure that no order applies to more than one start of the server."""
+    with contextlib.suppress(FileNotFoundError):
+        (ROOT / "recover").replace(ROOT / "recover.used")
+    if TOGETHER.exists():
+        remove(TOGETHER, ROOT / "copy", *(ROOT / "tmp").glob("copy*"))
+    sync(ROOT)
+
+
+def keep_forks(forks: Sequence[Fork]) -> None:
+    """Replace the member's list of forks."""
+    write(_FORKS, "".join(f"{position}:{tag}\n" for position, tag in forks))
+
+
+def set_aside() -> None:
+    """Move the datadir to ``forked-TIME``, and create an empty one.
+
+    Raises:
+        Failure: The disk has no room for a second datadir.
+    """
+    used = sum(os.lstat(f"{folder}/{name}").st_blocks * 512 for folder, _, names in os.walk(DATA) for name in names)
+    disk = os.statvfs(DATA)
+    problem = "this member's data may hold transactions that the cluster lacks"
+    if disk.f_bavail * disk.f_frsize < used * 1.1:
+        raise Failure(
+            f"{problem}, and its disk has no room for a second datadir. Move the folder 'data' to another disk"
+        )
+    aside = ROOT / time.strftime("forked-%Y%m%dT%H%M%SZ", time.gmtime())
+    DATA.rename(aside)
+    make_datadir()
+    sync(ROOT)
+    log(f"{problem}. The data is kept in {aside.name}, next to the folder 'data'")
+
+
+def forget_state() -> None:
+    """Make Galera request a full state transfer."""
+    with as_mysql():
+        _GRASTATE.unlink(missing_ok=True)
+        sync(DATA)
+
+
+def allow_bootstrap(position: Position) -> None:
+    """Let Galera start a primary component at a position."""
+    state = f"# GALERA saved state\nversion: 2.1\nuuid:    {position.uuid}\nseqno:   {position.seqno}\nsafe_to_bootstrap: 1\n"
+    with as_mysql():
+        write(_GRASTATE, state)
+
+
+def save_view(view: View, ticket: str) -> None:
+    """Write the view that Galera is to restore (its "primary component recovery"). An empty view removes the saved one."""
+    with as_mysql():
+        SAVED_VIEW.unlink(missing_ok=True)
+        if view:
+            lines = "".join(f"member: {each} 0\n" for _, each in view)
+            SAVED_VIEW.write_text(
+                f"my_uuid: {ticket}\n#vwbeg\nview_id: 3 {view[0][1]} 1\nbootstrap: 0\n{lines}#vwend\n"
+            )
+
+
+def saved_view_id() -> str:
+    """Return the ID of the saved view, which changes when Galera installs a primary view."""
+    with as_mysql():
+        return "".join(re.findall(r"^view_id: (.*)", read(SAVED_VIEW), re.MULTILINE))
+
+
+def image_series() -> str:
+    """Return the MariaDB series of this image, such as ``11.8``."""
+    return Path("/usr/share/swarmbook/series").read_text("ascii").strip()
+
+
+def keep_series() -> None:
+    """Record that the system tables belong to this image's series."""
+    write(_SERIES, f"{image_series()}\n")
+
+
+def needs_upgrade() -> bool:
+    """Tell whether the system tables belong to an earlier series.
+
+    Raises:
+        Failure: They belong to a later series.
+    """
+    if not holds_data():
+        keep_series()
+    before, now = read(_SERIES).strip() or "11.8", image_series()  # images that did not record it had 11.8
+    if [int(part) for part in before.split(".")] > [int(part) for part in now.split(".")]:
+        raise Failure(f"MariaDB {now} cannot open the data of MariaDB {before}. Set mariadb_version to {before} again")
+    return before != now

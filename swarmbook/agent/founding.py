@@ -1,0 +1,187 @@
+"""Create a new database: system tables, accounts and init scripts, and a copy for the members that start with the founder."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+from swarmbook.agent import datadir
+from swarmbook.agent.datadir import TOGETHER
+from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SCRIPT, SOCKET, VISIBLE
+from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, log, show_errors
+from swarmbook.agent.settings import Settings
+
+__all__ = ["create", "give_copy", "is_ordered", "take_copy"]
+
+_MARK, _USED, _DONE = ROOT / "bootstrap", ROOT / "bootstrap.used", ROOT / "bootstrapped"
+_SCRIPTS = ROOT / "init.d"
+_DECOMPRESS = {".gz": "gzip", ".xz": "xz", ".zst": "zstd", ".bz2": "bzip2"}
+#: The port of state transfers, which the founder does not need yet.
+_PORT = 4444
+
+
+def is_ordered(settings: Settings) -> bool:
+    """Tell whether phase 07 has ordered this member to create the database.
+
+    Raises:
+        Failure: The order must not be followed, or an earlier attempt was interrupted.
+    """
+    if not _MARK.exists():
+        if _USED.exists() and not _DONE.exists():
+            raise Failure(
+                "an earlier bootstrap did not finish. Run phase 07 again: it moves the incomplete datadir aside and starts over"
+            )
+        return False
+    if _DONE.exists():
+        raise Failure(f"{_MARK} exists, but this member has already bootstrapped a cluster. Remove that file")
+    if datadir.holds_data():
+        raise Failure(f"{_MARK} exists, but {DATA} is not empty. Remove that file, or move the data away")
+    if not settings.founding or _MARK.read_text("utf-8").strip() != settings.founding:
+        raise Failure(
+            f"{_MARK} belongs to another deployment, so no cluster is bootstrapped. Run phase 07 to remove it"
+        )
+    return True
+
+
+def create(settings: Settings, processes: Processes) -> None:
+    """Create the database. The server keeps running, unless other members are waiting for a copy.
+
+    Raises:
+        Failure: A program or an init script failed.
+    """
+    _MARK.replace(_USED)  # first, so that no restart can bootstrap a second cluster
+    datadir.sync(ROOT)
+    log(f"bootstrapping the cluster {settings.cluster}")
+    together = TOGETHER.exists()
+    # The agent must not report a server as primary that is going to stop again.
+    path = SOCKET.with_name("founding.sock") if together else SOCKET
+    client = ["mariadb", "--user=root", f"--socket={path}", "--batch", "--skip-column-names"]
+    environment = settings.configure(settings.peers, socket=path)
+    # Hundreds of syncs would take most of the time. One sync at the end replaces them.
+    install = [
+        "mariadb-install-db", f"--defaults-file={CONFIG}", "--user=mysql", f"--datadir={DATA}", "--skip-test-db", "--skip-name-resolve",
+        "--force", "--debug-no-sync", "--auth-root-authentication-method=socket", "--wsrep-on=OFF", "--skip-log-bin",
+    ]  # fmt: skip
+    if processes.run(install, RUN / "install.log"):
+        show_errors(RUN / "install.log")
+        raise Failure("mariadb-install-db failed")
+    processes.start_server("--wsrep-new-cluster", environment=environment)
+    if together:
+        VISIBLE.touch()
+    deadline = time.monotonic() + settings.timeout_s
+    state = [*client, "-e", "SHOW GLOBAL STATUS LIKE 'wsrep_local_state_comment'"]
+    while not (path.exists() and b"Synced" in subprocess.run(state, capture_output=True, check=False).stdout):
+        if time.monotonic() > deadline:
+            raise Failure(f"the server is not Synced after {settings.timeout_s} s")
+        processes.sleep(0.05)
+    if subprocess.run(client, input=_accounts(settings.database, settings.user), text=True, check=False).returncode:
+        raise Failure("the accounts could not be created; see above")
+    for name in datadir.read(_SCRIPTS / ".run").splitlines():
+        _run_script(processes, name, [*client, *([f"--database={settings.database}"] if settings.database else [])])
+    datadir.remove(_SCRIPTS)  # they can be as large and as confidential as the data
+    if together and processes.stop_server():
+        raise Failure("the server did not stop cleanly; see above")
+    datadir.keep_series()
+    subprocess.run(["sync", "--file-system", DATA], check=True)
+    uuid = datadir.saved_state().uuid
+    datadir.write(_DONE, f"{uuid} {time.strftime('%FT%TZ', time.gmtime())}\n")
+    log(f"created the cluster {settings.cluster}: {uuid}")
+
+
+def _accounts(database: str, user: str) -> str:
+    """Return the SQL for the application's database and user. The user stays locked until phase 07 sets its password."""
+    statements = ["DROP DATABASE IF EXISTS test", "DELETE FROM mysql.global_priv WHERE User = ''", "FLUSH PRIVILEGES"]
+    if database:
+        statements.append(f"CREATE DATABASE IF NOT EXISTS `{database}`")
+    if user:
+        login = "IDENTIFIED VIA mysql_native_password USING 'invalid' REQUIRE SSL ACCOUNT LOCK"
+        statements.append(f"CREATE USER '{user}'@'%' {login}")
+    if database and user:
+        pattern = database.replace("_", r"\_")  # a wildcard in a grant
+        statements.append(f"GRANT ALL PRIVILEGES ON `{pattern}`.* TO '{user}'@'%'")
+    return "".join(f"{statement};\n" for statement in statements)
+
+
+def _run_script(processes: Processes, name: str, client: list[str]) -> None:
+    log(f"running {name}")
+    path, output = _SCRIPTS / name, RUN / "script.log"
+    suffix = path.suffix.lower()
+    with path.open("rb") as script, output.open("wb") as file:
+        options = {"cwd": _SCRIPTS, "stdout": file, "stderr": file}
+        if suffix == ".sh":
+            reader = last = processes.start(["bash", "--", name], **options)
+        elif suffix in _DECOMPRESS:
+            reader = processes.start([_DECOMPRESS[suffix], "-qdc"], stdin=script, stdout=subprocess.PIPE, stderr=file)
+            assert reader.stdout is not None
+            with reader.stdout:
+                last = processes.start(client, stdin=reader.stdout, **options)
+        else:
+            reader = last = processes.start(client, stdin=script, **options)
+    SCRIPT.write_text(f"{reader.pid} {path.stat().st_size} {name}\n", "utf-8")
+    code = processes.wait(last) or processes.wait(reader)
+    SCRIPT.unlink()
+    if code:
+        show_errors(output, f"{name}: ")
+        raise Failure(
+            f"init.d/{name} ended with exit code {code}; its last lines are above. Fix the script and run phase 07 again, "
+            "which moves the incomplete datadir aside"
+        )
+
+
+def _tls(settings: Settings) -> str:
+    return f"cafile={settings.tls}/ca.pem,cert={settings.tls}/cert.pem,key={settings.tls}/key.pem"
+
+
+def give_copy(settings: Settings, processes: Processes) -> subprocess.Popen[bytes] | None:
+    """Offer the new datadir to the other members, so that none needs a state transfer. Return the process that serves it."""
+    archive, output = ROOT / "tmp" / "copy.tar", RUN / "copy.log"
+    files = [each for each in sorted(os.listdir(DATA)) if not each.endswith(("galera.cache", "gvwstate.dat", "_upgrade_info"))]  # fmt: skip
+    # Nearly all of the 145 MB are zeros. cp turns them into holes, which tar skips.
+    copy = ROOT / "tmp" / "copy"
+    datadir.remove(copy)
+    datadir.make_folder(copy)
+    if processes.run([*AS_MYSQL, "cp", "-r", "--sparse=always", *files, copy], output, cwd=DATA) or processes.run(
+        [*AS_MYSQL, "tar", "-C", copy, "--sparse", "--zstd", "-cf", archive, "."], output
+    ):
+        show_errors(output)
+        log("the data could not be copied; the other members will request a state transfer")
+        return None
+    listen = f"OPENSSL-LISTEN:{_PORT},bind={settings.address},reuseaddr,fork,{_tls(settings)}"
+    return processes.start([*AS_MYSQL, "socat", "-U", listen, f"OPEN:{archive},rdonly"], stderr=subprocess.DEVNULL)
+
+
+def take_copy(settings: Settings, processes: Processes, founder: str) -> bool:
+    """Fetch the founder's datadir, if the founder offers it by now. Both sides must present a member's certificate."""
+    try:
+        socket.create_connection((founder, _PORT), timeout=1).close()  # much cheaper than an attempt with socat
+    except OSError:
+        return False
+    copy = ROOT / "copy"
+    datadir.remove(copy)
+    datadir.make_datadir(copy)
+    source = f"OPENSSL:{founder}:{_PORT},{_tls(settings)},{settings.connect_limit}"
+    receive = [*AS_MYSQL, "socat", "-T", "10", "-u", source, "STDOUT"]
+    socat = processes.start(receive, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    assert socat.stdout is not None
+    with socat.stdout:
+        failed = processes.run(
+            [*AS_MYSQL, "tar", "-C", copy, "--zstd", "-xf", "-"], RUN / "copy.log", stdin=socat.stdout
+        )
+    if processes.wait(socat) or failed:
+        return False
+    # Fill the holes, so that a disk that is too small is noticed now.
+    for file in (*copy.glob("ib_logfile0"), *copy.glob("ibdata1"), *copy.glob("undo???")):
+        _allocate(file)
+    subprocess.run(["sync", "--file-system", copy], check=True)
+    with contextlib.suppress(OSError):  # refused if the datadir has a lost+found; a state transfer fills it instead
+        copy.replace(DATA)
+        log(f"copied the data of {founder}, which has just created the cluster")
+    return True
+
+
+def _allocate(file: Path) -> None:
+    subprocess.run([*AS_MYSQL, "fallocate", "--posix", "--length", str(file.lstat().st_size), file], check=True)

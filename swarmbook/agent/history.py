@@ -1,0 +1,175 @@
+"""Compare the data of members: which one holds every acknowledged commit, and which one has diverged. Pure.
+
+The members' supervisors and ``swarmbook recover`` both decide with :func:`choose`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum
+from itertools import combinations
+
+__all__ = [
+    "NOTHING",
+    "UUID",
+    "Choice",
+    "Condition",
+    "Data",
+    "Fork",
+    "Position",
+    "choose",
+    "diverged",
+    "parted",
+    "read_forks",
+    "read_position",
+]
+
+UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
+#: Members pass on only their latest forks, so a fork older than these may be missing on a member that joined later.
+_FORKS_COMPARED = 20
+
+
+@dataclass(frozen=True)
+class Position:
+    """A point in a cluster's history: the cluster's state UUID and the sequence number of the last transaction."""
+
+    uuid: str
+    seqno: int
+
+    def __str__(self) -> str:
+        return f"{self.uuid}:{self.seqno}"
+
+
+#: The position of a member that is known to hold no transaction. Galera writes the same for data that it does not trust.
+NOTHING = Position("00000000-0000-0000-0000-000000000000", -1)
+
+#: A position from which the cluster continued without knowing that it was the highest, and a tag that makes it unique.
+#: The cluster gets a new UUID there. Release 0.1.0 kept the UUID, so one UUID can have several forks.
+Fork = tuple[Position, str]
+
+
+class Condition(str, Enum):
+    """What a member's datadir can be used for."""
+
+    SOUND = "sound"
+    #: InnoDB opens it, but Galera has marked it unsafe: the server ended during a schema change or a request for a state
+    #: transfer, or was evicted as inconsistent.
+    UNSAFE = "unsafe"
+    #: It is empty, incomplete or unreadable.
+    NONE = "none"
+
+
+@dataclass(frozen=True)
+class Data:
+    """The data of a member whose server is stopped.
+
+    Args:
+        condition: What the datadir can be used for.
+        position: How far the data goes, or went before a state transfer began to replace it. None if that is unknown.
+        forks: The forks in its history, oldest first.
+    """
+
+    condition: Condition = Condition.NONE
+    position: Position | None = None
+    forks: tuple[Fork, ...] = ()
+
+
+@dataclass(frozen=True)
+class Choice:
+    """The member from which the cluster can continue without loss, or the reasons why there is none.
+
+    Args:
+        best: The member; empty if there is none.
+        obstacles: The reasons.
+        missing: The members that have not reported.
+    """
+
+    best: str = ""
+    obstacles: tuple[str, ...] = ()
+    missing: tuple[str, ...] = ()
+
+
+def choose(members: Mapping[str, Data | None]) -> Choice:
+    """Find the member that provably holds every acknowledged commit.
+
+    A commit is on the disk of the member that acknowledged it, and possibly on no other. So every member must report.
+
+    Example:
+        >>> behind, ahead = (Data(Condition.SOUND, Position("u", seqno)) for seqno in (7, 9))
+        >>> choose({"a": behind, "b": ahead}).best
+        'b'
+        >>> choose({"a": behind, "b": ahead, "c": None}).obstacles
+        ('no report from c',)
+
+    Args:
+        members: Every configured member; None for a member that has not reported. Of equal members, the first is chosen.
+    """
+    missing = tuple(name for name, data in members.items() if data is None)
+    obstacles = [f"no report from {', '.join(missing)}"] if missing else []
+    reported = {name: data for name, data in members.items() if data is not None}
+    if unknown := [name for name, data in reported.items() if data.position is None]:
+        obstacles.append(f"the position of {', '.join(unknown)} is unknown")
+    held = {name: data.position for name, data in reported.items() if data.position and data.position != NOTHING}
+    sound = [name for name in held if reported[name].condition is Condition.SOUND]
+    # An operator has already given up what these histories hold beyond their fork.
+    replaced = {at.uuid for name in sound for at, _ in reported[name].forks if at.uuid != held[name].uuid}
+    current = {name: at for name, at in held.items() if at.uuid not in replaced}
+    best = max((name for name in sound if name in current), key=lambda name: current[name].seqno, default="")
+    if len(uuids := sorted({at.uuid for at in current.values()})) > 1:
+        obstacles.append(f"there are {len(uuids)} histories: {', '.join(uuids)}")
+    elif not best:
+        obstacles.append("no member has data that Galera considers safe")
+    else:
+        for one, other in combinations(current, 2):
+            if (seqno := parted(reported[one], reported[other])) is not None:
+                obstacles.append(f"{one} and {other} have different histories after {seqno}")
+        obstacles += [
+            f"{name} reached {at.seqno} but its data is not safe to use, and {best} has only {current[best].seqno}"
+            for name, at in current.items()
+            if at.seqno > current[best].seqno
+        ]
+    return Choice("" if obstacles else best, tuple(obstacles), missing)
+
+
+def parted(one: Data, other: Data) -> int | None:
+    """Return the seqno after which two members with the same UUID hold different transactions; None if they do not."""
+    if one.position is None or other.position is None or one.position.uuid != other.position.uuid:
+        return None
+    least = min(one.position.seqno, other.position.seqno)
+    return min((at for at in _unshared(one.position.uuid, one.forks, other.forks) if at < least), default=None)
+
+
+def diverged(data: Data, uuid: str, forks: Sequence[Fork]) -> bool:
+    """Tell whether a member's datadir may hold transactions that a cluster lacks.
+
+    Args:
+        data: The member's data.
+        uuid: The cluster's state UUID; empty if its members do not report it.
+        forks: The cluster's forks.
+    """
+    at = data.position
+    if at is None or data.condition is Condition.NONE:
+        return False
+    if any(seqno < at.seqno for seqno in _unshared(at.uuid, data.forks, forks)):
+        return True
+    return uuid not in ("", at.uuid) and not any(fork.uuid == at.uuid and fork.seqno >= at.seqno for fork, _ in forks)
+
+
+def _unshared(uuid: str, one: Sequence[Fork], other: Sequence[Fork]) -> list[int]:
+    """Return the seqnos of the forks of a history that only one side knows."""
+    forks = (set(one[-_FORKS_COMPARED:]) - set(other)) | (set(other[-_FORKS_COMPARED:]) - set(one))
+    return [at.seqno for at, _ in forks if at.uuid == uuid]
+
+
+def read_position(text: str) -> Position | None:
+    """Read the ``UUID:SEQNO`` at the start of a text; None if there is none."""
+    found = re.match(rf"({UUID}):(-1|[0-9]{{1,19}})(?![0-9])", text)
+    return Position(found[1], int(found[2])) if found else None
+
+
+def read_forks(lines: Iterable[str]) -> tuple[Fork, ...]:
+    """Read lines of ``UUID:SEQNO:TAG``, and skip any line that a power cut has damaged."""
+    found = (re.fullmatch(rf"({UUID}):([0-9]{{1,18}}):([0-9]{{1,20}})", line) for line in lines)
+    return tuple((Position(each[1], int(each[2])), each[3]) for each in found if each)

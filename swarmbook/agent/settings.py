@@ -1,0 +1,227 @@
+"""A member's settings, from its environment, and the server's configuration file that follows from them."""
+
+from __future__ import annotations
+
+import grp
+import os
+import re
+import subprocess
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SETTINGS, SOCKET
+from swarmbook.agent.patience import LARGE, MOST, PATIENT, Timeouts
+from swarmbook.agent.processes import Failure
+
+__all__ = ["Settings", "read_settings", "write_private"]
+
+_NAME = r"[A-Za-z0-9._-]"
+#: The pattern and the default of each variable. The values go into configuration files and SQL without quoting.
+_VARIABLES = {
+    "GALERA_CLUSTER": (f"{_NAME}+", ""),
+    "GALERA_MEMBER": (f"{_NAME}+", ""),
+    "GALERA_PEERS": (f"{_NAME}+", ""),
+    "GALERA_SUBNET": (r"[0-9.]+/[0-9]+", ""),
+    "GALERA_DATABASE": (f"{_NAME}*", ""),
+    "GALERA_USER": (f"(?!(root|mysql)$){_NAME}*", ""),
+    "GALERA_NETWORK": ("lan|fast|wan", "lan"),
+    "GALERA_GCACHE_MB": ("[0-9]+", "128"),
+    "GALERA_JOIN_TIMEOUT": ("[0-9]+", "300"),
+    "GALERA_FOUNDING": (".*", ""),
+}
+_WAN = Timeouts(30.0, 60.0, 3.0, 1.0)
+#: A copy of the operator's settings, which the state transfer scripts can read as the user mysql.
+_OWN = RUN / "galera.cnf"
+
+_SERVER = """\
+[client]
+socket = {socket}
+loose_skip_ssl
+
+[mariadbd]
+datadir = {data}
+socket = {socket}
+pid_file = /run/mysqld/mysqld.pid
+tmpdir = {root}/tmp
+local_infile = OFF
+plugin_load_add = auth_ed25519
+bind_address = 0.0.0.0
+port = 3306
+skip_name_resolve = ON
+skip_external_locking = ON
+performance_schema = OFF
+# Fenced until the agent knows that no other member is the writer
+read_only = ON
+innodb_buffer_pool_size = 128M
+# The default reserves 8 TiB of address space, which some hosts refuse. The server raises this to the pool's size if that is larger.
+loose_innodb_buffer_pool_size_max = {memory_mb}M
+# With 0 or 2, members that crash one after the other lose acknowledged commits
+innodb_flush_log_at_trx_commit = 1
+innodb_autoinc_lock_mode = 2
+default_storage_engine = InnoDB
+binlog_format = ROW
+# Lets accounts without SUPER create triggers and functions, which is safe with the ROW format
+log_bin_trust_function_creators = ON
+wsrep_slave_threads = 2
+ssl_ca = {tls}/client_ca.pem
+ssl_cert = {tls}/server_cert.pem
+ssl_key = {tls}/server_key.pem
+tls_version = TLSv1.2,TLSv1.3
+require_secure_transport = ON
+!include {own}
+
+[mariadbd]
+wsrep_on = ON
+wsrep_provider = /usr/lib/galera/libgalera_smm.so
+wsrep_provider_options = "{options}"
+wsrep_cluster_name = {cluster}
+wsrep_cluster_address = gcomm://{peers}
+wsrep_node_name = {member}
+wsrep_node_address = {address}
+wsrep_sst_method = mariabackup
+wsrep_sst_receive_address = {address}
+# mysql@localhost authenticates by the Unix socket
+wsrep_sst_auth = mysql:
+# A member that cannot apply a change leaves the cluster. The default hides failed schema changes and missing rows.
+wsrep_ignore_apply_errors = 1
+{more}
+[sst]
+encrypt = 3
+tkey = {tls}/key.pem
+tcert = {tls}/cert.pem
+tca = {tls}/ca.pem
+# The donor checks the joiner's certificate and name. The joiner checks the donor's certificate and a one-time secret.
+ssl-mode = VERIFY_IDENTITY
+# Retries replace the donor's fixed sleep (see the Dockerfile). Without the two timeouts, a donor whose joiner was killed stays
+# desynced for hours. 6:18 is TCP_USER_TIMEOUT, in milliseconds.
+sockopt = retry=30,interval=0.2,{connect_limit},setsockopt-int=6:18:20000
+sst-syslog = -1
+sst-log-archive = 0
+progress = none
+"""
+
+
+@dataclass(frozen=True)
+class Settings:
+    """A member's settings.
+
+    Args:
+        cluster: The cluster's name.
+        member: The member's name.
+        peers: The DNS name that resolves to all healthy members.
+        subnet: The overlay network.
+        database: The application's database; may be empty.
+        user: The application's user; may be empty.
+        network: ``lan``, ``fast`` or ``wan``.
+        gcache_mb: The size of Galera's write-set cache.
+        timeout_s: How long the member waits for others before its container exits.
+        founding: The content that a bootstrap mark must have.
+        address: The member's address on the overlay network.
+        tls: The folder of its certificates.
+        own: The operator's server settings.
+        connect_limit: The socat option that limits a connection attempt.
+    """
+
+    cluster: str
+    member: str
+    peers: str
+    subnet: str
+    database: str
+    user: str
+    network: str
+    gcache_mb: int
+    timeout_s: int
+    founding: str
+    address: str
+    tls: Path
+    own: str
+    connect_limit: str
+
+    def own_value(self, name: str) -> str | None:
+        """Return the value that the operator gave a server variable; None if the operator gave none."""
+        found = re.findall(rf"^\s*{name.replace('_', '[-_]')}[ \t]*(?:=[ \t]*(.*))?$", self.own, re.MULTILINE)
+        return re.sub("[\"']", "", found[-1]) if found else None
+
+    def timeouts(self, size: int) -> Timeouts:
+        """Return the group timeouts with which a server starts. The agent shortens them once the group is settled."""
+        return _WAN if self.network == "wan" else LARGE if size > MOST else PATIENT
+
+    def configuration(self, peers: str, size: int, more: Sequence[str] = (), socket: Path = SOCKET) -> str:
+        """Return the server's configuration.
+
+        Nothing goes on the command line: the state transfer script passes that to mariadb-backup, which refuses unknown options.
+
+        Args:
+            peers: The addresses to connect to, separated by commas.
+            size: The number of members.
+            more: Further lines for the server.
+            socket: The server's Unix socket.
+        """
+        timeouts = self.timeouts(size)
+        options = [
+            f"socket.ssl=yes;socket.ssl_key={self.tls}/key.pem;socket.ssl_cert={self.tls}/cert.pem;socket.ssl_ca={self.tls}/ca.pem",
+            f"gmcast.listen_addr=ssl://{self.address}:4567;ist.recv_addr={self.address}",
+            f"gcache.size={self.gcache_mb}M;gcache.recover=yes",
+            f"evs.inactive_check_period=PT{10 if timeouts is _WAN else 0.2}S",
+            f"evs.keepalive_period=PT{timeouts.keepalive_s:g}S;evs.join_retrans_period=PT{timeouts.again_s:g}S",
+            f"evs.suspect_timeout=PT{timeouts.suspect_s:g}S;evs.inactive_timeout=PT{timeouts.inactive_s:g}S",
+            f"evs.install_timeout=PT{timeouts.inactive_s:g}S",
+            # Fewer keepalives on the many connections of a large group, which also takes longer to admit a member.
+            "gmcast.peer_timeout=PT9S;pc.wait_prim_timeout=PT2M" if timeouts is LARGE else "",
+            self.own_value("wsrep_provider_options"),  # last, so that it takes precedence
+        ]
+        if self.own_value("log_bin") is not None:
+            # What a member writes without Galera is counted in a GTID domain of its own.
+            checksum = int(_output("cksum", given=f"{self.member}\n").split()[0])
+            more = [*more, f"gtid_domain_id = {100_000 + checksum % 900_000}"]
+        return _SERVER.format(
+            **vars(self) | {"own": _OWN, "peers": peers},
+            socket=socket,
+            data=DATA,
+            root=ROOT,
+            memory_mb=os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 20,
+            options=";".join(filter(None, options)),
+            more="".join(f"{line}\n" for line in more),
+        )
+
+    def configure(self, peers: str, size: int = 1, more: Sequence[str] = (), socket: Path = SOCKET) -> dict[str, str]:
+        """Write the server's :meth:`configuration`, and return the environment variables that the server needs."""
+        write_private(_OWN, self.own)
+        write_private(CONFIG, self.configuration(peers, size, more, socket))
+        # A joiner that has lost its donor stays in the group until the others have evicted the donor (see the Dockerfile).
+        return {"GALERA_STAY_S": f"{3 * self.timeouts(size).suspect_s + 3:g}"}
+
+
+def read_settings(environment: Mapping[str, str], tls: Path) -> Settings:
+    """Read a member's settings.
+
+    Raises:
+        Failure: A variable is missing or invalid, or the container has no address in the overlay network.
+    """
+    values = {name: environment.get(name) or default for name, (_, default) in _VARIABLES.items()}
+    for name, (pattern, _) in _VARIABLES.items():
+        if not re.fullmatch(pattern, values[name]):
+            raise Failure(f"{name} must match {pattern}, but is {values[name]!r}")
+    cluster, member, peers, subnet, database, user, network, gcache_mb, timeout_s, founding = values.values()
+    address = re.search(r" inet ([0-9.]+)", _output("ip", "-4", "-o", "addr", "show", "to", subnet))
+    if not address:
+        raise Failure(f"this container has no address in GALERA_SUBNET {subnet}")
+    own = SETTINGS.read_text("utf-8") if SETTINGS.exists() else ""
+    # Debian 12's socat treats connect-timeout on a listener as an error.
+    limit = "tcp-syncnt=1" if "socat version 1.7." in _output("socat", "-V") else "connect-timeout=1"
+    numbers = int(gcache_mb), int(timeout_s)
+    return Settings(cluster, member, peers, subnet, database, user, network, *numbers, founding, address[1], tls, own, limit)  # fmt: skip
+
+
+def write_private(path: Path, text: str) -> None:
+    """Replace a file with one that only root can write, and that the server can read."""
+    new = path.with_name(f"{path.name}.new")
+    with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o640), "w", encoding="utf-8") as file:
+        os.fchown(file.fileno(), 0, grp.getgrnam("mysql").gr_gid)
+        file.write(text)
+    new.replace(path)
+
+
+def _output(*command: str, given: str = "") -> str:
+    return subprocess.run(command, input=given, stdout=subprocess.PIPE, text=True, check=False).stdout

@@ -1,0 +1,240 @@
+"""Decide what a member's supervisor does next: wait, join, resume, bootstrap or restart its server. Pure.
+
+A member joins any member that is in a primary component. If there is none, the members resume together once all of them
+have reported and :func:`~swarmbook.agent.history.choose` finds that nothing can be lost.
+
+Reports can be out of date, so each wait has a random *ticket*, and a member starts at most one server with it. To resume,
+each member gives Galera a saved view whose member IDs are the tickets. Galera makes that view primary only when all of those
+servers are connected, which proves that every report was still true.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum
+
+from swarmbook.agent.history import Condition, Data, Fork, Position, choose, diverged
+
+__all__ = ["HELD", "OPERATOR", "Action", "Decision", "Orders", "Report", "State", "View", "decide"]
+
+#: Stands in for a member's name when only an operator's decision can end the wait.
+OPERATOR = "operator"
+#: The reason with which a member confirms that it follows :attr:`Orders.hold`.
+HELD = "swarmbook recover is comparing the members"
+#: Seconds for which Galera gets the chance to settle by itself, and for which a new cluster waits for one more member.
+_PATIENT_S = 30.0
+#: Seconds after which a server that has not reached its group is assumed to be stuck.
+_STUCK_S = 10.0
+
+#: The name and the ticket of each member that resumes, sorted.
+View = tuple[tuple[str, str], ...]
+
+
+class State(str, Enum):
+    """What a member is doing."""
+
+    #: Its supervisor is still reading the data, or its server does not answer.
+    UNKNOWN = "unknown"
+    #: Its server is stopped, so its position is final.
+    WAITING = "waiting"
+    #: Its server is waiting for the other servers of the view.
+    RESUMING = "resuming"
+    #: Its server is connecting, initializing or receiving a state transfer.
+    JOINING = "joining"
+    PRIMARY = "primary"
+    NON_PRIMARY = "non-primary"
+
+
+@dataclass(frozen=True)
+class Report:
+    """What a member reports about itself.
+
+    Args:
+        name: Its name.
+        state: What it is doing.
+        ticket: The ID of its current wait. Empty until it has read its position, and for the image of release 0.1.0.
+        members: The configured members, as far as it knows.
+        data: Its data when it began to wait, with its current forks.
+        history: The UUID of the cluster that its server is in or resumes; empty if unknown.
+        view: The view that it resumes.
+        changing: Its group is agreeing on a new membership.
+        synced: It is Synced.
+        writer: It is the writer, or is handing over.
+        address: Its address on the overlay network.
+    """
+
+    name: str
+    state: State = State.UNKNOWN
+    ticket: str = ""
+    members: tuple[str, ...] = ()
+    data: Data = Data()  # noqa: RUF009 - immutable
+    history: str = ""
+    view: View = ()
+    changing: bool = False
+    synced: bool = False
+    writer: bool = False
+    address: str = ""
+
+
+@dataclass(frozen=True)
+class Orders:
+    """What swarmbook has told a member through files in its data folder.
+
+    Args:
+        hold: ``swarmbook recover`` is comparing the members: stop a server that is not primary, and do not resume.
+        chosen: Bootstrap, if the data is at this position.
+        new_history: That gives up commits, so the cluster needs a new UUID.
+        founder: This member has just created the database, and no client has been able to use it yet.
+    """
+
+    hold: bool = False
+    chosen: Position | None = None
+    new_history: bool = False
+    founder: bool = False
+
+
+class Action(str, Enum):
+    """What the supervisor does."""
+
+    WAIT = "wait"
+    JOIN = "join"
+    RESUME = "resume"
+    BOOTSTRAP = "bootstrap"
+    #: Stop the server, and wait again with a new ticket.
+    RESTART = "restart"
+
+
+@dataclass(frozen=True)
+class Decision:
+    """An action and its details.
+
+    Args:
+        action: What to do.
+        why: The reason, for the log and for ``swarmbook status``.
+        after_s: Act only once the same action and reason have been decided for this long.
+        waits_for: The members that have not reported, or :data:`OPERATOR`.
+        peers: The members to connect to.
+        view: The view to resume.
+        history: The UUID of the cluster to join or resume; empty if unknown.
+        forks: The forks of that cluster, which replace the member's own.
+        set_aside: Move the datadir aside first, because it may hold transactions that the cluster lacks.
+        new_history: Bootstrap with a new UUID, so that Galera never takes another member's data for part of this history.
+    """
+
+    action: Action = Action.WAIT
+    why: str = ""
+    after_s: float = 0.0
+    waits_for: tuple[str, ...] = ()
+    peers: tuple[Report, ...] = ()
+    view: View = ()
+    history: str = ""
+    forks: tuple[Fork, ...] = ()
+    set_aside: bool = False
+    new_history: bool = False
+
+
+def decide(me: Report, peers: Sequence[Report], orders: Orders) -> Decision:
+    """Decide what a member's supervisor does next.
+
+    Args:
+        me: The member's own report.
+        peers: The reports of the other members that answered.
+        orders: The member's orders.
+    """
+    if me.state in (State.PRIMARY, State.UNKNOWN):
+        return Decision()
+    serving = tuple(peer for peer in peers if peer.state is State.PRIMARY)
+    others = _others(me, peers)
+    if me.state is not State.WAITING:
+        return _supervise(me, others, serving, orders)
+    return _join(me, serving) if serving else _after_outage(me, others, orders)
+
+
+def _others(me: Report, peers: Sequence[Report]) -> dict[str, Report | None]:
+    """Return the report of every other configured member. A member's list may be out of date, so all lists count."""
+    reports = {peer.name: peer for peer in peers if peer.ticket}
+    others: dict[str, Report | None] = {}
+    names = list(me.members)
+    for name in names:
+        if name != me.name and name not in others:
+            report = others[name] = reports.get(name)
+            names += report.members if report else ()
+    return dict(sorted(others.items()))
+
+
+def _join(me: Report, serving: tuple[Report, ...]) -> Decision:
+    histories = sorted({peer.history for peer in serving} - {""})
+    if len(histories) > 1:
+        return Decision(why=f"{len(histories)} clusters are serving: {', '.join(histories)}", waits_for=(OPERATOR,))
+    history = "".join(histories)
+    forks = tuple(dict.fromkeys(fork for peer in serving for fork in peer.data.forks))
+    # A member that joins while the group is evicting another member can leave all of them without a quorum.
+    changing = any(peer.changing for peer in serving)
+    return Decision(
+        Action.JOIN,
+        "the group's membership is changing" if changing else "a primary component is serving",
+        _PATIENT_S if changing else 0.0,
+        peers=serving,
+        history=history,
+        forks=forks,
+        set_aside=diverged(me.data, history, forks),
+    )
+
+
+def _after_outage(me: Report, others: Mapping[str, Report | None], orders: Orders) -> Decision:
+    usable, unsafe = me.data.condition is not Condition.NONE, me.data.condition is Condition.UNSAFE
+    if usable and orders.chosen is not None and orders.chosen == me.data.position:
+        return Decision(Action.BOOTSTRAP, "swarmbook chose this member", new_history=orders.new_history or unsafe)
+    if orders.hold:
+        return Decision(why=HELD, waits_for=(OPERATOR,))
+    if me.name not in me.members:
+        return Decision(why="this member is not in its list of members", waits_for=(OPERATOR,))
+    if usable and not others:
+        return Decision(Action.BOOTSTRAP, "it is the only member")
+    there = tuple(peer for peer in others.values() if peer)
+    for peer in there:
+        if peer.state is State.RESUMING and (me.name, me.ticket) in peer.view:
+            return _resume(me, there, peer.view, peer.history, peer.data.forks)
+    waiting = {each.name: each for each in (me, *there) if each.state is State.WAITING}
+    choice = choose({name: waiting[name].data if name in waiting else None for name in sorted([me.name, *others])})
+    if choice.best:
+        best = waiting[choice.best].data
+        assert best.position is not None
+        view = tuple(sorted((name, each.ticket) for name, each in waiting.items()))
+        return _resume(me, there, view, best.position.uuid, best.forks)
+    if orders.founder and usable:
+        return Decision(Action.BOOTSTRAP, f"the database is new, and {choice.obstacles[0]}", _PATIENT_S)
+    if choice.missing:
+        return _wait_for(choice.missing)
+    return Decision(why="; ".join(choice.obstacles), waits_for=(OPERATOR,))
+
+
+def _resume(me: Report, peers: tuple[Report, ...], view: View, history: str, forks: tuple[Fork, ...]) -> Decision:
+    why, set_aside = f"all {len(view)} members have reported", diverged(me.data, history, forks)
+    return Decision(Action.RESUME, why, peers=peers, view=view, history=history, forks=forks, set_aside=set_aside)
+
+
+def _wait_for(names: tuple[str, ...]) -> Decision:
+    return Decision(why=f"waiting for {', '.join(names)}", waits_for=names)
+
+
+def _supervise(me: Report, others: Mapping[str, Report | None], serving: Sequence[Report], orders: Orders) -> Decision:
+    """Decide whether to stop a server that is not in a primary component. Stopping it never loses a commit."""
+    if serving:
+        if me.state is State.JOINING:
+            return Decision()
+        same = me.state is State.RESUMING or serving[0].history in ("", me.history)
+        return Decision(Action.RESTART, "a primary component is serving without it", _PATIENT_S if same else 0.0)
+    if orders.hold:
+        return Decision(Action.RESTART, HELD)
+    if moved := [name for name, ticket in me.view if (peer := others.get(name)) and peer.ticket != ticket]:
+        return Decision(Action.RESTART, f"{', '.join(moved)} restarted")
+    if missing := tuple(name for name, peer in others.items() if peer is None):
+        return Decision() if me.state is State.JOINING else _wait_for(missing)
+    states = {peer.state for peer in others.values() if peer}
+    if me.state is State.RESUMING or State.UNKNOWN in states or (me.state is State.JOINING and states <= {me.state}):
+        return Decision()
+    # A stopped member cannot merge with the running ones, so there is no point in giving Galera time for that.
+    after_s = _STUCK_S if me.state is State.JOINING else 0.0 if State.WAITING in states else _PATIENT_S
+    return Decision(Action.RESTART, "all members have answered, and none is primary", after_s)
