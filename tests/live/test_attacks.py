@@ -119,7 +119,7 @@ def test_a_member_takes_no_mark_that_its_service_was_not_given(lab: Lab, stolen:
     try:
         for more in ("", "-e GALERA_FOUNDING=another"):
             code, said = machine.try_sh(start.format(more=more))
-            assert code == 1 and "it is not of this deployment, so no cluster is founded" in said, said
+            assert code == 1 and "belongs to another deployment, so no cluster is bootstrapped" in said, said
         assert (
             machine.sh("cat /root/fresh/bootstrap") == "left-over"
             and machine.try_sh("ls /root/fresh/data/mysql")[0] != 0

@@ -32,6 +32,7 @@ def lab(built: Lab) -> Lab:
     gone = "timeout 200 sh -c 'while docker ps -aq --filter name=galera_g | xargs -r docker rm -f >/dev/null 2>&1; ! docker volume rm -f galera-data >/dev/null 2>&1; do sleep 0.2; done'"
     for node in NODES:
         built.machine(node).sh(gone)
+    (built.folder / "positions.json").unlink(missing_ok=True)
     return built
 
 
@@ -74,7 +75,7 @@ def test_no_state_is_transferred(lab: Lab, version: str) -> None:
     lab.book("run", "--from", "07", **params).expect(0)
     for node in NODES[1:]:
         said = log(lab, node)
-        assert "got the data of galera-g1" in said and "state transfer needed: yes" not in said, said
+        assert "copied the data of galera-g1" in said and "state transfer needed: yes" not in said, said
     assert all(f"Starting MariaDB {version}" in log(lab, node) for node in NODES)
     is_one_cluster(lab, **params)
     in_its_domain(lab)
@@ -89,8 +90,6 @@ def test_no_state_is_transferred(lab: Lab, version: str) -> None:
 
     until(verified, why=lambda: said[0])
     assert all("state transfer needed: yes" not in log(lab, node) for node in NODES)
-    # For longer than 15 s. Without the overlay's anchor, a kill in four ended so.
-    assert all("still no member to join" not in log(lab, node) for node in NODES)
     in_its_domain(lab)
 
 
@@ -112,7 +111,7 @@ def test_a_slow_copy_is_of_one_moment(lab: Lab) -> None:
     run = lab.start("run", "--from", "07", mariadb_binlog_days=1)
     run.until(lambda: lab.machine("g1").try_sh(inside)[0] == 0)
     run.wait().expect(0)
-    assert all("got the data of galera-g1" in log(lab, node) for node in NODES[1:])
+    assert all("copied the data of galera-g1" in log(lab, node) for node in NODES[1:])
     is_one_cluster(lab, mariadb_binlog_days=1)
 
 
@@ -131,7 +130,7 @@ def test_one_that_is_late_joins(lab: Lab) -> None:
     late = lab.machine("g3")
     run.until(lambda: late.sh(f"echo {CONTAINER}"))
     late.sh(f"docker pause {CONTAINER}")
-    run.until(lambda: "of the 2 that were to begin with it, 1 are here" in log(lab, "g1"))
+    run.until(lambda: "continuing galera: the database is new, and no report from galera-g3" in log(lab, "g1"))
     late.sh(f"docker unpause {CONTAINER}")
     run.wait().expect(0)
     is_one_cluster(lab)

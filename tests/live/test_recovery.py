@@ -1,9 +1,13 @@
-"""Power cuts and outages: what comes back by itself, what is decided, and what is not guessed."""
+"""Power cuts and outages: when members resume by themselves, and what an operator decides.
+
+Several of these tests confirm the simulator's assumptions about Galera; docs/startup.md lists which.
+"""
 
 from __future__ import annotations
 
 import re
 import signal
+import time
 from collections.abc import Callable, Sequence
 
 import pymysql
@@ -133,21 +137,6 @@ def test_one_killed_while_another_is_still_patient_takes_no_one_with_it(lab: Lab
 
 
 @pytest.mark.long
-def test_a_majority_goes_on_without_a_machine_that_is_gone_for_good(lab: Lab) -> None:
-    """r1 has run all the time and is alone, r2 comes back, r3 does not: nothing can be lost, and nothing is asked."""
-    lab.need()
-    before = rows(lab)
-    power_cut(lab, ["r2", "r3"])
-    until(lambda: "non-Primary" in states(lab)["r1"], timeout=BACK_S)
-    lab.machine("r2").start()
-    until(lambda: states(lab)["r2"] == "starting", timeout=BACK_S, why=lambda: f"{states(lab)}")
-    lab.book("recover").expect(0)
-    assert rows(lab) == before
-    lab.machine("r3").start()
-    all_serve(lab)
-
-
-@pytest.mark.long
 def test_donor_and_joiner_killed_at_once_heal_by_themselves(lab: Lab) -> None:
     """The third member is one of three then, and waits; the joiner has nothing, and belongs to the component all the same."""
     lab.need()
@@ -185,19 +174,28 @@ def says(lab: Lab, words: str, *nodes: str) -> None:
 
 
 def r1_fails_before_the_others(lab: Lab) -> None:
-    """Leave r1 with a view of three, and the others with one of two."""
+    """Cut the power of r1, and that of the others once they have formed a primary component without it."""
     power_cut(lab, ["r1"])
     view = f"grep -c ^member: {DATA}/gvwstate.dat"
     until(lambda: all(lab.machine(node).sh(view) == "2" for node in ("r2", "r3")))
     power_cut(lab, ["r2", "r3"])
 
 
-def r3_comes_back_last(lab: Lab) -> None:
-    for node in ("r1", "r2"):
+def start(lab: Lab, *nodes: str) -> None:
+    for node in nodes:
         lab.machine(node).start()
-    says(lab, "the others went on without this member", "r1")
-    says(lab, "1 wait as well, the last view had 2 members (0 of 1 are there)", "r2")
-    lab.machine("r3").start()
+
+
+def choose(lab: Lab, node: str, words: str = "LOSE UNKNOWN") -> None:
+    """Continue from a member, as an operator who accepts the loss."""
+    asked = lab.book("recover", "--member", node, "--yes").refused(2, words)
+    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", asked.said)
+    assert digest, asked
+    lab.book("recover", "--member", node, "--approve", digest[1]).expect(0)
+
+
+def history(lab: Lab, node: str) -> str:
+    return str(ask(lab, node, "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")[0][1])
 
 
 def insert(lab: Lab, node: str, ids: range) -> None:
@@ -226,74 +224,62 @@ def forked(lab: Lab) -> list[str]:
     return [node for node in NODES if lab.machine(node).try_sh(f"test -d {aside}/mysql && rm -r {aside}")[0] == 0]
 
 
-@pytest.mark.long
-def test_a_member_that_failed_just_before_the_others_stays_out_of_their_way(lab: Lab) -> None:
-    """In a group of all three, Galera would restore neither view."""
+def test_a_staggered_outage_loses_nothing(lab: Lab) -> None:
+    """Only r1 has applied ten acknowledged commits. The others formed the last primary component, and come back first."""
     lab.need()
-    before = rows(lab)
-    r1_fails_before_the_others(lab)
-    r3_comes_back_last(lab)
-    all_serve(lab)
-    assert rows(lab) == before
-    assert not forked(lab)
-    lab.book("verify").expect(0)
-
-
-@pytest.mark.long
-def test_the_others_do_not_go_on_without_a_commit_that_only_the_first_to_fail_has(lab: Lab) -> None:
-    """They had received it, and not applied it yet."""
-    lab.need()
+    before = history(lab, "r1")
     only_r1_applies(lab, range(10))
     r1_fails_before_the_others(lab)
-    r3_comes_back_last(lab)
-    says(lab, "the last view is given up, since a member that failed before them has data up to", "r2", "r3")
-    lab.book("recover").expect(0, "Decide, and go on")
+    start(lab, "r2", "r3")
+    for node in ("r2", "r3"):
+        says(lab, "waiting for galera-r1.", node)
+    status = lab.book("status")
+    assert "r2: waiting for galera-r1" in status.said and "swarmbook recover" in status.said, status
+    metrics = lab.machine("r2").sh(f"docker exec {MEMBER} curl -s 127.0.0.1:9200/metrics")
+    assert 'swarmbook_member_waiting_for{member="galera-r1"} 1' in metrics
+    start(lab, "r1")
     all_serve(lab)
     all_have(lab, range(10))
-    assert not forked(lab)
-    lab.book("verify").expect(0)
+    assert history(lab, "r2") == before and not forked(lab)
 
 
 @pytest.mark.long
-def test_a_member_that_comes_back_with_commits_that_the_others_went_on_without_takes_a_whole_copy(lab: Lab) -> None:
-    """They have passed its position by then. Galera would send it the rest by IST, and it would serve other data than they."""
+def test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside(lab: Lab) -> None:
+    """The cluster has passed r1's seqno by the time r1 returns. With the old UUID, Galera would send it only the rest."""
     lab.need()
+    before = history(lab, "r1")
     only_r1_applies(lab, range(10))
     r1_fails_before_the_others(lab)
-    for node in ("r2", "r3"):
-        lab.machine(node).start()
-    until(lambda: states(lab)["r2"] == states(lab)["r3"] == "Synced, Primary", timeout=BACK_S)
+    start(lab, "r2", "r3")
+    lab.book("recover").refused(
+        3, "no report from r1", "r2 would lose an unknown number", "swarmbook explain recovery-undecided"
+    )
+    lab.book("recover", "--member", "r9").refused(2, "r9 carries no member", "r1, r2, r3")
+    choose(lab, "r2")
+    assert history(lab, "r2") == history(lab, "r3") != before
     insert(lab, "r2", range(100, 130))
-    lab.machine("r1").start()
+    start(lab, "r1")
     all_serve(lab)
     all_have(lab, range(100, 130))
-    lab.book("verify").expect(0)
-    assert "commits that the cluster lacks" in (lab.runs[-1] / "report.html").read_text()
+    lab.book("verify").refused(1, "forked-")
     assert forked(lab) == ["r1"]
+    lab.book("verify").expect(0)
 
 
 @pytest.mark.long
-def test_between_two_branches_a_person_chooses_and_the_shorter_one_is_not_filled_up(lab: Lab) -> None:
-    """The others have gone on without r1's commits, and fail again before they reach its position."""
+def test_an_operators_choice_outlasts_a_second_outage(lab: Lab) -> None:
+    """r1 returns with a higher seqno while the others are down again. Its history has been replaced."""
     lab.need()
     only_r1_applies(lab, range(15))
     r1_fails_before_the_others(lab)
-    for node in ("r2", "r3"):
-        lab.machine(node).start()
-    until(lambda: states(lab)["r2"] == states(lab)["r3"] == "Synced, Primary", timeout=BACK_S)
+    start(lab, "r2", "r3")
+    choose(lab, "r2")
     insert(lab, "r2", range(100, 102))
-    until(lambda: as_root(lab, "r3", "SELECT COUNT(*) FROM app.early") == "2")
     power_cut(lab, ["r2", "r3"])
-    r3_comes_back_last(lab)
-    says(lab, "the last view is given up", "r2", "r3")
-    lab.book("recover").refused(3, "r1 and r2 have different histories from")
-    asked = lab.book("recover", "--member", "r1").refused(2, "LOSE UNKNOWN")
-    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", asked.said)
-    assert digest, asked
-    lab.book("recover", "--member", "r1", "--approve", digest[1]).expect(0)
+    start(lab, *NODES)
     all_serve(lab)
-    all_have(lab, range(15))
-    assert forked(lab) == ["r2", "r3"]
+    all_have(lab, range(100, 102))
+    assert forked(lab) == ["r1"]
 
 
 @pytest.mark.long
@@ -309,10 +295,7 @@ def test_members_whose_commits_a_person_gave_up_take_a_whole_copy(lab: Lab) -> N
     power_cut(lab, ["r2", "r3"])
     lab.machine("r1").sh(f"docker exec {MEMBER} pkill -CONT -x mariadbd")
     until(lambda: "non-Primary" in states(lab)["r1"], timeout=BACK_S)
-    asked = lab.book("recover", "--member", "r1").refused(2, "LOSE UNKNOWN")
-    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", asked.said)
-    assert digest, asked
-    lab.book("recover", "--member", "r1", "--approve", digest[1]).expect(0)
+    choose(lab, "r1")
     insert(lab, "r1", range(100, 130))
     for node in ("r2", "r3"):
         lab.machine(node).start()
@@ -321,43 +304,45 @@ def test_members_whose_commits_a_person_gave_up_take_a_whole_copy(lab: Lab) -> N
     assert forked(lab) == ["r2", "r3"]
 
 
-@pytest.mark.long
-def test_recover_reaches_servers_that_wait_for_a_view_which_galera_does_not_restore(lab: Lab) -> None:
-    """The view on r3's disk was formed by another member than theirs, as if its last one had not been written."""
-    lab.need()
-    before = rows(lab)
-    other = "sed -i 's/^view_id: 3 ......../view_id: 3 00000000/' /var/lib/galera/data/gvwstate.dat"
-    for node in NODES:  # so that none of them notes a later view
-        lab.machine(node).sh(f"docker exec {MEMBER} pkill -STOP -x mariadbd")
-    lab.machine("r3").sh(f"docker exec -u mysql {MEMBER} {other}")
-    power_cut(lab, NODES)
+def stopped_and_held(lab: Lab) -> None:
+    """Kill all members, and keep their next containers from resuming, as ``swarmbook recover`` does."""
     for node in NODES:
-        lab.machine(node).start()
-    says(lab, "is inconsistent to restored view", "r1")
-    lab.book("recover").expect(0, "Decide, and go on")
+        lab.machine(node).sh(f"echo 9999999999 > {DATA}/../hold; docker exec {MEMBER} pkill -STOP -x mariadbd")
+    for node in NODES:
+        lab.machine(node).sh(f"docker kill {MEMBER}")
+    for node in NODES:
+        says(lab, "swarmbook recover is comparing the members", node)
+
+
+@pytest.mark.long
+def test_a_view_is_not_primary_without_all_of_its_servers(lab: Lab) -> None:
+    """The agent on r3 still reports that r3 is waiting, but its supervisor is frozen and starts no server."""
+    lab.need()
+    stopped_and_held(lab)
+    signal_r3 = f"kill -{{}} $(docker inspect -f '{{{{{{{{.State.Pid}}}}}}}}' {MEMBER})"
+    lab.machine("r3").sh(signal_r3.format("STOP"))
+    try:
+        for node in NODES:
+            lab.machine(node).sh(f"rm {DATA}/../hold")
+        for node in ("r1", "r2"):
+            says(lab, "stable", node)  # the two servers have formed a group
+        time.sleep(10)  # longer than Galera takes to declare a group primary
+        assert set(states(lab).values()) == {"starting"}
+    finally:
+        lab.machine("r3").sh(signal_r3.format("CONT"))
     all_serve(lab)
-    assert rows(lab) == before
-    lab.book("verify").expect(0)
 
 
 @pytest.mark.long
-def test_all_stopped_cleanly(lab: Lab) -> None:
-    """No one keeps a view after a clean stop; it is decided, and nothing has to be typed, since nothing can be lost.
-
-    Two at once are refused; one that is killed when it has decided is begun again.
-    """
+def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: Lab) -> None:
     lab.need()
-    before = rows(lab)
-    for node in NODES:
-        lab.machine(node).stop()
-    for node in NODES:
-        lab.machine(node).start()
-    until(lambda: set(states(lab).values()) == {"starting"}, timeout=BACK_S, why=lambda: f"{states(lab)}")
-    lab.book("run", "--only", "07").refused(
+    before, uuid = rows(lab), history(lab, "r1")
+    stopped_and_held(lab)
+    lab.book("run", "--only", "07", wait_timeout=10).refused(
         3, "no member is in service, and there is data", "swarmbook recover PARAMS", "swarmbook explain nobody-serves"
     )
     data = DATA.removesuffix("/data")
-    for node in NODES:  # what an earlier decision left: a member that used its mark keeps it under this name
+    for node in NODES:
         lab.machine(node).sh(f"rm -f {data}/recover.used")
     first = lab.start("recover")
     first.until((lab.folder / "lock.json").exists)
@@ -365,7 +350,7 @@ def test_all_stopped_cleanly(lab: Lab) -> None:
         lab.book("recover").refused(
             3, "LockHeld", f"process {first.process.pid}", "swarmbook explain somebody-works-on-it"
         )
-    # The mark itself lives for a second, and can be missed.
+    # The mark itself exists only for a moment.
     decided = f"test -e {data}/recover -o -e {data}/recover.used"
     first.until(lambda: any(lab.machine(node).try_sh(decided)[0] == 0 for node in NODES))
     first.process.send_signal(signal.SIGKILL)
@@ -374,43 +359,44 @@ def test_all_stopped_cleanly(lab: Lab) -> None:
     lab.book("recover").expect(0, "Decide, and go on")
     all_serve(lab)
     assert rows(lab) == before
-    uuids = {ask(lab, node, "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")[0][1] for node in NODES}
-    assert len(uuids) == 1, "one went on, and no second cluster came of it"
+    assert {history(lab, node) for node in NODES} == {uuid}
+    for node in NODES:  # this test's own holds do not expire
+        lab.machine(node).sh(f"rm -f {data}/hold")
     lab.book("verify").expect(0)
     lab.book("recover").expect(0)
     assert not [step for chapter in lab.summary()["chapters"] for step in chapter["steps"] if step["changes"]]
 
 
 @pytest.mark.long
-def test_who_goes_on_is_not_guessed(lab: Lab) -> None:
-    """One machine does not come back: refused; chosen by hand, and it joins when it is back."""
+def test_members_that_all_stopped_cleanly_resume_by_themselves(lab: Lab) -> None:
     lab.need()
     before = rows(lab)
-    power_cut(lab, NODES)
-    for node in NODES[:2]:
-        lab.machine(node).start()
-    until(
-        lambda: [state for state in states(lab).values() if state] == ["starting", "starting"],
-        timeout=BACK_S,
-        why=lambda: f"{states(lab)}",
-    )
-    lab.book("recover").refused(
-        3,
-        "r3 does not answer",
-        "r1 would lose an unknown number of transactions",
-        "--member NODE",
-        "swarmbook explain recovery-undecided",
-    )
-    lab.book("recover", "--member", "r9").refused(2, "r9 carries no member", "r1, r2, r3")
-    asked = lab.book("recover", "--member", "r2", "--yes").refused(2, "LOSE UNKNOWN typed on a terminal")
-    assert set(states(lab).values()) <= {"starting", ""}, "nothing may have been started"
-    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", asked.said)
-    assert digest, asked
-    lab.book("recover", "--member", "r2", "--approve", digest[1]).expect(0)
-    assert rows(lab) == before
-    lab.machine("r3").start()
+    for node in NODES:
+        lab.machine(node).stop()
+    start(lab, *NODES)
     all_serve(lab)
-    lab.book("verify").expect(0)
+    assert rows(lab) == before
+
+
+@pytest.mark.long
+def test_an_operator_chooses_after_a_crash_during_a_schema_change(lab: Lab) -> None:
+    """Galera marks the data unsafe while a schema change runs. InnoDB still knows the position."""
+    lab.need()
+    before = rows(lab)
+    as_root(
+        lab, "r1", "CREATE OR REPLACE TABLE app.slow (id INT PRIMARY KEY) SELECT seq AS id FROM app.seq_1_to_1000000"
+    )
+    until(lambda: all(as_root(lab, node, "SELECT COUNT(*) FROM app.slow") == "1000000" for node in NODES))
+    alter = "ALTER TABLE app.slow ADD word CHAR(128) AS (SHA2(REPEAT(id, 500), 512)) STORED, ALGORITHM=COPY"
+    lab.machine("r1").sh(f"docker exec -d {MEMBER} mariadb -e '{alter}'")
+    until(lambda: all("00000000-0000" in lab.machine(node).sh(f"cat {DATA}/grastate.dat") for node in NODES))
+    power_cut(lab, NODES)
+    start(lab, *NODES)
+    says(lab, "no member has data that Galera considers safe", "r1")
+    choose(lab, "r1", "LOSE 0")
+    all_serve(lab)
+    assert rows(lab) == before and not forked(lab)
+    as_root(lab, "r1", "DROP TABLE app.slow")
 
 
 @pytest.mark.long
@@ -430,11 +416,8 @@ def test_a_member_whose_data_does_not_open_says_why_and_gets_a_copy(lab: Lab) ->
         pause=0.5,
         why="its log does not name the cause",
     )
-    lab.book("recover").refused(3, "no one can tell how far r3 got", "its log says why", "--member NODE")
-    asked = lab.book("recover", "--member", "r1", "--yes").refused(2, "LOSE UNKNOWN typed on a terminal")
-    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", asked.said)
-    assert digest, asked
-    lab.book("recover", "--member", "r1", "--approve", digest[1]).expect(0)
+    lab.book("recover").refused(3, "the position of r3 is unknown", "its log gives the reason", "--member NODE")
+    choose(lab, "r1", "LOSE UNKNOWN typed on a terminal")
     all_serve(lab)
     assert rows(lab) == before
     lab.book("verify").expect(0)
@@ -481,25 +464,22 @@ def test_a_member_that_galera_has_shut_out_starts_again(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_survivor_is_told_that_it_is_primary(lab: Lab) -> None:
+def test_a_survivor_is_chosen_while_the_swarm_has_no_leader(lab: Lab) -> None:
     lab.need()
     power_cut(lab, ["r2"])
     until(lambda: ask(lab, "r1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "2")
     power_cut(lab, ["r3"])
     until(lambda: "non-Primary" in states(lab)["r1"], timeout=BACK_S)
-    asked = lab.book("recover", "--member", "r1").refused(2, "LOSE UNKNOWN")
-    digest = re.search(r"--approve (sha256:[0-9a-f]{64})", asked.said)
-    assert digest, asked
-    lab.book("recover", "--member", "r1", "--approve", digest[1]).expect(0)
+    choose(lab, "r1")
     until(lambda: states(lab)["r1"] == "Synced, Primary", why=lambda: f"{states(lab)}")
-    for node in NODES[1:]:
-        lab.machine(node).start()
+    start(lab, "r2", "r3")
     all_serve(lab)
+    assert not forked(lab)
 
 
 @pytest.mark.long
 def test_a_second_loss_is_as_08_tells_it(lab: Lab) -> None:
-    """After two clean stops the last one serves. After two power cuts it does not, and the node that was lost last is the one to bring back."""
+    """After two clean stops the last one serves. After two power cuts it does not, and both nodes must come back."""
     lab.need()
 
     def size() -> str:
@@ -522,23 +502,23 @@ def test_a_second_loss_is_as_08_tells_it(lab: Lab) -> None:
     with pytest.raises(pymysql.MySQLError):
         ask(lab, "r1", "SELECT id FROM app.second")
     lab.machine("r3").start()
-    waits = "docker logs $(docker ps -q --filter name=galera_r3) 2>&1 | grep 'still no member to join behind'"
-    until(lambda: lab.machine("r3").try_sh(waits)[0] == 0, timeout=BACK_S)
+    says(lab, "waiting for galera-r2.", "r3")
     assert "non-Primary" in states(lab)["r1"], "the one that was lost first does not help by itself"
     lab.machine("r2").start()
     all_serve(lab)
 
 
 @pytest.mark.long
-def test_the_last_one_that_ran_goes_on_alone_and_the_others_join(lab: Lab) -> None:
+def test_the_last_member_that_ran_waits_for_the_others(lab: Lab) -> None:
     """Two are stopped cleanly, and then the power of the third one fails: it was the whole component."""
     lab.need()
     before = rows(lab)
     for node in NODES[1:]:
         lab.machine(node).stop()
     power_cut(lab, NODES[:1])
-    for node in NODES:
-        lab.machine(node).start()
+    start(lab, "r1", "r2")
+    says(lab, "waiting for galera-r3.", "r1")
+    start(lab, "r3")
     all_serve(lab)
     assert rows(lab) == before
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from swarmbook.access.commands import sh
@@ -139,6 +139,8 @@ class Recover(Step[Outage, Verdict]):
                     _bootstrap(book, wanted, seen)
             late = [*todo.take(Action.REJOIN), *todo.take(Action.AWAIT_MEMBER)]
             _rejoin(book, [change.host for change in late], wanted.stuck)
+        if not wanted.chosen:  # an earlier run was interrupted
+            _withdraw_orders(book, [name for name, member in seen.members.items() if member.reached])
         keep_positions(book.cluster, book.params.mariadb_cluster_name, _served(look_around(book, 0)))
 
     def verify(self, wanted: Verdict, seen: Outage) -> list[Check]:
@@ -226,9 +228,13 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
         book.fleet[name].run(mark)
         _serves(book, [name])
     finally:
-        release = sh("rm -f @{folder}/hold @{folder}/recover", folder=folder)
-        with contextlib.suppress(SwarmbookError):  # both files expire
-            book.fleet.each(lambda host: host.run(release), [node for node in reached if node in book.fleet.hosts])
+        with contextlib.suppress(SwarmbookError):  # the orders expire anyway
+            _withdraw_orders(book, reached)
+
+
+def _withdraw_orders(book: Book, names: Iterable[str]) -> None:
+    script = sh("rm -f @{folder}/hold @{folder}/recover", folder=data_folder(book.params))
+    book.fleet.each(lambda host: host.run(script), [name for name in names if name in book.fleet.hosts])
 
 
 def _lost(verdict: Verdict) -> str:
