@@ -94,6 +94,10 @@ pythons: ## run the unit tests on every supported Python version that is install
 fire: $(DEV) ## kill runs at 112 points and check each record; writes fire-results/
 	@SWARMBOOK_FIRE=all $(PYTEST) tests/live/test_fire.py
 
+.PHONY: simulate
+simulate: $(DEV) ## check the safety rules in 100,000 simulated fault schedules each for 3 and 5 members (SCHEDULES=N)
+	@$(BIN)/python -m tools.simulator $(if $(SCHEDULES),--schedules $(SCHEDULES))
+
 .PHONY: matrix
 matrix: $(DEV) ## build labs from a sample of parameter combinations (ROWS=5 SEED=1)
 	@tools/needs.sh root docker

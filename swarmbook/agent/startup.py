@@ -233,7 +233,8 @@ def _supervise(me: Report, others: Mapping[str, Report | None], serving: Sequenc
     if missing := tuple(name for name, peer in others.items() if peer is None):
         return Decision() if me.state is State.JOINING else _wait_for(missing)
     states = {peer.state for peer in others.values() if peer}
-    if me.state is State.RESUMING or State.UNKNOWN in states or (me.state is State.JOINING and states <= {me.state}):
+    starting = me.state is State.JOINING and states <= {State.JOINING, State.RESUMING}
+    if me.state is State.RESUMING or State.UNKNOWN in states or starting:
         return Decision()
     # A stopped member cannot merge with the running ones, so there is no point in giving Galera time for that.
     after_s = _STUCK_S if me.state is State.JOINING else 0.0 if State.WAITING in states else _PATIENT_S

@@ -87,7 +87,7 @@ def test_members_are_upgraded_one_after_the_other_and_nothing_is_lost(lab: Lab) 
         assert (found["state_comment"], found["cluster_size"]) == ("Synced", 3)
         assert of_member(lab, node, "SELECT text FROM app.kept") == "seven"
         log = lab.machine(node).sh(
-            f"docker logs $(docker ps -q --filter name=galera_{node}) 2>&1 | grep -c 'the system tables are of MariaDB 11.8'"
+            f"docker logs $(docker ps -q --filter name=galera_{node}) 2>&1 | grep -c 'upgrading the system tables to MariaDB 11.8'"
         )
         assert log == "1", node
     done = working.send(signal.SIGINT).expect(0)

@@ -1,0 +1,72 @@
+"""A seeded sample of the simulator's schedules, and faulty rules that it must catch. `make simulate` runs many more."""
+
+from dataclasses import replace
+
+import pytest
+
+from swarmbook.agent import election
+from swarmbook.agent.startup import Action, Decision
+from tools.simulator.galera import Violation
+from tools.simulator.released import last_alone_is_enough, last_view_is_enough
+from tools.simulator.schedule import Schedule, current_rules
+
+
+@pytest.mark.parametrize("size", [3, 5])
+def test_no_schedule_breaks_a_safety_rule_and_every_cluster_recovers(size):
+    schedules = [Schedule(seed, size) for seed in range(300)]
+    for schedule in schedules:
+        schedule.run()
+    assert sum(bool(each.outages) for each in schedules) > 100
+    assert sum(bool(each.galera.given_up) for each in schedules) > 3
+
+
+def test_a_seed_always_gives_the_same_schedule():
+    first, second = Schedule(7, 5), Schedule(7, 5)
+    first.run()
+    second.run()
+    assert first.trace == second.trace
+
+
+def found(rules, words, *, unattended=False):
+    """Tell whether some schedule ends in a violation with these words."""
+    for seed in range(3000):
+        schedule = Schedule(seed, 3, rules)
+        try:
+            schedule.run()
+        except Violation as violation:
+            if words in str(violation) and not (unattended and schedule.overruled):
+                return True
+    return False
+
+
+def test_it_finds_the_commits_that_release_0_1_0_lost_in_a_staggered_outage():
+    assert found(last_view_is_enough, "rule 1", unattended=True)
+
+
+def test_it_finds_the_second_writer_that_release_0_1_0_started_without_dns_answers():
+    assert found(last_alone_is_enough, "rule 3: two primary components")
+
+
+def changed(**changes):
+    return lambda *facts: replace(current_rules(*facts), **changes)
+
+
+def test_it_finds_divergence_if_an_override_keeps_the_uuid():
+    assert found(changed(new_history=False), "rule 2")
+
+
+def test_it_finds_commits_that_are_overwritten_instead_of_set_aside():
+    assert found(changed(set_aside=False), "overwrites the commits")
+
+
+def test_it_finds_a_cluster_that_never_recovers():
+    def never_restarts(*facts):
+        decision = current_rules(*facts)
+        return Decision() if decision.action is Action.RESTART else decision
+
+    assert found(never_restarts, "no recovery")
+
+
+def test_it_finds_an_election_that_opens_too_many_members(monkeypatch):
+    monkeypatch.setattr(election, "_as_another", lambda *_: election.Decision(election.Action.OPEN))
+    assert found(current_rules, "rule 3")

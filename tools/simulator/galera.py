@@ -1,0 +1,256 @@
+"""A model of Galera and InnoDB, and the safety rules. docs/startup.md lists the assumptions that it makes."""
+
+from __future__ import annotations
+
+import itertools
+import random
+from dataclasses import dataclass, field
+
+from swarmbook.agent.election import Memory, Place, Row
+from swarmbook.agent.history import Condition, Data, Fork, Position
+from swarmbook.agent.startup import Orders, Report, State, View
+
+
+class Violation(Exception):
+    """A safety rule was broken, or the cluster did not recover."""
+
+
+@dataclass(eq=False)
+class Group:
+    """One primary view. A change of membership ends it, and starts another."""
+
+    uuid: str
+    log: list[int]
+    members: dict[Member, str]  # with the ticket of each
+    over: bool = False
+
+    def intact(self) -> bool:
+        """Tell whether it can commit, which requires that every member receives the write-set."""
+        side = next(iter(self.members)).side
+        return not self.over and all(each.group is self and each.side == side for each in self.members)
+
+
+@dataclass(eq=False)
+class Member:
+    """One member. A transaction is a unique number, and a position is the length of a list of them."""
+
+    name: str
+    side: int = 0  # of a network partition
+    # On disk
+    uuid: str = "history-0"
+    log: list[int] = field(default_factory=list)
+    synced: int = 0  # how much of the log survives a power cut
+    condition: Condition = Condition.SOUND
+    reached: Position | None = None
+    forks: tuple[Fork, ...] = ()
+    saved_view: Group | None = None  # only the rules of release 0.1.0 read it
+    orders: Orders = field(default_factory=Orders)
+    # In memory
+    state: State | None = None  # None while its container is down
+    ticket: str = ""
+    data: Data = field(default_factory=Data)
+    history: str = ""
+    view: View = ()
+    group: Group | None = None
+    queue: list[int] = field(default_factory=list)  # received, and not yet applied
+    transfer: str = ""
+    seen: list[Report] = field(default_factory=list)
+    decided: tuple[object, float] = (None, 0.0)
+    read_only: bool = True
+    memory: Memory = field(default_factory=Memory)
+    current: Group | None = None  # the view in which its agent last made a causal read
+
+
+class Galera:
+    """The servers of a cluster, and what its clients were told."""
+
+    def __init__(self, size: int, rng: random.Random) -> None:
+        self.rng = rng
+        self.members = [Member(name) for name in "abcdefg"[:size]]
+        self.ids = itertools.count(1)
+        self.acknowledged: set[int] = set()
+        self.given_up: set[int] = set()
+        self.rows: dict[int, Row] = {}  # the transactions that change the election's row
+
+    def begin(self) -> None:
+        """Start with all members serving, and the first one as the writer."""
+        for each in self.members:
+            each.state, each.ticket = State.PRIMARY, f"first-{each.name}"
+        first = self.members[0]
+        self._install(first.uuid, [], self.members)
+        self.commit(first, Row(1, Place(first.ticket, first.name)))
+        first.read_only = False
+
+    def row(self, log: list[int]) -> Row:
+        """Return the election's row after some transactions."""
+        return next((self.rows[each] for each in reversed(log) if each in self.rows), Row(0, Place("", "")))
+
+    def commit(self, origin: Member, row: Row | None = None) -> bool:
+        """Commit a client's transaction or a change of the election's row. The other members only receive it."""
+        if origin.state is not State.PRIMARY or not origin.group or not origin.group.intact():
+            return False
+        transaction = self._order(origin.group)
+        self.apply(origin)
+        if row is None:
+            self.acknowledged.add(transaction)
+        else:
+            self.rows[transaction] = row
+        return True
+
+    def _order(self, group: Group) -> int:
+        group.log.append(transaction := next(self.ids))
+        for each in group.members:
+            each.queue.append(transaction)
+        return transaction
+
+    def apply(self, member: Member, most: int = 10**6) -> None:
+        """Apply received transactions. A member that catches up by IST does not sync them."""
+        if member.state in (State.PRIMARY, State.NON_PRIMARY) or member.transfer == "ist":
+            member.log += member.queue[:most]
+            del member.queue[:most]
+            if not member.transfer:
+                member.synced = len(member.log)
+
+    def crash(self, member: Member, *, during_ddl: bool = False) -> None:
+        """Lose everything that is not on the member's disk."""
+        if during_ddl and member.state is State.PRIMARY:
+            member.condition = Condition.UNSAFE
+        del member.log[member.synced :]
+        member.state, member.group, member.queue, member.transfer = None, None, [], ""
+        member.read_only, member.memory, member.view, member.history = True, Memory(), (), ""
+
+    def stop(self, member: Member) -> None:
+        """Stop a member cleanly. It leaves its group, and no longer counts towards the quorum."""
+        group = member.group
+        self.apply(member)
+        stay = [each for each in group.members if each is not member] if group and group.intact() else []
+        if member.state is State.PRIMARY:
+            member.saved_view = None
+        self.crash(member)
+        if group and stay:
+            self._install(group.uuid, group.log, stay, group)
+
+    def bootstrap(self, member: Member) -> None:
+        """Start a primary component of one."""
+        member.state = State.PRIMARY
+        self._install(member.uuid, member.log, [member])
+
+    def _install(self, uuid: str, log: list[int], members: list[Member], before: Group | None = None) -> None:
+        if before:
+            before.over = True
+        if all(each.state is not State.PRIMARY for each in members):  # joiners without a donor give up
+            for each in members:
+                self.crash(each)
+            return
+        group = Group(uuid, list(log), {each: each.ticket for each in members})
+        for each in members:
+            each.group = each.saved_view = group
+            each.history = uuid
+        self._order(group)  # a view takes a sequence number
+
+    def step(self, member: Member) -> None:
+        """Let a member's server do the next thing that it can."""
+        if member.state is State.RESUMING:
+            self._restore_view(member)
+        elif member.group and not member.group.intact():
+            self._notice(member, member.group)
+        elif member.group:
+            self._transfer(member, member.group)
+        elif member.state in (State.JOINING, State.NON_PRIMARY):
+            self._connect(member)
+
+    def _restore_view(self, member: Member) -> None:
+        there = [each for each in self.members if each.state is State.RESUMING and each.view == member.view]
+        if len(there) < len(member.view) or any(each.side != member.side for each in there):
+            return
+        best = max((each for each in there if each.condition is Condition.SOUND), key=lambda each: len(each.log))
+        for each in there:
+            each.view = ()
+            equal = each.condition is Condition.SOUND and (each.uuid, len(each.log)) == (best.uuid, len(best.log))
+            each.state = State.PRIMARY if equal else State.JOINING
+        self._install(best.uuid, best.log, there)
+
+    def _notice(self, member: Member, group: Group) -> None:
+        """Notice that other members are gone, and continue if more than half of the view are left."""
+        part = [each for each in group.members if each.group is group and each.side == member.side]
+        if not group.over and 2 * len(part) > len(group.members):
+            self._install(group.uuid, group.log, part, group)
+        elif member.state is State.PRIMARY:
+            member.state, member.group = State.NON_PRIMARY, None
+        else:
+            self.crash(member)
+
+    def _connect(self, member: Member) -> None:
+        near = [each for each in self.members if each.side == member.side]
+        groups = [each.group for each in near if each.group and each.group.intact()]
+        last = member.saved_view
+        if groups:
+            if member.state is State.NON_PRIMARY:
+                self.apply(member)
+                member.transfer = "running"
+            member.state = State.JOINING
+            self._install(groups[0].uuid, groups[0].log, [*groups[0].members, member], groups[0])
+        elif member.state is State.JOINING:
+            self.crash(member)  # after pc.wait_prim_timeout
+        elif last and not last.over:
+            back = [each for each in near if each.state is State.NON_PRIMARY and last.members.get(each) == each.ticket]
+            if len(back) == len(last.members):
+                for each in back:
+                    each.state = State.PRIMARY
+                self._install(last.uuid, last.log, back, last)
+
+    def _transfer(self, member: Member, group: Group) -> None:
+        """Advance a state transfer by one stage. Galera compares only the UUID and the sequence number."""
+        if member.state is State.PRIMARY:
+            return
+        stage = member.transfer
+        if stage in ("", "running"):
+            fits = (
+                member.condition is Condition.SOUND and member.uuid == group.uuid and len(member.log) <= len(group.log)
+            )
+            cached = fits and self.rng.random() < 0.7
+            if stage == "running" and cached:
+                member.transfer, member.queue = "ist", group.log[len(member.log) :]
+                return
+            member.condition, member.transfer = Condition.UNSAFE, "ist requested" if cached else "sst requested"
+            if stage == "running":  # a running server cannot receive a full state transfer
+                self.crash(member)
+            return
+        donor = next(each for each in group.members if each.state is State.PRIMARY)
+        self.apply(donor)
+        if stage == "ist requested":
+            member.condition, member.transfer, member.queue = Condition.SOUND, "ist", group.log[len(member.log) :]
+        elif stage == "sst requested":
+            if lost := (self.acknowledged | self.given_up) & set(member.log) - set(group.log):
+                raise Violation(f"a state transfer overwrites the commits {sorted(lost)} on {member.name}")
+            member.condition, member.transfer, member.log, member.synced = Condition.NONE, "sst", [], 0
+        else:
+            if stage == "sst":
+                member.condition, member.uuid, member.log, member.queue = (
+                    Condition.SOUND,
+                    group.uuid,
+                    list(group.log),
+                    [],
+                )
+            member.state, member.transfer, member.reached = State.PRIMARY, "", None
+            self.apply(member)
+
+    def check(self) -> None:
+        """Check the safety rules.
+
+        Raises:
+            Violation: One of them is broken.
+        """
+        intact = [group for group in {each.group for each in self.members} if group and group.intact()]
+        serving = [each for each in self.members if each.group in intact and each.state is State.PRIMARY]
+        if len({each.group for each in serving}) > 1:
+            raise Violation("rule 3: two primary components serve, and each elects a writer")
+        if len(writers := [each.name for each in serving if not each.read_only]) > 1:
+            raise Violation(f"rule 3: {' and '.join(writers)} accept writes")
+        for each in serving:
+            assert each.group is not None
+            history = each.log + each.queue
+            if lost := self.acknowledged.difference(history):
+                raise Violation(f"rule 1: {each.name} serves without the acknowledged commits {sorted(lost)}")
+            if history != each.group.log:
+                raise Violation(f"rule 2: {each.name} has {history}, and its group has {each.group.log}")

@@ -1,0 +1,42 @@
+"""The two startup shortcuts of release 0.1.0 that could lose commits. The tests use them to show that the simulator can fail."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from swarmbook.agent.history import Condition
+from swarmbook.agent.startup import Action, Decision, Report, State
+from tools.simulator.galera import Member
+from tools.simulator.schedule import current_rules
+
+
+def _last_view(member: Member, decision: Decision) -> list[Member]:
+    """Return the members of the last primary view, if this member waits and is free to use a shortcut."""
+    waits = member.state is State.WAITING and decision.action is Action.WAIT and not member.orders.hold
+    return (
+        list(member.saved_view.members) if waits and member.saved_view and member.condition is Condition.SOUND else []
+    )
+
+
+def last_view_is_enough(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
+    """Resume once all members of the last primary view are back, unless a member that answers has more."""
+    decision = current_rules(member, report, peers)
+    last = _last_view(member, decision)
+    there = {each.name: each for each in (report, *peers) if each.state is State.WAITING and each.data.position}
+    if len(last) < 2 or not all(each.name in there and each.saved_view is member.saved_view for each in last):
+        return decision
+    most = max(
+        (each for each in there.values()), key=lambda each: each.data.position.seqno if each.data.position else 0
+    )
+    if most.name not in {each.name for each in last}:
+        return decision
+    view = tuple(sorted((each.name, there[each.name].ticket) for each in last))
+    return Decision(Action.RESUME, "all of the last view are back", view=view, history=member.uuid, forks=member.forks)
+
+
+def last_alone_is_enough(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
+    """Bootstrap if this member was alone in its last primary view, and no member that serves has answered for 5 s."""
+    decision = current_rules(member, report, peers)
+    if len(_last_view(member, decision)) == 1:
+        return Decision(Action.BOOTSTRAP, "it was alone in the last view", 5)
+    return decision

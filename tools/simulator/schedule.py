@@ -1,0 +1,247 @@
+"""One seeded schedule: faults in random order, then none, with the real decision functions in charge of every member."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from swarmbook.agent import election, startup
+from swarmbook.agent.election import Place, Row, Seen
+from swarmbook.agent.history import NOTHING, Condition, Data, Position
+from swarmbook.agent.startup import Action, Decision, Orders, Report, State
+from swarmbook.phases.recovery import verdict
+from swarmbook.phases.recovery.verdict import Standing
+from tools.simulator.galera import Galera, Member, Violation
+
+#: Startup rules. They get the member too, because those of release 0.1.0 read its saved view.
+Rules = Callable[[Member, Report, Sequence[Report]], Decision]
+_STEPS = 70
+#: Rounds of five seconds in which the cluster must recover after the last fault.
+_ROUNDS = 100
+
+
+def current_rules(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
+    """Decide as the supervisor does."""
+    return startup.decide(report, peers, member.orders)
+
+
+class Schedule:
+    """A cluster, its supervisors and agents, a client and an operator."""
+
+    def __init__(self, seed: int, size: int, rules: Rules = current_rules) -> None:
+        self.rng = random.Random(f"{size} {seed}")
+        self.galera = Galera(size, self.rng)
+        self.members = self.galera.members
+        self.trace: list[str] = []
+        self.outages = 0  # how often the members resumed unattended
+        self.overruled = 0
+        self._names = tuple(each.name for each in self.members)
+        self._rules = rules
+        self._now = 0.0
+        self._unreliable = 0.0  # the probability of a missing or outdated report
+
+    def run(self) -> None:
+        """Run the schedule.
+
+        Raises:
+            Violation: A safety rule was broken, or the cluster did not recover.
+        """
+        self.galera.begin()
+        usual = {self._write: 5, self._apply: 1, self._server: 5, self._supervise: 5, self._boot: 2, self._progress: 12}
+        faults = [self._crash, self._stop, self._outage, self._partition, self._heal, self._switch, self._operator]
+        # Each schedule has its own mix, so that rare combinations are common in some of them.
+        events = [*usual, *faults]
+        weights = [weight * self.rng.uniform(0.2, 1.8) for weight in usual.values()]
+        weights += [self.rng.choice((0, 0.4, 1.5, 3)) for _ in faults]
+        self._unreliable = self.rng.choice((0, 0.1, 0.5))
+        for event in self.rng.choices(events, weights, k=_STEPS):
+            self._now += self.rng.choice((0.1, 1, 20))
+            self._do(event, self.rng.choice(self.members))
+        self._unreliable = 0
+        self._heal(self.members[0])
+        self._recover()
+
+    def _do(self, event: Callable[[Member], None], member: Member) -> None:
+        self.trace.append(f"{event.__name__[1:]} {member.name}")
+        event(member)
+        self.galera.check()
+
+    def _recover(self) -> None:
+        """Run without faults until all members serve and the writer commits."""
+        for _ in range(_ROUNDS):
+            self._now += 5
+            for member in self.rng.sample(self.members, len(self.members)):
+                self._do(self._progress, member)
+            if all(each.state is State.PRIMARY and each.group is self.members[0].group for each in self.members):
+                if any(not each.read_only and self.galera.commit(each) for each in self.members):
+                    return self.galera.check()
+            elif all(each.state is State.WAITING and self._decide(each).waits_for for each in self.members):
+                if all(
+                    each.condition is Condition.SOUND and each.uuid == self.members[0].uuid for each in self.members
+                ):
+                    raise Violation("the members wait for an operator, although all have sound data of one history")
+                self._do(self._operator, self.rng.choice(self.members))
+        raise Violation(f"no recovery: {[(each.name, each.state, self._decide(each).why) for each in self.members]}")
+
+    def _progress(self, member: Member) -> None:
+        """Give each process of a member one turn."""
+        self._boot(member)
+        self._supervise(member)
+        for _ in range(self.rng.randint(1, 3)):
+            self._server(member)
+            self.galera.check()
+        self._elect(member)
+        if member.current is member.group and member.read_only:
+            self._elect(member)
+
+    # Clients and faults
+
+    def _write(self, _: Member) -> None:
+        for member in self.members:
+            if not member.read_only:
+                self.galera.commit(member)
+
+    def _apply(self, member: Member) -> None:
+        self.galera.apply(member, self.rng.choice((1, 100)))
+
+    def _server(self, member: Member) -> None:
+        self.galera.step(member)
+        if member.state is State.NON_PRIMARY:  # its agent looks far more often than a group forms
+            self._elect(member)
+
+    def _crash(self, member: Member) -> None:
+        self.galera.crash(member, during_ddl=self.rng.random() < 0.1)
+
+    def _stop(self, member: Member) -> None:
+        self.galera.stop(member)
+
+    def _outage(self, member: Member) -> None:
+        for each in self.members:
+            if each is not member or self.rng.random() < 0.7:
+                self._crash(each)
+
+    def _partition(self, member: Member) -> None:
+        member.side = self.rng.randint(1, 2)
+
+    def _heal(self, _: Member) -> None:
+        for each in self.members:
+            each.side = 0
+
+    def _switch(self, member: Member) -> None:
+        if member.group:
+            self.galera.commit(member, replace(self.galera.row(member.group.log), asked=member.name))
+
+    def _operator(self, member: Member) -> None:
+        """Run ``swarmbook recover``, and choose this member if it refuses. It reaches every machine that has power."""
+        up = [each for each in self.members if each.state]
+        for each in up:
+            each.orders = Orders(hold=True)
+        for each in up:
+            self._supervise(each)
+        if all(each.state is State.WAITING for each in up):
+            members = {each.name: _standing(each) for each in self.members}
+            found = verdict.decide(members, {})
+            found = verdict.overrule(members, {}, member.name) if found.refused else found
+            for chosen in (each for each in up if each.name == found.chosen):
+                self._give_up(chosen, found.loss)
+                chosen.orders, chosen.seen = Orders(True, chosen.data.position, found.loss is not None), []
+                self._act(chosen, self._rules(chosen, self._report(chosen), ()))
+        for each in up:
+            each.orders = Orders()
+
+    def _give_up(self, chosen: Member, loss: verdict.Loss | None) -> None:
+        if loss is not None:
+            lost = self.galera.acknowledged.difference(chosen.log)
+            if loss.transactions is not None and len(lost) > loss.transactions:
+                raise Violation(f"rule 1: the operator accepted the loss of {loss}, and {len(lost)} are lost")
+            self.galera.acknowledged -= lost
+            self.galera.given_up |= lost
+            self.overruled += 1
+
+    # The supervisor
+
+    def _boot(self, member: Member) -> None:
+        if member.state is None:
+            position = Position(member.uuid, len(member.log))
+            member.data = Data(member.condition, member.reached if member.condition is Condition.NONE else position, member.forks)  # fmt: skip
+            member.state, member.ticket, member.decided = State.WAITING, f"ticket-{next(self.galera.ids)}", (None, 0.0)
+
+    def _report(self, each: Member) -> Report:
+        assert each.state is not None
+        return Report(each.name, each.state, each.ticket, self._names, each.data, each.history, each.view)
+
+    def _decide(self, member: Member) -> Decision:
+        if self.rng.random() >= self._unreliable:
+            near = (each for each in self.members if each.state and each.side == member.side and each is not member)
+            member.seen = [self._report(each) for each in near if self.rng.random() >= self._unreliable]
+        return self._rules(member, self._report(member), member.seen) if member.state else Decision()
+
+    def _supervise(self, member: Member) -> None:
+        if member.state in (None, State.PRIMARY):
+            return
+        decision = self._decide(member)
+        if member.decided[0] != (key := (decision.action, decision.why)):
+            member.decided = key, self._now
+        if decision.action is not Action.WAIT and self._now - member.decided[1] >= decision.after_s:
+            self._act(member, decision)
+
+    def _act(self, member: Member, decision: Decision) -> None:
+        """Carry out a decision, as ``swarmbook.agent.supervisor`` does on a real disk."""
+        self.trace.append(f"  {member.name}: {decision.action.value}, because {decision.why}")
+        if decision.action is Action.RESTART:
+            self.galera.crash(member)
+            return self._boot(member)
+        position = member.data.position
+        if decision.action is Action.BOOTSTRAP:
+            assert position is not None
+            if decision.new_history:
+                tag = str(next(self.galera.ids))
+                member.forks, member.uuid = (*member.forks, (position, tag)), f"history-{tag}"
+            member.condition, member.data = Condition.SOUND, replace(member.data, forks=member.forks)
+            return self.galera.bootstrap(member)
+        if decision.set_aside:
+            member.condition, member.log, member.synced = Condition.NONE, [], 0
+        if decision.set_aside or position is None or decision.history not in ("", position.uuid):
+            position = NOTHING
+            member.condition = Condition.NONE if member.condition is Condition.NONE else Condition.UNSAFE
+        member.reached, member.forks, member.history = position, decision.forks, decision.history
+        member.data, member.view = replace(member.data, forks=decision.forks), decision.view
+        member.state = State.JOINING if decision.action is Action.JOIN else State.RESUMING
+        self.outages += decision.action is Action.RESUME and member is self.members[0]
+        return None
+
+    # The agent
+
+    def _elect(self, member: Member) -> None:
+        if member.state not in (State.PRIMARY, State.NON_PRIMARY):
+            return
+        galera, group, primary = self.galera, member.group, member.state is State.PRIMARY
+        view = tuple(Place(ticket, each.name) for each, ticket in group.members.items()) if group else ()
+        able = tuple(each.name for each in group.members if each.state is State.PRIMARY) if group else ()
+        me, row = Place(member.ticket, member.name), galera.row(member.log)
+        seen = Seen(me, primary, primary, False, member.read_only, view, row, member.current is group)
+        decision = election.decide(seen, replace(member.memory, able=able), self._now)
+        member.memory, action = decision.memory, decision.action
+        if action in (election.Action.OPEN, election.Action.FENCE, election.Action.HAND_OVER):
+            member.read_only = action is not election.Action.OPEN
+        if group is None or not group.intact():
+            return
+        if action is election.Action.LOOK_AGAIN:
+            galera.apply(member)
+            member.current = group
+        elif galera.row(group.log) != row:  # certification rejects an update of an outdated row
+            galera.apply(member, 1)
+        elif action in (election.Action.CLAIM, election.Action.HAND_OVER):
+            galera.commit(member, Row(row.term + 1, decision.to or Place("", "")))
+        elif action is election.Action.FORGET:
+            galera.commit(member, replace(row, asked=""))
+
+
+def _standing(member: Member) -> Standing:
+    if member.state is None:
+        return Standing(reached=False)
+    if member.condition is Condition.NONE:
+        return Standing(broken_off=True, before=member.reached, forks=member.forks)
+    unsafe = member.condition is Condition.UNSAFE
+    return Standing(data=True, position=member.data.position, unsafe=unsafe, forks=member.forks)
