@@ -207,22 +207,22 @@ gate-closed:
 nobody-serves:
   title: All members are down
   codes: [nobody-serves]
-  means: The members have data, and bootstrapping from the wrong member would lose transactions. After a power failure, the cluster recovers automatically once every member of the last primary component is back. You must start recovery yourself after a clean shutdown of all members, if a member stays down, or if a member that failed earlier has the newest data.
+  means: The members have data, and bootstrapping from the wrong member would lose transactions. The cluster resumes by itself once every configured member is running and has reported its position. `swarmbook status` shows which members are missing. If no member has any data although the database has served before, check that the data disks are mounted.
   fix: |
     Start all machines. In a lab, use `swarmbook run PARAMS --only 01`. Then run `swarmbook recover PARAMS`, which bootstraps the cluster from the most advanced member.
-  test: tests/live/test_recovery.py::test_all_stopped_cleanly
+  test: tests/live/test_recovery.py::test_recover_continues_without_loss_and_can_be_repeated_after_a_kill
 
 recovery-undecided:
   title: Recovery cannot safely choose a member to bootstrap from
   codes: [recovery-undecided]
-  means: Automatic recovery requires all members to respond, share the same history and report their positions. A majority of the last primary component is enough if one of its servers never stopped. The error lists each member's position and what each choice would lose.
+  means: Recovery without loss requires that all members report their positions and share one history, and that the most advanced data is safe to use. The error lists each member's position and what each choice would lose.
   fix: |
     Bring the missing members back and run the command again. If a member is permanently lost, choose the bootstrap member yourself: `swarmbook recover PARAMS --member NODE`. The command shows what will be lost and asks you to type LOSE and the number of transactions.
 
     If a member cannot report its position, a power failure may have damaged its data. Check `docker logs` on its node. If the cause was temporary, such as a lack of memory, kill the container so that its replacement tries again.
 
     That member may have commits that the others lack. Copy its data directory before you choose a different member, because a full state transfer (SST) will replace its data.
-  test: tests/live/test_recovery.py::test_who_goes_on_is_not_guessed
+  test: tests/live/test_recovery.py::test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside
 
 drill-needs-lab:
   title: Drills run only on lab clusters

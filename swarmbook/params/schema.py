@@ -354,7 +354,7 @@ class Params(BaseModel):
     )
     use_keep: bool = _p(False, "09", "keep the sample application's tables after it exits")
     drill_fault: Literal[
-        "switch", "stop", "kill", "kill-reader", "pause", "two", "all", "machine", "power", "cut",
+        "switch", "stop", "kill", "kill-reader", "pause", "two", "all", "machine", "power", "staggered", "cut",
         "deaf", "mute", "flap", "leader", "consul", "consul-leader", "disk", "joiner", "donor", "schema", "big",
     ] = _p("kill", "30", "fault to inject into the lab while the sample application runs")  # fmt: skip
     drill_seed: int = _p(1, "30", "random seed for the fault's start time, target and duration", ge=0)

@@ -15,7 +15,7 @@ from swarmbook.phases.galera.words import _REFUSES, last_words
 
 WHY = "galera: ERROR: init.d/10-app.sql ended with exit code 1"
 #: As the image's entrypoint says it.
-REFUSES = "galera: ERROR: this member began to found the cluster and did not get to the end: what it holds is half made"
+REFUSES = "galera: ERROR: an earlier bootstrap did not finish. Run phase 07 again"
 
 
 def said_by(logs: dict[str, str]) -> str:
@@ -46,5 +46,5 @@ def test_the_reason_is_found(logs: dict[str, str], said: str) -> None:
 
 
 def test_the_image_says_it_in_these_words() -> None:
-    entrypoint = Path(swarmbook.__file__).parent / "machines/images/galera/galera-entrypoint"
+    entrypoint = Path(swarmbook.__file__).parent / "agent/founding.py"
     assert _REFUSES in entrypoint.read_text()

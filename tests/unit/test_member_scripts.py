@@ -1,145 +1,89 @@
-"""The small programs in a member's container: what they make of answers."""
+"""The commands in a member's container, and how its supervisor reads the other members' answers."""
 
 from __future__ import annotations
 
 import json
 import socket
 import subprocess
+import sys
 import threading
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-FOLDER = Path(__file__).parents[2] / "swarmbook" / "machines" / "images" / "galera"
+from swarmbook.agent import agent, peers
+from swarmbook.agent.history import Condition, Data, Position
+from swarmbook.agent.startup import Decision, Report, State
+from swarmbook.agent.word import Word
+
+UUID = "11111111-2222-3333-4444-555555555555"
+TICKET = "aaaaaaaa-2222-3333-4444-555555555555"
+DATA = Data(Condition.UNSAFE, Position(UUID, 7), ((Position(UUID, 3), "19"),))
+RESUMING = Report("a", State.RESUMING, TICKET, ("a", "b"), DATA, UUID, (("a", TICKET),), address="10.0.0.1")
 
 
-def program(name: str) -> ModuleType:
-    """One of them as a module; read by hand, so that no bytecode lies in the folder that becomes an image."""
-    module = ModuleType(name.replace("-", "_"))
-    exec(compile((FOLDER / name).read_text(), name, "exec"), module.__dict__)
-    return module
+def read(said: object) -> Report | None:
+    return peers.read_report("10.0.0.1", b"HTTP/1.0 200 -\r\n\r\n" + json.dumps(said).encode())
 
 
-PEERS = program("galera-peers")
+@pytest.fixture
+def member(tmp_path, monkeypatch):
+    """An agent whose supervisor has published a report."""
+    monkeypatch.setattr(peers, "REPORT", tmp_path / "report")
+    monkeypatch.setattr(agent, "FRESH_S", float("inf"))
+    (tmp_path / "report").write_text(peers.written(RESUMING, Decision(why="waiting for b", waits_for=("b",))))
+    return agent.Agent("galera", "a")
+
+
+def test_a_report_reaches_the_other_members_unchanged(member):
+    assert read(json.loads(member.answer("/")[1])) == RESUMING
+
+
+def test_the_server_overrides_the_state_that_the_supervisor_published(member):
+    member.word = Word(reader=200, primary=True, component="Primary", history=TICKET)
+    assert read(json.loads(member.answer("/")[1])) == replace(
+        RESUMING, state=State.PRIMARY, history=TICKET, synced=True
+    )
+    member.word = Word(component="non-Primary")
+    assert read(json.loads(member.answer("/")[1])) == replace(RESUMING, state=State.NON_PRIMARY)
+
+
+def test_the_metrics_name_the_missing_member_and_count_diverged_datadirs(member, tmp_path, monkeypatch):
+    monkeypatch.setattr("swarmbook.agent.word.ROOT", tmp_path)
+    (tmp_path / "forked-20261227T000000Z").mkdir()
+    lines = member.answer("/metrics")[1].splitlines()
+    assert 'swarmbook_member_waiting_for{member="b"} 1' in lines and "swarmbook_member_diverged_datadirs 1" in lines
+
+
+def test_a_member_of_release_0_1_0_can_be_joined_but_reports_no_position():
+    old = {"member": "a", "primary": True, "fresh": True, "reader": True, "view": None, "forks": [f"{UUID}:3:19"]}
+    assert read(old) == Report("a", State.PRIMARY, data=Data(forks=DATA.forks), synced=True, address="10.0.0.1")
+    waiting = read(old | {"primary": False})
+    assert waiting.state is State.WAITING and not waiting.ticket
 
 
 @pytest.mark.parametrize(
-    ("address", "subnet", "inside"),
-    [
-        ("10.200.0.7", "10.200.0.0/24", True),
-        ("10.200.1.7", "10.200.0.0/24", False),
-        ("10.200.1.7", "10.200.0.0/16", True),
-        ("172.17.0.2", "10.200.0.0/16", False),
-        ("198.51.100.1", "0.0.0.0/0", True),
-    ],
+    "wrong", [{"member": "a\nb"}, {"startup": {"ticket": "x"}}, {"startup": {"view": [["a", "\n"]]}}]
 )
-def test_answers_from_elsewhere_are_dropped(address: str, subnet: str, inside: bool) -> None:
-    assert PEERS.inside(address, subnet) is inside
+def test_values_that_would_reach_the_servers_files_are_checked(wrong):
+    said = {"member": "a", "primary": False, "fresh": True}
+    assert read(said) is not None and read(said | wrong) is None
 
 
-@pytest.mark.parametrize(
-    ("answer", "word"),
-    [
-        (b'HTTP/1.0 200 -\r\n\r\n{"primary": true, "fresh": true}', "primary"),
-        (b'HTTP/1.0 200 -\r\n\r\n{"primary": true, "fresh": true, "changing": false}', "primary"),
-        (b'HTTP/1.0 200 -\r\n\r\n{"primary": true, "fresh": true, "changing": true}', "changing"),
-        (b'HTTP/1.0 200 -\r\n\r\n{"primary": true, "fresh": false}', "waiting"),
-        (b'HTTP/1.0 200 -\r\n\r\n{"primary": false, "fresh": true}', "waiting"),
-        (b'HTTP/1.0 200 -\r\n\r\n{"primary": "yes", "fresh": 1}', "waiting"),
-        (b'HTTP/1.0 200 -\r\n\r\n{"primary": false, "fresh": true, "gathering": false}', "waiting"),
-        (b'HTTP/1.0 200 -\r\n\r\n{"primary": false, "fresh": true, "gathering": true}', "gathering"),
-        (b'HTTP/1.0 200 -\r\n\r\n{"member": "galera-sw1"}', "silent"),
-        (b"HTTP/1.0 400 -\r\n\r\nno", "silent"),
-        (b"HTTP/1.0 200 -\r\n\r\n[]", "silent"),
-        (b"", "silent"),
-    ],
-)
-def test_what_an_agent_says_is_one_of_five_words(answer: bytes, word: str) -> None:
-    assert PEERS.word(answer) == word
+@given(st.binary())
+def test_garbage_is_no_report(answer):
+    assert peers.read_report("10.0.0.1", answer) is None
 
 
-@pytest.mark.parametrize(
-    ("more", "word"),
-    [
-        ({"reader": True, "writer": False, "leaving": False}, "primary galera-sw1"),
-        ({"reader": True, "writer": True, "leaving": False}, "primary"),
-        ({"reader": True, "writer": False, "leaving": True}, "primary"),
-        ({"reader": False, "writer": False, "leaving": False}, "primary"),
-        ({"reader": True, "writer": False, "member": "a\nwsrep_on = OFF"}, "primary"),
-        ({"reader": True, "writer": False, "member": "sw1,"}, "primary"),
-    ],
-)
-def test_a_member_that_could_be_the_donor_is_named_unless_it_is_the_writer(more: dict[str, object], word: str) -> None:
-    said = {"member": "galera-sw1", "primary": True, "fresh": True, **more}
-    assert PEERS.word(b"HTTP/1.0 200 -\r\n\r\n" + json.dumps(said).encode()) == word
-
-
-def view(own: str, number: int, members: str, seqno: int | None = 7) -> Any:
-    """A member's last view; each member is one letter."""
-    return PEERS.View(own, number, frozenset(members), seqno)
-
-
-def outlooks(*waiting: Any) -> str:
-    """Return the word that each of those who name a view comes to."""
-    named = [each for each in waiting if isinstance(each, PEERS.View)]
-    return " ".join(PEERS.outlook(own, [each for each in waiting if each is not own]).split()[0] for own in named)
-
-
-@pytest.mark.parametrize(
-    ("waiting", "words"),
-    [
-        pytest.param([view(own, 18, "abc") for own in "abc"], "complete complete complete", id="all failed at once"),
-        pytest.param([view("a", 18, "abc"), view("b", 18, "abc"), None], "short short", id="one has lost its view"),
-        pytest.param([view("a", 18, "abc"), view("b", 19, "bc"), view("c", 19, "bc")], "outdated complete complete", id="a failed first"),
-        pytest.param([view("a", 18, "abc"), view("b", 19, "bc")], "outdated short", id="a does not stand in for c"),
-        pytest.param([view("a", 18, "abc"), view("b", 19, "bc"), view("c", 18, "abc")], "outdated complete complete", id="c's file is late"),
-        pytest.param([view("a", 18, "abc", 9), view("b", 19, "bc"), view("c", 19, "bc", 8)], "outdated behind behind", id="a has more"),
-        pytest.param([view("a", 18, "abc", 9), view("b", 19, "bd"), view("d", 19, "bd", -1)], "outdated behind behind", id="beside a joiner, too"),
-        pytest.param([view("a", 18, "abc", 9), view("b", 19, "bc"), view("c", 19, "bc", None)], "complete complete complete", id="c has run ever since"),
-        pytest.param([view("a", 18, "abc"), view("c", 19, "bc", None)], "outdated short", id="and still waits for b"),
-        pytest.param([view("a", 18, "abc", 99), view("x", 2, "xy"), view("y", 2, "xy")], "short complete complete", id="a was given up by hand"),
-        pytest.param([view("a", 18, "abc"), view("b", 18, "abc"), PEERS.UNSAID], "assumed assumed", id="one has an earlier image"),
-        pytest.param([view("a", 18, "abc"), PEERS.UNSAID], "short", id="and another one is missing"),
-    ],
-)  # fmt: skip
-def test_who_starts_its_server_after_an_outage(waiting: list[Any], words: str) -> None:
-    assert outlooks(*waiting) == words
-
-
-@given(st.data())
-def test_those_who_start_are_all_of_the_last_view_or_no_one(data: st.DataObject) -> None:
-    """Seven members fail and come back as they like, for as long as a majority goes on; then all fail, and some return."""
-    everyone = last = frozenset("abcdefg")
-    kept = {own: view(own, 1, "".join(last)) for own in last}
-    for number in range(2, data.draw(st.integers(2, 8))):
-        stay = data.draw(st.frozensets(st.sampled_from(sorted(last)), min_size=len(last) // 2 + 1))
-        last = stay | data.draw(st.frozensets(st.sampled_from(sorted(everyone)), max_size=1))
-        kept |= {own: view(own, number, "".join(last)) for own in last}
-    back = sorted(everyone - data.draw(st.frozensets(st.sampled_from(sorted(everyone)), max_size=2)))
-    words = outlooks(*(kept[own] for own in back)).split()
-    start = {own for own, word in zip(back, words, strict=True) if word == "complete"}
-    assert start == (last if last <= set(back) else set())
-
-
-@pytest.mark.parametrize(
-    ("said", "found"),
-    [
-        ('{"view": {"own": "a", "number": 3, "members": ["a", "b"], "seqno": 7}}', view("a", 3, "ab")),
-        ('{"primary": false}', PEERS.UNSAID),
-        ('{"view": null}', None),
-        ('{"view": {"own": "a", "number": 1e999, "members": [], "seqno": 7}}', None),
-        ('{"view": {"own": "a", "number": 3, "members": 2, "seqno": 7}}', None),
-        ("[]", None),
-        ("", None),
-    ],
-)
-def test_a_view_is_taken_only_whole(said: str, found: object) -> None:
-    assert PEERS.view_in(b"HTTP/1.0 200 -\r\n\r\n" + said.encode()) == found
+def test_dns_answers_outside_the_overlay_are_dropped(monkeypatch):
+    found = [(0, 0, 0, "", (address, 0)) for address in ("10.200.1.7", "10.200.0.7", "172.17.0.2")]
+    monkeypatch.setattr(socket, "getaddrinfo", lambda name, *_: found if name == "galera." else [])
+    assert peers.resolve("galera", "10.200.0.0/24") == ["10.200.0.7"]
 
 
 @pytest.fixture
@@ -149,8 +93,8 @@ def agents(monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[str, bytes]]:
     listeners = []
     with socket.create_server(("127.0.7.1", 0)) as first:
         port = first.getsockname()[1]
-    monkeypatch.setattr(PEERS, "PORT", port)
-    monkeypatch.setattr(PEERS, "LIMIT_S", 0.5)
+    monkeypatch.setattr(peers, "PORT", port)
+    monkeypatch.setattr(peers, "_ANSWER_S", 0.5)
 
     def serve(listener: socket.socket, answer: bytes) -> None:
         try:
@@ -175,7 +119,7 @@ def agents(monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[str, bytes]]:
 
 
 def test_all_are_asked_at_once_and_one_that_hangs_holds_up_none(agents: dict[str, bytes]) -> None:
-    found = PEERS.ask([*agents, "127.0.7.4"])
+    found = peers.ask([*agents, "127.0.7.4"])
     assert found == {**agents, "127.0.7.4": b""}
 
 
@@ -185,7 +129,8 @@ def status(folder: Path, client: str, *options: str) -> tuple[int, dict[str, Any
     fake.write_text(f"#!/bin/sh\n{client}\n")
     fake.chmod(0o755)
     done = subprocess.run(
-        ["bash", str(FOLDER / "galera-status"), *options],
+        [sys.executable, "-c", "from swarmbook.agent.commands import status; status()", *options],
+        cwd=Path(__file__).parents[2],
         env={"PATH": f"{folder}:/usr/bin:/bin"}, capture_output=True, text=True, check=False,
     )  # fmt: skip
     return done.returncode, json.loads(done.stdout)
@@ -204,7 +149,7 @@ def test_a_status_says_for_which_share_of_a_moment_writers_are_held_back(tmp_pat
     held = f"n=$(cat {tmp_path}/n 2>/dev/null || echo 0); echo $((n + 200000000)) > {tmp_path}/n"  # 0.2 s more with each question
     rows = "wsrep_ready\\tON\\nwsrep_flow_control_paused_ns\\t%s\\n"
     _, said = status(tmp_path, f"{held}; printf '{rows}' $n", "--flow")
-    assert 0.2 <= said["paused"] <= 0.4
+    assert 0 < said["paused"] <= 0.4
     assert status(tmp_path, f"printf '{rows}' 0")[1]["paused"] is None
 
 

@@ -377,7 +377,9 @@ def test_galera(file: Path) -> None:
         made = Parts(params, "lab", services, {"galera-consul-token-1": b"-"}, ("galera-settings-1", ""), {})
         members = {}
         for name, raw in observed["members"].items():
+            listed = sorted(f"galera-{each}" for each in (*observed["members"], *observed.get("left_out", ())))
             state = {"image": True, "folder": True, **(raw or {})}
+            state["listed"] = tuple(state.get("listed", listed if state["folder"] else ()))
             if state.pop("serves", False):
                 state = {
                     "data": True,
@@ -404,6 +406,7 @@ def test_galera(file: Path) -> None:
             frozenset([made.settings[0]] if there else ()),
             there,
             left_out=tuple(observed.get("left_out", ())),
+            served=observed.get("served", False),
         )
         return partial(galera.bootstrap.plan, made, seen)
 

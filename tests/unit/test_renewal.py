@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import re
 import subprocess
 from collections.abc import Callable
 from datetime import datetime, timedelta, timezone
@@ -13,6 +12,7 @@ import pytest
 
 from swarmbook.access.pki import Purpose, Use, end_of
 from swarmbook.access.probe import Refused
+from swarmbook.agent.certificates import EXPIRING_S
 from swarmbook.book.book import Book
 from swarmbook.phases import renewal
 from swarmbook.phases.renewal import LATE, Holder, renew
@@ -102,6 +102,5 @@ def test_other_peoples_files_are_passed_over(tmp_path: Path) -> None:
     }
 
 
-def test_the_member_means_the_same_by_ended(root: Path) -> None:
-    script = (root / "swarmbook/machines/images/galera/galera-certificates").read_text()
-    assert re.findall(r"^late=(\d+)$", script, re.MULTILINE) == [f"{LATE.total_seconds():.0f}"]
+def test_the_member_means_the_same_by_ended() -> None:
+    assert LATE.total_seconds() == EXPIRING_S

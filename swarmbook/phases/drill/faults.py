@@ -89,6 +89,22 @@ def _power(stage: Stage) -> list[str]:
     return stage.nodes
 
 
+def _staggered(stage: Stage) -> list[str]:
+    readers = [node for node in stage.nodes if node != stage.writer]
+    for node in readers:  # they receive the writer's commits, but cannot apply them
+        stage.meanwhile(node, "FLUSH TABLES WITH READ LOCK; DO SLEEP(60)")
+    stage.rest(3)
+    stage.power_off(stage.writer)
+    try:
+        stage.rest(12)
+        for node in readers:
+            stage.member("kill", node)
+        stage.rest(25)
+    finally:
+        stage.power_on(stage.writer)
+    return stage.nodes
+
+
 def _cut(stage: Stage, seconds: float = 15, inwards: bool = True, outwards: bool = True) -> list[str]:
     with stage.cut(stage.writer, inwards=inwards, outwards=outwards):
         stage.rest(seconds)
@@ -194,13 +210,13 @@ FAULTS: Mapping[str, Fault] = {
     "two": Fault(
         "The writer and one other member are killed", _two, 60,
         "Reads and writes fail, because the remaining member has no quorum.",
-        "The swarm restarts both members, and Galera restores the primary component from the last saved view.",
+        "The swarm restarts both members. The third member stops its server, and all three compare their positions and resume.",
         "None. If the members cannot restart, run `swarmbook recover`.",
     ),
     "all": Fault(
         "All members are killed", _all, 80,
         "The database is unavailable until all members have restarted.",
-        "The swarm restarts the members. They wait for each other, and restore the primary component from the last saved view.",
+        "The swarm restarts the members. They wait for each other, compare their positions and resume.",
         "None. If a member cannot restart, run `swarmbook recover`.",
     ),
     "machine": Fault(
@@ -212,8 +228,14 @@ FAULTS: Mapping[str, Fault] = {
     "power": Fault(
         "All nodes lose power and restart in random order", _power, 140,
         "The cluster is unavailable until the nodes are back.",
-        "Docker, the swarm and Consul start at boot. The members wait for each other, and restore the primary component from the last saved view.",
+        "Docker, the swarm and Consul start at boot. The members wait for each other, compare their positions and resume.",
         "None. If a node does not come back, run `swarmbook recover`.",
+    ),
+    "staggered": Fault(
+        "The writer fails while the readers lag, and then the readers fail and return first", _staggered, 160,
+        "The database is unavailable until the writer's node is back. `swarmbook status` shows that the readers are waiting for it.",
+        "The readers wait, because only the writer has its last commits on disk. When it returns, the cluster resumes from its position.",
+        "Bring the writer's node back. If that is impossible, run `swarmbook recover`.",
     ),
     "cut": Fault(
         "The writer's node is disconnected for 15 s", _cut, 110,

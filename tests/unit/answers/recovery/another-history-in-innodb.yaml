@@ -9,10 +9,8 @@ answer: |-
   state
    uuid 11111111-2222-3333-4444-555555555555
    seqno -1
-   safe_to_bootstrap 0
   view
    0
-  view_id
   running
    aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
   position

@@ -9,8 +9,6 @@ answer: |-
   state
    uuid 11111111-2222-3333-4444-555555555555
    seqno 3; id
-   safe_to_bootstrap 0
   view
    0
-  view_id
 refused: true

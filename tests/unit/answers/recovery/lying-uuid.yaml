@@ -9,8 +9,6 @@ answer: |-
   state
    uuid ; rm -rf /
    seqno 3
-   safe_to_bootstrap 0
   view
    0
-  view_id
 refused: true

@@ -7,5 +7,4 @@ answer: |-
   there
   state
   view
-  view_id
 gives: {data: false, position: null, broken_off: false, reached: true}

@@ -9,8 +9,6 @@ answer: |-
   state
    uuid 00000000-0000-0000-0000-000000000000
    seqno -1
-   safe_to_bootstrap 1
   view
    0
-  view_id
-gives: {data: true, position: null, safe: false, broken_off: true}
+gives: {data: true, position: null, broken_off: true}

@@ -9,7 +9,5 @@ answer: |-
   state
    uuid 11111111-2222-3333-4444-555555555555
    seqno 41
-   safe_to_bootstrap 1
   view
-  view_id
-gives: {data: true, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 41}, clean: true, safe: true, broken_off: false, serves: false, survives: false, view: 0, reached: true}
+gives: {data: true, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 41}, clean: true, broken_off: false, serves: false, survives: false, view: 0, reached: true}

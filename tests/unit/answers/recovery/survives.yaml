@@ -9,17 +9,12 @@ answer: |-
   state
    uuid 11111111-2222-3333-4444-555555555555
    seqno -1
-   safe_to_bootstrap 0
   view
    3
-  view_id
-   3 3cf83ad3-fda9-11f1-b1cb-6a44b87e2308 3
   running
    aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
   position
    11111111-2222-3333-4444-555555555555:40 clean
   wsrep
    {"state_comment": "Initialized", "state": 0, "cluster_size": 1, "cluster_status": "non-Primary", "cluster_state_uuid": "11111111-2222-3333-4444-555555555555", "ready": false, "connected": true, "last_committed": 77}
-  since
-   since
-gives: {view_id: 3 3cf83ad3-fda9-11f1-b1cb-6a44b87e2308 3, since: true, survives: true, serves: false, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 77}}
+gives: {survives: true, serves: false, position: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 77}}

@@ -10,8 +10,6 @@ answer: |-
   state
    uuid 11111111-2222-3333-4444-555555555555
    seqno 12
-   safe_to_bootstrap 0
   view
    0
-  view_id
 gives: {data: true, position: null, broken_off: true}

@@ -9,11 +9,8 @@ answer: |-
   state
    uuid 11111111-2222-3333-4444-555555555555
    seqno -1
-   safe_to_bootstrap 0
   view
    3
-  view_id
-   3 3cf83ad3-fda9-11f1-b1cb-6a44b87e2308 3
   running
    aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
   position

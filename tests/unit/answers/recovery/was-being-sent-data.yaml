@@ -8,11 +8,8 @@ answer: |-
   state
   view
    3
-  view_id
-   3 3cf83ad3-fda9-11f1-b1cb-6a44b87e2308 3
   running
    aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
   position
   wsrep
-  since
-gives: {data: false, position: null, broken_off: true, view: 3, view_id: 3 3cf83ad3-fda9-11f1-b1cb-6a44b87e2308 3}
+gives: {data: false, position: null, broken_off: true, view: 3}

@@ -15,6 +15,9 @@ changes:
   - {host: sw1, action: make-folder, things: [/var/lib/docker/volumes/galera-data/_data]}
   - {host: sw2, action: make-folder, things: [/var/lib/docker/volumes/galera-data/_data]}
   - {host: sw3, action: make-folder, things: [/var/lib/docker/volumes/galera-data/_data]}
+  - {host: sw1, action: list-members, things: [/var/lib/docker/volumes/galera-data/_data, galera-sw1, galera-sw2, galera-sw3]}
+  - {host: sw2, action: list-members, things: [/var/lib/docker/volumes/galera-data/_data, galera-sw1, galera-sw2, galera-sw3]}
+  - {host: sw3, action: list-members, things: [/var/lib/docker/volumes/galera-data/_data, galera-sw1, galera-sw2, galera-sw3]}
   - {host: sw1, action: bootstrap}
   - {host: sw2, action: join-cluster}
   - {host: sw3, action: join-cluster}

@@ -1,9 +1,9 @@
 case: the run was killed when all had taken the first one's data, and none had started on it
 observed:
   members:
-    sw1: {data: true, used: true, bootstrapped: true, together: true, spec: wanted, running: true, position: "u1:6"}
-    sw2: {data: true, together: true, spec: wanted, running: true, position: "u1:6"}
-    sw3: {data: true, together: true, spec: wanted, running: true, position: "u1:6"}
+    sw1: {data: true, used: true, bootstrapped: true, spec: wanted, running: true, position: "u1:6"}
+    sw2: {data: true, spec: wanted, running: true, position: "u1:6"}
+    sw3: {data: true, spec: wanted, running: true, position: "u1:6"}
 changes:
   - {host: cluster, action: reunite, things: ['60']}
   - {host: sw1, action: await-member}

@@ -4,4 +4,5 @@ observed:
 changes:
   - {host: sw4, action: images, things: [MariaDB's image]}
   - {host: sw4, action: make-folder, things: [/var/lib/docker/volumes/galera-data/_data]}
+  - {host: sw4, action: list-members, things: [/var/lib/docker/volumes/galera-data/_data, galera-sw1, galera-sw2, galera-sw3, galera-sw4]}
   - {host: sw4, action: join-cluster}

@@ -1,9 +1,7 @@
-case: there is no other member; it may go on by itself after every stop
+case: a member of release 0.1.0 has no list of members yet
 params: {nodes: [sw1], swarm_managers: 1}
 observed:
   members:
-    sw1: {serves: true}
+    sw1: {serves: true, listed: []}
 changes:
-- host: sw1
-  action: alone
-  things: [/var/lib/docker/volumes/galera-data/_data, "yes"]
+  - {host: sw1, action: list-members, things: [/var/lib/docker/volumes/galera-data/_data, galera-sw1]}
