@@ -1,0 +1,12 @@
+case: a state transfer had replaced its data, and it recorded its position before that
+probe: swarmbook.phases.recovery.standing:standing_on
+arguments:
+- params: {}
+- sw1
+answer: |-
+  there
+  state
+  view
+  before
+   11111111-2222-3333-4444-555555555555:40
+gives: {data: false, position: null, broken_off: true, before: {uuid: 11111111-2222-3333-4444-555555555555, seqno: 40}}

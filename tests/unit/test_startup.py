@@ -1,0 +1,135 @@
+"""The supervisor's decisions and files in cases that the simulator does not reach."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from swarmbook.agent import datadir
+from swarmbook.agent.history import Condition, Data, Position, diverged, read_forks
+from swarmbook.agent.processes import Failure
+from swarmbook.agent.settings import Settings, read_settings
+from swarmbook.agent.startup import OPERATOR, Action, Orders, Report, State, decide
+
+UUID = "11111111-2222-3333-4444-555555555555"
+OTHER = "99999999-2222-3333-4444-555555555555"
+
+
+def waiting(name, seqno=5, members="abc", **more):
+    data = Data(Condition.SOUND, Position(UUID, seqno))
+    return replace(Report(name, State.WAITING, f"ticket-{name}", tuple(members), data), **more)
+
+
+def test_a_member_that_only_another_member_lists_is_waited_for():
+    decision = decide(waiting("a", members="ab"), [waiting("b", members="abc")], Orders())
+    assert (decision.action, decision.waits_for) == (Action.WAIT, ("c",))
+
+
+def test_a_member_that_no_one_lists_is_left_out():
+    decision = decide(waiting("a", members="ab"), [waiting("b", members="ab"), waiting("c", 9)], Orders())
+    assert decision.view == (("a", "ticket-a"), ("b", "ticket-b"))
+
+
+@pytest.mark.parametrize(
+    ("me", "peers"),
+    [
+        pytest.param(waiting("a", members=""), [], id="no list of members"),
+        pytest.param(waiting("a"), [waiting("b"), waiting("c", data=Data())], id="an empty disk"),
+        pytest.param(waiting("a", members="a", data=Data()), [], id="the only member has no data"),
+        pytest.param(
+            waiting("a"),
+            [waiting("b", state=State.PRIMARY, history=UUID), waiting("c", state=State.PRIMARY, history=OTHER)],
+            id="two clusters",
+        ),
+    ],
+)
+def test_only_an_operator_can_decide(me, peers):
+    decision = decide(me, peers, Orders())
+    assert (decision.action, decision.waits_for) == (Action.WAIT, (OPERATOR,))
+
+
+def test_a_member_of_release_0_1_0_does_not_count_as_having_reported():
+    assert decide(waiting("a"), [waiting("b"), Report("c", State.WAITING)], Orders()).waits_for == ("c",)
+
+
+def test_the_only_member_bootstraps_even_after_a_crash_during_a_schema_change():
+    me = waiting("a", members="a", data=Data(Condition.UNSAFE, Position(UUID, 5)))
+    assert decide(me, [], Orders()).action is Action.BOOTSTRAP
+
+
+def test_an_order_to_bootstrap_applies_only_to_its_position_and_never_beside_a_serving_member():
+    order = Orders(chosen=Position(UUID, 5))
+    assert decide(waiting("a"), [], order).action is Action.BOOTSTRAP
+    assert decide(waiting("a", 6), [], order).action is Action.WAIT
+    assert decide(waiting("a"), [waiting("b", state=State.PRIMARY)], order).action is Action.JOIN
+
+
+def test_a_founder_waits_for_late_members_and_then_starts_without_them():
+    decision = decide(waiting("a"), [waiting("b")], Orders(founder=True))
+    assert (decision.action, decision.after_s) == (Action.BOOTSTRAP, 30)
+
+
+def test_a_joiner_waits_while_the_group_changes():
+    assert decide(waiting("a"), [waiting("b", state=State.PRIMARY, changing=True)], Orders()).after_s == 30
+
+
+def test_servers_that_are_slow_to_initialize_are_left_alone():
+    peers = [waiting("b", state=State.JOINING), waiting("c", state=State.RESUMING)]
+    assert decide(waiting("a", state=State.JOINING), peers, Orders()).action is Action.WAIT
+
+
+FORK = (Position(UUID, 23), "1")
+
+
+@pytest.mark.parametrize(
+    ("seqno", "own", "uuid", "theirs", "expected"),
+    [
+        pytest.param(33, (), UUID, (), False, id="one history"),
+        pytest.param(23, (), OTHER, (FORK,), False, id="at the start of a new history"),
+        pytest.param(24, (), OTHER, (FORK,), True, id="beyond the start of a new history"),
+        pytest.param(5, (), OTHER, (), True, id="an unrelated cluster"),
+        pytest.param(33, (), "", (FORK,), True, id="release 0.1.0 continued without it"),
+        pytest.param(33, (FORK,), "", (FORK,), False, id="release 0.1.0 continued with it"),
+        pytest.param(25, (FORK,), UUID, (), True, id="on a branch of release 0.1.0 that was abandoned"),
+    ],
+)
+def test_diverged_data_is_recognized(seqno, own, uuid, theirs, expected):
+    assert diverged(Data(Condition.SOUND, Position(UUID, seqno), own), uuid, theirs) is expected
+
+
+def test_a_torn_line_in_the_list_of_forks_is_skipped():
+    assert read_forks([f"{UUID}:23:1", f"{UUID}:2"]) == (FORK,)
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "expected"),
+    [
+        ("recover", f"{UUID}:5 9999999999\nnew-history\n", Orders(chosen=Position(UUID, 5), new_history=True)),
+        ("recover", f"{UUID}:0 9999999999\n", Orders(chosen=Position(UUID, 0))),
+        ("recover", f"{UUID}:5 1\n", Orders()),
+        ("recover", "", Orders()),
+        ("hold", "9999999999\n", Orders(hold=True)),
+        ("hold", "1\n", Orders()),
+    ],
+)
+def test_orders_expire(tmp_path, monkeypatch, name, text, expected):
+    monkeypatch.setattr(datadir, "ROOT", tmp_path)
+    (tmp_path / name).write_text(text)
+    assert datadir.orders("a") == expected
+
+
+def test_the_operators_provider_options_take_precedence():
+    own = '[mariadbd]\nwsrep-provider-options = "gcs.fc_limit=64"\nlog_bin=binlog\n'
+    settings = Settings("g", "galera-sw1", "g", "", "", "", "lan", 128, 300, "", "10.0.0.2", Path("/tls"), own, "x")
+    lines = settings.configuration("10.0.0.3", 3).splitlines()
+    (options,) = (line for line in lines if line.startswith("wsrep_provider_options"))
+    assert "evs.suspect_timeout=PT5S" in options and options.endswith(';gcs.fc_limit=64"')
+    assert "evs.suspect_timeout=PT10S" in settings.configuration("", 8)
+    assert "gtid_domain_id = 555563" in lines, "as release 0.1.0 computed it"
+
+
+@pytest.mark.parametrize(("name", "value"), [("GALERA_MEMBER", "a\nb"), ("GALERA_USER", "root"), ("GALERA_PEERS", "")])
+def test_an_invalid_variable_is_named(name, value):
+    valid = {"GALERA_CLUSTER": "g", "GALERA_MEMBER": "a", "GALERA_PEERS": "g", "GALERA_SUBNET": "127.0.0.0/8"}
+    with pytest.raises(Failure, match=name):
+        read_settings(valid | {name: value}, Path())
