@@ -1,4 +1,4 @@
-"""Compare an idle lab's CPU use, and its failover time, with those of an earlier commit.
+"""Compare an idle lab's CPU use, and its failover and recovery times, with those of an earlier commit.
 
 Usage: python -m tools.idle COMMIT [--repeat 3] [--faults FAULT...]
 
@@ -52,7 +52,7 @@ def main(arguments: Sequence[str]) -> None:
     parser = argparse.ArgumentParser(prog="python -m tools.idle", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("commit", help="the commit to compare with")
     parser.add_argument("--repeat", type=int, default=3, help="drills per fault and lab (default: 3)")
-    parser.add_argument("--faults", nargs="*", default=["kill", "pause", "switch"], metavar="FAULT")
+    parser.add_argument("--faults", nargs="*", default=["kill", "pause", "switch", "power"], metavar="FAULT")
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
     with contextlib.ExitStack() as stack:

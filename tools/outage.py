@@ -3,7 +3,7 @@
 Usage: python -m tools.outage [--nodes 3] [--repeat 5] [--out bench-results/]
 
 On a lab of its own, which it takes away. `power`: machines come back in an order that is drawn, and what counts begins with the answer
-of the last engine, since a machine's own start is not the book's. `recover`: after such a cut, when no member knows the last view any more, what
+of the last engine, since a machine's own start is not the book's. `recover`: after such a cut, when the members are kept from resuming by themselves, what
 `swarmbook recover` takes.
 Writes OUT/outage.json after each try. How long something takes is no failure; a row that is missing afterwards is one.
 """
@@ -123,11 +123,11 @@ def power(lab: Lab, rng: random.Random) -> tuple[float, float]:
 
 
 def recover(lab: Lab) -> float:
-    """Cut the power of all machines, whose members have lost their last view; return what ``swarmbook recover`` takes, until all serve."""
+    """Cut the power of all machines, and keep their members from resuming; return what ``swarmbook recover`` takes, until all serve."""
     with opened(lab) as (book, machines):
         nodes = book.params.nodes
-        view = f"{data_folder(book.params)}/data/gvwstate.dat"
-        each(nodes, lambda node: first(machines, node, sh("rm -f @{view}", view=view), lambda _: True, f"{node} forgets"))  # fmt: skip
+        hold = sh("echo 9999999999 > @{file}", file=f"{data_folder(book.params)}/hold")
+        each(nodes, lambda node: first(machines, node, hold, lambda _: True, f"{node} holds"))
         for node in nodes:
             machines.power_off(node)
         for node in nodes:

@@ -1,0 +1,75 @@
+"""A cluster, a backup and an archive made by release 0.1.0 keep working, and upgrade in place."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from .conftest import program, until
+from .test_recovery import MEMBER, NODES, all_serve, as_root, forked, history
+from .writer import SQL
+
+pytestmark = pytest.mark.long
+
+RELEASE = "2463755"
+ROOT = Path(__file__).parents[2]
+ROWS = "SET wsrep_sync_wait = 1; SELECT GROUP_CONCAT(id ORDER BY id) FROM app.kept"
+
+
+@pytest.fixture(scope="module")
+def released(make_lab, tmp_path_factory):
+    """A lab built by the release, with the release's notebooks, and the GTID at which its table had the rows 1 and 2."""
+    source = tmp_path_factory.mktemp("release")
+    archive = subprocess.run(["git", "archive", RELEASE], cwd=ROOT, stdout=subprocess.PIPE, check=True)
+    subprocess.run(["tar", "-x"], cwd=source, input=archive.stdout, check=True)
+    lab = make_lab(NODES, swarm_managers=3, lab_disk_gb=4, mariadb_port=SQL, wait_timeout=240, mariadb_binlog_days=1)
+    shutil.copytree(source / "notebooks", lab.home / "notebooks", dirs_exist_ok=True)
+
+    def book(verb):
+        lab.call([*program("swarmbook"), verb, lab.file()], env={"PYTHONPATH": str(source)}).expect(0)
+
+    book("run")
+    assert "bash" in lab.machine("r1").sh(f"docker exec {MEMBER} head -n 1 /usr/local/bin/galera-entrypoint")
+    as_root(lab, "r1", "CREATE TABLE app.kept (id INT PRIMARY KEY); INSERT INTO app.kept VALUES (1)")
+    book("backup")
+    gtid = as_root(lab, "r1", "INSERT INTO app.kept VALUES (2); SELECT WSREP_LAST_WRITTEN_GTID()")
+    as_root(lab, "r1", "INSERT INTO app.kept VALUES (3)")
+    until(lambda: rows(lab) == {"1,2,3"})
+    book("archive")
+    return lab, gtid
+
+
+def rows(lab):
+    return {as_root(lab, node, ROWS) for node in NODES}
+
+
+def test_members_that_still_run_the_released_image_are_verified_and_recovered(released):
+    lab, _ = released
+    lab.book("verify").expect(0)
+    for node in NODES:
+        lab.machine(node).stop()
+    for node in NODES:
+        lab.machine(node).start()
+    lab.book("recover").expect(0)
+    all_serve(lab)
+    assert rows(lab) == {"1,2,3"}
+
+
+def test_the_released_notebooks_upgrade_the_members_in_place(released):
+    lab, _ = released
+    before = history(lab, "r1")
+    lab.book("run").expect(0)
+    for node in NODES:
+        assert "python" in lab.machine(node).sh(f"docker exec {MEMBER} head -n 1 /usr/local/bin/galera-entrypoint")
+    for node in NODES:
+        lab.machine(node).sh(f"docker kill {MEMBER}")
+    all_serve(lab)
+    assert rows(lab) == {"1,2,3"} and history(lab, "r1") == before and not forked(lab)
+
+
+def test_the_released_backup_and_archive_restore(released):
+    lab, gtid = released
+    lab.book("restore", "--yes", "--to", gtid).expect(0)
+    assert rows(lab) == {"1,2"}
+    lab.book("destroy", "--yes").expect(0)
