@@ -62,6 +62,14 @@ class Supervisor:
         else:
             self._publish(ticket=_new_uuid())
             STARTING.unlink()
+        try:
+            self._supervise()
+        except (Stopped, Failure):
+            if self._me.state is State.RESUMING:  # it has opened no data yet, and may ignore SIGTERM
+                processes.stop_server(signal.SIGKILL)
+            raise
+
+    def _supervise(self) -> None:
         while True:
             me = self._observe()
             if me.state is State.PRIMARY and me.synced:
@@ -69,7 +77,7 @@ class Supervisor:
             settled = me.state in (State.PRIMARY, State.UNKNOWN)
             self._consider(decide(me, () if settled else self._peers(), datadir.orders(me.name)), me.state)
             eager = time.monotonic() - self._began < _EAGER_S and len(me.members) <= MOST
-            processes.sleep(0.1 if eager and me.state is State.WAITING else 0.5 if eager else 1.0)
+            self._processes.sleep(0.1 if eager and me.state is State.WAITING else 0.5 if eager else 1.0)
 
     def _start_services(self) -> None:
         settings = self._settings
@@ -182,7 +190,7 @@ class Supervisor:
         size = max(len(self._me.members), len(decision.peers) + 1)
         environment = settings.configure(addresses or settings.address, size, more)
         datadir.save_view(decision.view, self._me.ticket)
-        self._view_id = datadir.saved_view_id()
+        self._view_id, self._began = datadir.saved_view_id(), time.monotonic()
         state, verb = {
             Action.JOIN: (State.JOINING, "joining"),
             Action.RESUME: (State.RESUMING, "resuming"),

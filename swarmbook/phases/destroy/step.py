@@ -24,6 +24,7 @@ from swarmbook.phases.support.added import added_on, held_back, what_stays
 from swarmbook.phases.support.member_data import data_folder
 from swarmbook.phases.support.members import watch_stack
 from swarmbook.phases.support.passing import run_with_packages
+from swarmbook.phases.support.positions import forget_positions
 from swarmbook.phases.support.systems import ENGINE_OF_OURS
 from swarmbook.show.changes import sentence
 
@@ -157,6 +158,7 @@ class Destroy(Step[Mapping[str, Remains], None]):
                 if change.action is Action.LEAVE_SWARM:
                     _none(host, _THERE, "are gone", f"swarmbook ssh {host.name} docker ps -a; then run 90 again")
 
+        forget_positions(book.cluster)
         book.fleet.each(one, list(hosts))
 
     def verify(self, wanted: None, seen: Mapping[str, Remains]) -> list[Check]:

@@ -42,12 +42,14 @@ def keep_positions(cluster: Cluster, database: str, positions: Mapping[str, tupl
     write_atomic(cluster.folder / _FILE, json.dumps({**data, database: positions}) + "\n")
 
 
-def forget_positions(cluster: Cluster, database: str) -> None:
-    """Remove what was kept of a database: another one is founded, with a history of its own.
+def forget_positions(cluster: Cluster, database: str = "") -> None:
+    """Forget the positions of a database that was deliberately removed or replaced.
 
     Args:
         cluster: The cluster.
-        database: The parameter ``mariadb_cluster_name``.
+        database: The parameter ``mariadb_cluster_name``; all databases by default.
     """
-    if kept_positions(cluster, database):
+    if not database:
+        (cluster.folder / _FILE).unlink(missing_ok=True)
+    elif kept_positions(cluster, database):
         keep_positions(cluster, database, {})
