@@ -55,6 +55,7 @@ class Code(str, Enum):
     NODE_UNKNOWN = "node-unknown"
     NO_COPY_OF_THE_BOOK = "no-copy-of-the-book"
     PARAMETERS_NOT_READ = "parameters-not-read"
+    SECRET_LOST = "secret-lost"  # noqa: S105 - a code, not a secret
     SECRET_NOT_THERE = "secret-not-there"  # noqa: S105 - a code, not a secret
     SECRET_UNFIT = "secret-unfit"  # noqa: S105 - likewise
 
@@ -148,9 +149,11 @@ class Code(str, Enum):
 
     # Swarm, Consul, network, members.
     CONSUL_PORT_TAKEN = "consul-port-taken"
+    DIVERGED_DATA = "diverged-data"
     FOUNDING_FAILED = "founding-failed"
     MEMBER_DOWN = "member-down"
     MEMBER_PORT_TAKEN = "member-port-taken"
+    MEMBERS_DIFFER = "members-differ"
     NO_WRITER = "no-writer"
     BACKUP_FAILED = "backup-failed"
     MOMENT_BEHIND_GAP = "moment-behind-gap"
@@ -166,6 +169,7 @@ class Code(str, Enum):
     SNAPSHOT_OF_ANOTHER_SERIES = "snapshot-of-another-series"
     SNAPSHOT_UNKNOWN = "snapshot-unknown"
     STANDBY_CANNOT_READ = "standby-cannot-read"
+    STANDBY_DIVERGED = "standby-diverged"
     STANDBY_LAGS = "standby-lags"
     STANDBY_NOT_SEEDED = "standby-not-seeded"
     STANDBY_OF_NOTHING = "standby-of-nothing"

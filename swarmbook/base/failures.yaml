@@ -38,6 +38,16 @@ secret-not-there:
     Set the variable with `export NAME=...`, or create the file with mode 0600. Alternatively, set the parameter to `generate`, which creates a secret and stores it in the cluster directory.
   test: tests/live/test_canaries.py::test_logs_refuses_what_it_could_not_mask
 
+secret-lost:
+  title: A generated CA or secret is missing
+  codes: [secret-lost]
+  means: A file that swarmbook generated for this cluster is no longer in the cluster directory. swarmbook does not replace it automatically, because applications and running services still use the old value.
+  fix: |
+    Restore the file from a copy of `clusters/NAME/`.
+
+    If there is no copy, delete the file's line from `clusters/NAME/generated`. For a CA, also delete its directory under `pki/`. Then run `swarmbook run PARAMS`, which generates and deploys a replacement. Expect an outage, and give your applications the new password or CA certificate.
+  test: tests/unit/test_lost_files.py::test_a_lost_secret_is_not_replaced
+
 secret-unfit:
   title: A secret is too weak or has the wrong format
   codes: [secret-unfit]
@@ -545,6 +555,26 @@ member-down:
     Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS --from 07` to make it rejoin. This command never bootstraps over existing data.
   test: tests/live/test_hardship.py::test_a_member_that_does_not_run
 
+members-differ:
+  title: The members have different schemas or rows
+  codes: [members-differ]
+  means: The named objects on the named members differ from those on the majority of members. Without a majority, every member is named. Typical causes are a statement run with `wsrep_on=OFF`, and a schema change that failed on one member under swarmbook 0.1.0.
+  fix: |
+    Compare the object on the members, and decide which version is correct. Save any rows that exist only on the member that is wrong.
+
+    Then replace that member's data with a full state transfer, as `docs/divergence.md` describes, and run `swarmbook verify PARAMS --deep`.
+  test: tests/live/test_divergence.py::test_verify_names_the_member_and_the_object_that_differ
+
+diverged-data:
+  title: A member has set aside diverged data
+  codes: [diverged-data]
+  means: A member had transactions that the cluster lacks, so it moved its data to a directory named `forked-TIME` and rejoined with a full state transfer. The cluster is consistent, but that directory may hold the only copy of acknowledged commits.
+  fix: |
+    `swarmbook verify PARAMS` prints the node and the path. Recover the transactions that you need, as `docs/divergence.md` describes.
+
+    Then move the directory out of the member's data folder with `swarmbook ssh NODE mv PATH /var/tmp/`, or delete it with `swarmbook ssh NODE rm -r PATH`.
+  test: tests/live/test_divergence.py::test_a_diverged_data_directory_fails_verify_until_it_is_moved
+
 writer-not-synced:
   title: The new writer is not Synced
   codes: [writer-not-synced]
@@ -636,9 +666,20 @@ standby-cannot-read:
 
     - The port is blocked. The standby's nodes must reach `mariadb_port` on the source's nodes. If the source has a firewall, add the standby's network to `mariadb_clients`.
     - The error is "Could not find GTID state requested". The standby was disconnected for longer than `mariadb_binlog_days`. Restore it from a new backup, then run `swarmbook standby PARAMS`.
+    - The error says that the source has started a new history. See `swarmbook explain standby-diverged`.
     - The source's CA was rotated. Run `swarmbook standby PARAMS`.
     - The error is "No route to host", although the node itself can reach the source. Docker has given `docker_gwbridge` the same subnet as the source. Run `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes.
   test: tests/live/test_standby.py::test_a_source_that_is_lost
+
+standby-diverged:
+  title: The standby's source has started a new history
+  codes: [standby-diverged]
+  means: The source cluster was restored, rebuilt, or recovered with the loss of commits, and now reuses GTIDs. The standby may have transactions that the source has given up, so it has stopped replicating. It still serves reads.
+  fix: |
+    The standby may hold the only copy of those transactions, so first save any data that you need from it.
+
+    Take a new backup with `swarmbook backup SOURCE_PARAMS`; an older backup may belong to the old history. Then run `swarmbook restore PARAMS --of CLUSTER` and `swarmbook standby PARAMS`.
+  test: tests/unit/test_standby.py::test_a_source_with_a_new_history_is_refused
 
 standby-lags:
   title: The standby is too far behind, or its source still accepts writes

@@ -337,6 +337,7 @@ def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
 @given_option
 @with_parameters
 @can_leave_out
+@click.option("--deep", is_flag=True, help="Also compare the contents of all tables between the members.")
 @click.option("-q", "--quiet", is_flag=True, help="Print only a one-line summary.")
 @click.option(
     "--on-change",
@@ -345,8 +346,13 @@ def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
 )
 @signing_key_option
 @with_json
-def verify(params: Params, quiet: bool, on_change: bool, signing_key: str | None, as_json: bool) -> None:
-    """Check the swarm and the database (notebooks 05 and 08)."""
+def verify(params: Params, deep: bool, quiet: bool, on_change: bool, signing_key: str | None, as_json: bool) -> None:
+    """Check the swarm and the database (notebooks 05 and 08).
+
+    Compares the schemas of all members. With --deep, every member also reads all of its InnoDB tables, while the
+    cluster continues to accept writes.
+    """
+    params = params.model_copy(update={"verify_deep": deep or params.verify_deep})
     quiet = quiet or (on_change and not as_json)
     try:
         Session(

@@ -169,10 +169,15 @@ def _html(columns: Sequence[str], rows: Iterable[tuple[Sequence[str], str]]) -> 
 
 
 class CheckTable(Table):
-    """Checks of one step, sorted as they came; ``raise_for_failures`` ends the step when one is not as wanted."""
+    """Checks of one step, sorted as they came; ``raise_for_failures`` ends the step when one is not as wanted.
 
-    def __init__(self, checks: Iterable[Check]) -> None:
-        self.checks = list(checks)
+    Args:
+        checks: The checks.
+        next: The command to type if a check fails, where the step knows a better command than its phase does.
+    """
+
+    def __init__(self, checks: Iterable[Check], next: str = "") -> None:
+        self.checks, self._next = list(checks), next
         columns = ["host", "check", "wanted", "seen", "result"]
         super().__init__(columns, [[c.host, c.name, c.wanted, c.seen, "ok" if c.ok else "FAILED"] for c in self.checks])
 
@@ -216,6 +221,6 @@ class CheckTable(Table):
                 count,
                 where=", ".join(dict.fromkeys(c.host for c in self.failed)),
                 seen=mask(seen),
-                next=next,
+                next=self._next or next,
                 code=min((c.code for c in self.failed), key=lambda code: code is Code.CHECK_FAILED),
             )

@@ -240,6 +240,10 @@ class Params(BaseModel):
     mariadb_unreplicated: list[Table] = _p(
         [], "08", "tables, each as DATABASE.TABLE, that are exempt from the storage engine and primary key checks"
     )
+    verify_deep: bool = _p(False, "08", "also compare the contents of all tables between the members")
+    verify_timeout: int = _p(
+        14400, "08", "timeout for reading all tables with verify_deep, in seconds", ge=60, le=604800
+    )
     mariadb_buffer_pool: Size = _p("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _p(
         [],

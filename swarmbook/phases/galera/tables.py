@@ -21,8 +21,8 @@ _NAMED = 10
 #: order on each member, and DELETE does not work. Sequences and views hold no rows of this kind.
 _QUERY = (
     "SELECT JSON_ARRAY(t.TABLE_SCHEMA, t.TABLE_NAME, COALESCE(t.ENGINE, 'broken')) FROM information_schema.TABLES t "
-    "LEFT JOIN information_schema.TABLE_CONSTRAINTS k ON k.TABLE_SCHEMA = t.TABLE_SCHEMA AND k.TABLE_NAME = t.TABLE_NAME "
-    "AND k.CONSTRAINT_TYPE = 'PRIMARY KEY' WHERE t.TABLE_TYPE = 'BASE TABLE' "
+    "LEFT JOIN information_schema.TABLE_CONSTRAINTS k ON BINARY k.TABLE_SCHEMA = t.TABLE_SCHEMA AND BINARY k.TABLE_NAME = t.TABLE_NAME "
+    "AND k.CONSTRAINT_TYPE = 'PRIMARY KEY' WHERE t.TABLE_TYPE NOT IN ('VIEW', 'SEQUENCE') "
     "AND t.TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') "
     "AND (COALESCE(t.ENGINE, '') <> 'InnoDB' OR k.CONSTRAINT_NAME IS NULL) ORDER BY 1 LIMIT MOST; SELECT 'whole'"
 ).replace("MOST", str(_MOST))

@@ -11,6 +11,7 @@ from typing import Any
 from swarmbook.access.fleet import fan_out
 from swarmbook.access.hosts import Host
 from swarmbook.access.probe import line, number
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
@@ -18,6 +19,7 @@ from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.material import Kind, found
+from swarmbook.phases.galera.comparison import same_contents, same_schemas
 from swarmbook.phases.galera.forked import forked_in, forked_rows
 from swarmbook.phases.galera.tables import replicated, tables_of
 from swarmbook.phases.support.member_data import data_folder
@@ -60,7 +62,7 @@ def _members(book: Book) -> int:
 
 @look(hosts=_members)
 def state(book: Book) -> CheckTable:
-    """Ask every member: Synced, size, one uuid, Primary, ready; over TLS, and plaintext refused."""
+    """Check every member's Galera state and TLS settings, and compare the members' schemas and, with ``verify_deep``, their rows."""
     members = book.params.members()
 
     def one(host: Host) -> _Answer:
@@ -108,6 +110,13 @@ def state(book: Book) -> CheckTable:
             equal(name, "innodb_flush_log_at_trx_commit", 1, answer.flush),
             Check(name, "versions, to know", "-", f"{versions[name]}, Galera {_galera(status)}", True),
         ]
+    if all(row.ok for row in rows):
+        keep_positions(book.cluster, book.params.mariadb_cluster_name, {name: _position(seen[name]) for name in seen})
+    # A member outside the primary component cannot catch up with the others, and has already failed a check.
+    if len(members) > 1 and all(answer.status["wsrep_ready"] == "ON" for answer in seen.values()):
+        rows += same_schemas(book)
+        if book.params.verify_deep:
+            rows += same_contents(book)
     tables = book.fleet[members[0]].ask(tables_of(service_name(book.params, members[0])))
     rows.append(replicated(tables, book.params.mariadb_unreplicated))
     folder = data_folder(book.params)
@@ -116,9 +125,8 @@ def state(book: Book) -> CheckTable:
         topology([_card(name, answer) for name, answer in seen.items()], "The members"),
         "the members: the table below",
     )
-    if all(row.ok for row in rows):
-        keep_positions(book.cluster, book.params.mariadb_cluster_name, {name: _position(seen[name]) for name in seen})
-    return CheckTable(rows)
+    codes = dict.fromkeys(row.code for row in rows if not row.ok and row.code is not Code.CHECK_FAILED)
+    return CheckTable(rows, next="; then: ".join(f"swarmbook explain {code}" for code in codes))
 
 
 def _galera(status: Mapping[str, str]) -> str:
