@@ -34,6 +34,30 @@ groups:
           what: "{{ $labels.member }} is in no primary component: it answers no query."
           next: "swarmbook status PARAMS; then: swarmbook logs PARAMS {{ $labels.node }}"
 
+      # After a full outage, members start only when that cannot lose a commit. The metric's label `member` names the awaited member;
+      # Prometheus renames it to `exported_member` if the target has a label of the same name.
+      - alert: GaleraWaitingForMember
+        expr: >-
+          count by (awaited) (label_replace(label_replace(swarmbook_member_waiting_for == 1,
+          "awaited", "$1", "member", "(.+)"), "awaited", "$1", "exported_member", "(.+)"))
+        for: "@{for}"
+        labels: {severity: page}
+        annotations:
+          what: >-
+            The database is down after a full outage. Its members are waiting for
+            {{ if eq $labels.awaited "operator" }}an operator's decision{{ else }}{{ $labels.awaited }}{{ end }}.
+          next: >-
+            {{ if ne $labels.awaited "operator" }}start the node of {{ $labels.awaited }}; if it cannot return: {{ end }}swarmbook recover PARAMS
+
+      # Such a directory may hold the only copy of acknowledged commits.
+      - alert: GaleraDivergedData
+        expr: swarmbook_member_diverged_datadirs > 0
+        for: "@{for}"
+        labels: {severity: ticket}
+        annotations:
+          what: "The member on {{ $labels.node }} has set aside data with transactions that the cluster lacks."
+          next: "swarmbook explain diverged-data"
+
       # Members that cannot keep up make all others wait. More than a fifth of the time, over the last half minute, is felt by applications.
       - alert: GaleraFlowControl
         expr: rate(mysql_global_status_wsrep_flow_control_paused_ns[30s]) / 1e9 > 0.2
@@ -63,7 +87,7 @@ groups:
         labels: {severity: page}
         annotations:
           what: "{{ $value }} members take writes; one may."
-          next: "swarmbook status PARAMS names them; then: swarmbook switch-writer PARAMS NODE"
+          next: "swarmbook status PARAMS; then: swarmbook switch-writer PARAMS NODE"
 
   - name: standby
     rules:

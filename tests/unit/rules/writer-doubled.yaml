@@ -17,6 +17,6 @@ tests:
           - exp_labels: {severity: page}
             exp_annotations:
               what: "2 members take writes; one may."
-              next: "swarmbook status PARAMS names them; then: swarmbook switch-writer PARAMS NODE"
+              next: "swarmbook status PARAMS; then: swarmbook switch-writer PARAMS NODE"
       - eval_time: 3m
         alertname: WriterDoubled
