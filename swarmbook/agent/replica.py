@@ -2,6 +2,9 @@
 
 The row ``swarmbook.following``, which Galera replicates, says which cluster is followed. Each transaction that comes from there keeps
 its GTID in every member's binary log, so the member that runs the replica next goes on behind the last one that it has.
+
+A source that gives up commits or is restored continues under a new cluster UUID and reuses its GTIDs, which replication cannot detect.
+The row therefore records the source's UUID, and the replica connects only after the agent has found the same UUID there.
 """
 
 from __future__ import annotations
@@ -10,12 +13,26 @@ import os
 import re
 import subprocess
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-__all__ = ["QUERY", "RETRY_S", "Follower", "Following", "Replica", "highest", "read_following", "read_replica"]
+__all__ = [
+    "ADD_HISTORY",
+    "QUERY",
+    "RETRY_S",
+    "UUID",
+    "Follower",
+    "Following",
+    "Replica",
+    "highest",
+    "read_following",
+    "read_replica",
+]
 
 #: Asked with every look; a server without that table follows no one.
 QUERY = "SELECT 'following', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1;"
+#: The column for the source's cluster UUID, which tables from version 0.1.0 lack.
+ADD_HISTORY = "ALTER TABLE swarmbook.following ADD COLUMN IF NOT EXISTS history VARCHAR(36) NOT NULL DEFAULT '';"
+UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 #: Seconds from one look at the replica to the next.
 EVERY_S = 1.0
 #: Seconds for which a replica may be without its source before it tries the next address, or is started again.
@@ -55,6 +72,7 @@ class Replica:
         seconds: By how much it is behind, as far as it knows.
         received: GTIDs up to which it has received.
         error: What stopped it, or keeps it from connecting.
+        diverged: The source has started a new history, so replication must not continue.
     """
 
     receives: bool = False
@@ -63,10 +81,13 @@ class Replica:
     seconds: int | None = None
     received: str = ""
     error: str = ""
+    diverged: bool = False
 
     @property
     def state(self) -> str:
         """All of it in a word."""
+        if self.diverged:
+            return "diverged"
         if self.receives and self.applies:
             return "runs"
         return "connects" if self.applies and not self.error else "stopped" if not self.applies else "no source"
@@ -122,17 +143,23 @@ class Follower:
         ask: Has the server run statements; gives the rows of all of them.
         note: Writes a line to the log.
         status: Gives what ``SHOW SLAVE STATUS\\G`` says.
+        inquire: Starts a query for a source member's cluster UUID; see :func:`_inquire`.
     """
 
     def __init__(
-        self, ask: Callable[..., list[list[str]]], note: Callable[[str], None], status: Callable[[], str] | None = None
+        self,
+        ask: Callable[..., list[list[str]]],
+        note: Callable[[str], None],
+        status: Callable[[], str] | None = None,
+        inquire: Callable[[str, int, str], Callable[[], str | None]] | None = None,
     ) -> None:
-        self._ask, self._note, self._status = ask, note, status or _asked
-        self._looked = float("-inf")
-        self._well = float("-inf")
-        self._at = 0
+        self._ask, self._note, self._status, self._inquire = ask, note, status or _asked, inquire or _inquire
+        self._looked = self._tried = float("-inf")
+        self._attempts = 0
+        self._pending: tuple[tuple[str, int], Callable[[], str | None]] | None = None
+        self._error, self._diverged = "", False
         self.replica: Replica | None = None
-        self._running = False
+        self._running = self._connected = False
 
     def look(self, following: Following | None, serves: bool, holds: bool, now: float) -> None:
         """Look at the replica, and do what is due.
@@ -148,21 +175,61 @@ class Follower:
         if following is None or not holds or not following.hosts:
             self.stop()
             return
+        if self._pending is not None and (answer := self._pending[1]()) is not None:
+            place, self._pending = self._pending[0], None
+            if now - self._tried < RETRY_S and self._admits(following, place, answer):
+                self._start(following, place)
         if now - self._looked < EVERY_S:
             return
-        self._looked = now
-        replica = self.replica = read_replica(self._status())
-        if replica is not None and replica.receives and replica.applies:
-            self._well, self._running = now, True
-            if replica.host in following.hosts:
-                return
-        if not self._running or now - self._well >= RETRY_S or (replica is not None and not replica.applies):
-            self._start(following, replica, now)
+        # After a long pause, the server may have reconnected unobserved.
+        watched, self._looked = now - self._looked < RETRY_S, now
+        replica = read_replica(self._status())
+        self.replica = (
+            replace(replica or Replica(), error=self._error, diverged=self._diverged) if self._error else replica
+        )
+        if self._pending is not None:
+            return
+        if watched and replica is not None and replica.receives and replica.applies and replica.host in following.hosts:
+            self._tried, self._connected = now, True
+        elif now - self._tried >= RETRY_S or (self._connected and replica is not None):
+            # The server would reconnect without checking the source's history. It still applies what it has received.
+            self._ask("STOP SLAVE IO_THREAD;", timeout_s=20.0)
+            place = following.hosts[self._attempts % len(following.hosts)]
+            self._pending = place, self._inquire(*place, following.login)
+            self._running, self._connected, self._tried = True, False, now
+            self._attempts += 1
 
-    def _start(self, following: Following, replica: Replica | None, now: float) -> None:
-        if self._running:  # it was tried there
-            self._at += 1
-        host, port = following.hosts[self._at % len(following.hosts)]
+    def _admits(self, following: Following, place: tuple[str, int], answer: str) -> bool:
+        """Tell whether a source member serves the history that this cluster has followed so far; note the reason if not."""
+        found = UUID.search(answer)
+        if found is None or "wsrep_ready\tON" not in answer:
+            if self._diverged:
+                return False
+            why = "it is not in a primary component" if found else " ".join(answer.split())[:200] or "no answer"
+            error = f"{place[0]}:{place[1]}: {why}"
+        else:
+            known = self._history(found[0])
+            self._diverged = known not in ("", found[0])
+            if self._diverged:
+                error = f"{following.source} has started a new history ({found[0]}, was {known}): swarmbook explain standby-diverged"
+            else:
+                error = "" if known else "the source's cluster UUID cannot be recorded"
+        if error and error != self._error:
+            self._note(f"not followed: {error}")
+        self._error = error
+        return not error
+
+    def _history(self, current: str) -> str:
+        """Return the recorded UUID of the source, after recording the current UUID if there is none; empty on an error."""
+        read = "SELECT 'history', history FROM swarmbook.following WHERE id = 1;"
+        record = f"UPDATE swarmbook.following SET history = '{current}' WHERE id = 1 AND history = '';"  # noqa: S608 - matched by UUID
+        rows = self._ask(read)
+        if ["history", ""] in rows or any(row[0].startswith("ERROR 1054") for row in rows):
+            rows = self._ask(ADD_HISTORY, record, read, timeout_s=20.0)
+        return next((row[1] for row in rows if row[0] == "history"), "")
+
+    def _start(self, following: Following, place: tuple[str, int]) -> None:
+        host, port = place
         rows = self._ask(
             "SELECT 'pos', @@gtid_binlog_pos, @@gtid_slave_pos;",
             "SELECT 'kept', GROUP_CONCAT(CONCAT(domain_id, '-', server_id, '-', seq_no)) FROM "
@@ -177,8 +244,8 @@ class Follower:
         arrived = [each for each in known if each.partition("-")[0] in domains]
         # A number of 0 only names a domain of which nothing is here yet.
         begin = ",".join(each for each in highest(following.start, *arrived).split(",") if not each.endswith("-0"))
-        tls = next((folder for folder in _TLS if os.path.exists(f"{folder}/source_ca.pem")), _TLS[0])
-        error = replica.error if replica is not None else ""
+        tls = _tls()
+        error = self.replica.error if self.replica is not None else ""
         self._note(
             f"follows {following.source} at {host}:{port} behind {begin}" + (f" (before: {error})" if error else "")
         )
@@ -194,7 +261,6 @@ class Follower:
         failed = [each[0] for each in rows if each[0].startswith("ERROR")]
         if failed:
             self._note(f"not followed: {failed[0]}")
-        self._running, self._well = True, now
 
     def stop(self) -> None:
         """Stop the replica, where it runs; what it has received and not applied is asked for again where it runs next."""
@@ -202,7 +268,27 @@ class Follower:
             return
         self._ask("STOP SLAVE;", "RESET SLAVE ALL;", timeout_s=20.0)
         self._note("follows no more, here")
-        self._running, self.replica, self._looked = False, None, float("-inf")
+        self._running, self.replica, self._pending = False, None, None
+        self._error, self._diverged = "", False
+        self._looked = self._tried = float("-inf")
+
+
+def _tls() -> str:
+    return next((folder for folder in _TLS if os.path.exists(f"{folder}/source_ca.pem")), _TLS[0])
+
+
+def _inquire(host: str, port: int, login: str) -> Callable[[], str | None]:
+    """Query a source member in the background; return a function that gives the client's output, or None while it runs."""
+    tls = _tls()
+    command = [
+        "timeout", str(_SILENT_S), "mariadb", "--no-defaults", "--protocol=tcp", f"--host={host}", f"--port={port}", f"--user={login}",
+        f"--ssl-ca={tls}/source_ca.pem", f"--ssl-cert={tls}/source_cert.pem", f"--ssl-key={tls}/source_key.pem", "--ssl-verify-server-cert",
+        "--batch", "--execute=SHOW GLOBAL STATUS WHERE Variable_name IN ('wsrep_cluster_state_uuid', 'wsrep_ready')",
+    ]  # fmt: skip
+    client = subprocess.Popen(
+        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace"
+    )
+    return lambda: None if client.poll() is None else client.communicate()[0]
 
 
 def _asked() -> str:

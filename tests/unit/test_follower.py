@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.agent.replica import (
+    ADD_HISTORY,
     EVERY_S,
     RETRY_S,
     Follower,
@@ -31,6 +32,11 @@ SAID = """*************************** 1. row ***************************
          Seconds_Behind_Master: {behind}
                    Gtid_IO_Pos: 7-7-19,5-5-3
 """
+OLD, NEW = "11111111-1111-1111-1111-111111111111", "22222222-2222-2222-2222-222222222222"
+
+
+def status(uuid: str, ready: str = "ON") -> str:
+    return f"Variable_name\tValue\nwsrep_cluster_state_uuid\t{uuid}\nwsrep_ready\t{ready}\n"
 
 
 def said(io: str = "Yes", sql: str = "Yes", error: str = "", behind: str = "2") -> str:
@@ -44,12 +50,24 @@ class World:
         self.asked: list[str] = []
         self.says = ""
         self.pos = ["", ""]
-        self.follower = Follower(self.ask, lambda _: None, lambda: self.says)
+        self.history: str | None = ""
+        self.source = status(OLD)
+        self.follower = Follower(self.ask, lambda _: None, lambda: self.says, lambda *_: lambda: self.source)
+        self.now = 0.0
+
+    def run(self, seconds: float) -> None:
+        for _ in range(round(seconds / EVERY_S)):
+            self.follower.look(following(), serves=True, holds=True, now=self.now)
+            self.now += EVERY_S
 
     def ask(self, *statements: str, timeout_s: float = 5.0) -> list[list[str]]:
         self.asked += statements
         if statements[0].startswith("SELECT 'pos'"):
             return [["pos", *self.pos], ["kept", "NULL"], ["own", "9"]]
+        if statements[0] == ADD_HISTORY:
+            self.history = self.history or statements[1].split("'")[1]
+        if statements[-1].startswith("SELECT 'history'"):
+            return [["ERROR 1054 (42S22)"]] if self.history is None else [["history", self.history]]
         return []
 
     def hosts(self) -> list[str]:
@@ -90,28 +108,67 @@ def test_what_the_server_says_of_its_replica() -> None:
 def test_it_begins_behind_what_is_here_of_the_sources_domains() -> None:
     world = World()
     world.pos = ["7-7-12,9-9-40,100001-9-2", "7-7-11"]
-    world.follower.look(following(), serves=True, holds=True, now=0.0)
+    world.run(2)
     assert world.begins() == ["5-5-3,7-7-12"], "not its own domain, and no domain of a member's own"
     assert world.hosts() == ["10.0.0.1"]
     fresh = World()
-    fresh.follower.look(following(), serves=True, holds=True, now=0.0)
+    fresh.run(2)
     assert fresh.begins() == ["5-5-3"], "0 names a domain of which nothing is here"
 
 
 def test_it_tries_the_next_address_and_comes_round() -> None:
-    world, now = World(), 0.0
-    world.follower.look(following(), serves=True, holds=True, now=now)
+    world = World()
     world.says = said(io="Connecting", error="error connecting")
-    while now < 3 * RETRY_S:
-        now += EVERY_S
-        world.follower.look(following(), serves=True, holds=True, now=now)
+    world.run(3 * RETRY_S + 2)
     assert world.hosts() == ["10.0.0.1", "10.0.0.2", "10.0.0.1", "10.0.0.2"]
-    asked = len(world.hosts())
+    asked = len(world.asked)
     world.says = said()
-    for _ in range(100):
-        now += EVERY_S
-        world.follower.look(following(), serves=True, holds=True, now=now)
-    assert len(world.hosts()) == asked, "one that runs is left alone"
+    world.run(100)
+    assert len(world.asked) == asked, "one that runs is left alone"
+
+
+@pytest.mark.parametrize("recorded", [None, ""], ids=["a table from 0.1.0", "a row without a UUID"])
+def test_the_uuid_is_recorded_at_the_first_connection(recorded: str | None) -> None:
+    world = World()
+    world.history = recorded
+    world.run(2)
+    assert (world.history, world.hosts()) == (OLD, ["10.0.0.1"])
+
+
+def test_a_source_with_a_new_history_is_not_followed() -> None:
+    world = World()
+    world.run(2)
+    world.says = said()
+    world.run(2)
+    world.asked.clear()
+    world.says, world.source = said(io="Connecting"), "ERROR 2002 (HY000): Can't connect"
+    world.run(1)
+    assert world.asked == ["STOP SLAVE IO_THREAD;"], "the server must not reconnect by itself"
+    world.says = said(io="No")
+    world.run(1)
+    assert world.follower.replica is not None and "ERROR 2002" in world.follower.replica.error
+    for world.source in (status(NEW), "", status(OLD, ready="OFF")):
+        world.run(2 * RETRY_S)
+        assert world.follower.replica.state == "diverged"
+        assert "swarmbook explain standby-diverged" in world.follower.replica.error
+    assert (world.hosts(), world.history) == ([], OLD)
+
+
+def test_the_source_is_checked_again_after_a_long_pause() -> None:
+    world = World()
+    world.run(2)
+    world.says = said()
+    world.run(2)
+    world.source, world.now = status(NEW), world.now + 600
+    world.run(2)
+    assert world.follower.replica is not None and world.follower.replica.state == "diverged"
+
+
+def test_a_source_member_without_quorum_is_skipped() -> None:
+    world = World()
+    world.source = status(OLD, ready="OFF")
+    world.run(2)
+    assert (world.hosts(), world.history) == ([], "")
 
 
 def test_it_stops_where_it_has_not_to_run() -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook.access.cluster import Cluster
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.model.change import Action, Word
 from swarmbook.params import Params
@@ -20,6 +21,7 @@ from swarmbook.phases.standby.step import Wanted as Following
 from swarmbook.phases.standby.take_over import BEHIND_S, TakeOver
 from swarmbook.phases.standby.take_over import Wanted as Taking
 from swarmbook.phases.support.source import Source, gtid_number, login_at
+from swarmbook.testing.errors import raises
 
 THERE = Params(
     cluster="far", nodes=["f1"], swarm_managers=1, with_endpoint=True, mariadb_binlog_days=1, mariadb_port=3306
@@ -128,6 +130,20 @@ def test_a_takeover_by_switch() -> None:
         late = replace(late, here=replace(late.here, says={"n1": says(replica=replica)}))
         with pytest.raises(WorldError, match="not close enough"):
             TakeOver().plan(takes("switch"), late)
+
+
+def test_a_source_with_a_new_history_is_refused() -> None:
+    def seen(recorded: str, current: str) -> Pair:
+        found = pair(row=replace(ROW, history=recorded))
+        assert found.there is not None
+        return replace(found, there=replace(found.there, members={"f1": Member("", history=current)}))
+
+    with raises(Code.STANDBY_DIVERGED, "swarmbook backup far.yaml", "swarmbook explain standby-diverged"):
+        Follow().plan(wanted(), seen("old", "new"))
+    with raises(Code.STANDBY_DIVERGED):
+        TakeOver().plan(takes("switch"), seen("old", "new"))
+    assert TakeOver().plan(takes("switch"), seen("old", "old"))
+    assert TakeOver().plan(takes("switch"), seen("", "new")), "a standby from 0.1.0 has recorded no UUID"
 
 
 def test_a_takeover_by_loss() -> None:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from swarmbook.access.commands import Script, sh
 from swarmbook.access.probe import Facts, Probe, line
-from swarmbook.agent.replica import highest
+from swarmbook.agent.replica import UUID, highest
 from swarmbook.params import Params
 from swarmbook.phases.support.member_data import ORIGIN, data_folder
 from swarmbook.phases.support.members import of_service, service_name
@@ -30,6 +30,7 @@ class Row:
         login: Who reads there.
         start: GTIDs behind which a member begins that has nothing of the source's yet.
         wanted: Off after a takeover.
+        history: The source's cluster UUID when replication began; empty if it was not recorded.
     """
 
     source: str
@@ -37,6 +38,7 @@ class Row:
     login: str = ""
     start: str = ""
     wanted: bool = True
+    history: str = ""
 
     @property
     def follows(self) -> bool:
@@ -53,19 +55,26 @@ class Member:
         applied: Those up to which a replica has applied.
         row: The row; None where there is none.
         origin: GTIDs of the last transactions in what was restored on its node; empty where nothing was.
+        history: Its cluster's UUID.
     """
 
     written: str
     applied: str = ""
     row: Row | None = None
     origin: str = ""
+    history: str = ""
 
 
 _QUERY = (
     "SET SESSION wsrep_sync_wait = 1; SELECT 'written', @@gtid_binlog_pos; SELECT 'applied', @@gtid_slave_pos; "
-    "SELECT 'kept', IFNULL(GROUP_CONCAT(CONCAT_WS('-', domain_id, server_id, seq_no)), '') FROM mysql.gtid_slave_pos; SELECT 'whole', ''"
+    "SELECT 'kept', IFNULL(GROUP_CONCAT(CONCAT_WS('-', domain_id, server_id, seq_no)), '') FROM mysql.gtid_slave_pos; "
+    "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_state_uuid'; SELECT 'whole', ''"
 )
-_ROW = "SELECT 'row', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1"
+#: The second statement fails on a table from version 0.1.0.
+_ROW = (
+    "SELECT 'row', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1; "
+    "SELECT 'history', history FROM swarmbook.following WHERE id = 1"
+)
 _SCRIPT = """c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || exit 0
 docker exec "$c" mariadb --batch --skip-column-names -e @{query} 2>/dev/null | as said
@@ -102,17 +111,24 @@ def read_member(facts: Facts) -> Member | None:
     kept = highest(said["applied"], said["kept"])
     origin = "".join(facts.get("origin", ())).strip()
     rows = [each.split("\t") for each in facts.get("row", ()) if each]
-    return Member(_gtids(said["written"]), kept, _row(rows[0]) if rows else None, _gtids(origin))
+    row = _row(rows[0], rows[1][-1] if rows[1:] else "") if rows else None
+    return Member(_gtids(said["written"]), kept, row, _gtids(origin), _uuid(said.get("wsrep_cluster_state_uuid", "")))
 
 
-def _row(cells: list[str]) -> Row:
+def _uuid(text: str) -> str:
+    if text and not UUID.fullmatch(text):
+        raise ValueError(f"not a UUID: {line(text)[:80]!r}")
+    return text
+
+
+def _row(cells: list[str], history: str) -> Row:
     _, source, hosts, login, start, wanted = cells
     for cell in (source, login):
         if not _NAME.fullmatch(cell):
             raise ValueError(f"no name: {line(cell)[:80]!r}")
     if not _PLACES.fullmatch(hosts):  # written back into a statement by a takeover
         raise ValueError(f"no addresses: {line(hosts)[:80]!r}")
-    return Row(source, hosts, login, _gtids(start), wanted == "1")
+    return Row(source, hosts, login, _gtids(start), wanted == "1", _uuid(history))
 
 
 def _gtids(text: str) -> str:

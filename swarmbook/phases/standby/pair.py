@@ -8,9 +8,10 @@ from dataclasses import dataclass, field
 from typing import TypeVar
 
 from swarmbook.access.hosts import Host
-from swarmbook.agent.replica import highest
+from swarmbook.agent.replica import ADD_HISTORY, highest
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
+from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WorldError
+from swarmbook.base.words import typed
 from swarmbook.book.book import Book
 from swarmbook.model.gtids import number_in
 from swarmbook.params import Params
@@ -28,7 +29,7 @@ _TABLE = (
     "source VARCHAR(200) NOT NULL, hosts VARCHAR(1000) NOT NULL, login VARCHAR(80) NOT NULL, start VARCHAR(1000) NOT NULL, "
     "wanted TINYINT NOT NULL, since DATETIME(3) NOT NULL) ENGINE=InnoDB; "
 )
-_PUT = "REPLACE INTO swarmbook.following VALUES (1, '{source}', '{hosts}', '{login}', '{start}', {wanted}, UTC_TIMESTAMP(3))"
+_PUT = "REPLACE INTO swarmbook.following VALUES (1, '{source}', '{hosts}', '{login}', '{start}', {wanted}, UTC_TIMESTAMP(3), '{history}')"
 
 T = TypeVar("T")
 
@@ -51,6 +52,11 @@ class Side:
     def row(self) -> Row | None:
         """Which cluster it follows."""
         return next((member.row for member in self.members.values() if member.row is not None), None)
+
+    @property
+    def history(self) -> str:
+        """Its cluster UUID."""
+        return next((member.history for member in self.members.values()), "")
 
     @property
     def written(self) -> str:
@@ -105,6 +111,25 @@ class Pair:
     def arrived(self) -> int:
         """The number of the source's last transaction that is here."""
         return number_in(self.here.has, self.source.domain)
+
+    def require_same_history(self) -> None:
+        """Refuse a source that has started a new history since the standby began to follow it.
+
+        Raises:
+            WorldError: The source's cluster UUID has changed.
+        """
+        row, there = self.row, self.there
+        if row is None or not row.wanted or there is None or row.history in ("", there.history):
+            return
+        raise WorldError(
+            f"{self.source.owner} was restored or gave up commits, so this standby may have transactions that its source lacks",
+            where=", ".join(self.here.members),
+            wanted=f"cluster UUID {row.history}",
+            seen=f"cluster UUID {there.history}",
+            next=f"save any data that you need from the standby; then: swarmbook backup {typed(self.source.file)}; "
+            f"then: swarmbook restore PARAMS --of {self.source.params.cluster}; then: swarmbook standby PARAMS",
+            code=Code.STANDBY_DIVERGED,
+        )
 
 
 def _tolerant(book: Book, ask: Callable[[Host], T]) -> dict[str, T | SwarmbookError]:
@@ -201,5 +226,12 @@ def put_row(book: Book, side: Side, row: Row) -> None:
         row: What to write; names, addresses and GTIDs, none of which holds a quote.
     """
     node = next((name for name in side.members if name in side.says), "")
-    put = _PUT.format(source=row.source, hosts=row.hosts, login=row.login, start=row.start, wanted=int(row.wanted))
-    book.fleet[node].run(statement(side.says[node].container, f"{_TABLE}{put}"))
+    put = _PUT.format(
+        source=row.source,
+        hosts=row.hosts,
+        login=row.login,
+        start=row.start,
+        wanted=int(row.wanted),
+        history=row.history,
+    )
+    book.fleet[node].run(statement(side.says[node].container, f"{_TABLE}{ADD_HISTORY} {put}"))

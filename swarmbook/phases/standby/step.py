@@ -115,6 +115,7 @@ class Follow(Step[Pair, Wanted]):
                 next=f"swarmbook status {typed(seen.source.file)}",
                 code=Code.STANDBY_CANNOT_READ,
             )
+        seen.require_same_history()
         changes = []
         if seen.login != wanted.login:
             things = (seen.source.owner, wanted.row.login, wanted.login.words)
@@ -132,7 +133,9 @@ class Follow(Step[Pair, Wanted]):
             for change in todo.take(Action.SOURCE_LOGIN):
                 _let_in(book, seen, seen.there, change.things[1], wanted.login.subject)
             for change in todo.take(Action.FOLLOW):
-                row = Row(change.things[0], change.things[1], wanted.row.login, start_of(seen))
+                row = Row(
+                    change.things[0], change.things[1], wanted.row.login, start_of(seen), history=seen.there.history
+                )
                 put_row(book, seen.here, row)
         self._wait(book, wanted)
 

@@ -70,6 +70,7 @@ class TakeOver(Step[Pair, Wanted]):
             )
         changes = []
         if wanted.how == "switch":
+            seen.require_same_history()
             _require_close(wanted, seen)
             assert seen.there is not None
             if not _waits_for(seen.there, wanted.owner):
@@ -183,7 +184,11 @@ def _switch(book: Book, seen: Pair, wanted: Wanted, fences: bool) -> None:
             if fences:
                 # What this cluster has written until now is its own affair: the other one, as its standby, begins behind that.
                 own = gtid_number(book.params)
-                put_row(other, seen.there, Row(wanted.owner, start=f"{own}-{own}-{seen.here.own}"))
+                put_row(
+                    other,
+                    seen.there,
+                    Row(wanted.owner, start=f"{own}-{own}-{seen.here.own}", history=seen.here.history),
+                )
             last = _fenced(other, seen)
             _arrived(book, seen.source.domain, last, wanted)
         except (SwarmbookError, KeyboardInterrupt):
