@@ -8,21 +8,29 @@ from typing import Any
 
 __all__ = ["as_entries", "normal", "refusals"]
 
-#: Settings that are not theirs to give, by regular expressions for their whole names; and why.
-_NOT_YOURS = (
-    (r"wsrep_(?!slave_threads$|retry_autocommit$|sync_wait$|trx_fragment_(size|unit)$|log_conflicts$).*", "it makes the member part of its cluster"),
-    (r"binlog_format|innodb_autoinc_lock_mode|default_storage_engine|innodb_flush_log_at_trx_commit|innodb_doublewrite|sync_frm",
-     "Galera needs it as it is, or members that crash lose what was committed"),
-    (r"datadir|tmpdir|socket|port|bind_address|pid_file|user|basedir|plugin_dir|lc_messages_dir|innodb_(data_home_dir|log_group_home_dir|undo_directory|temp_data_file_path|data_file_path)|log_bin.*|relay_log.*|general_log_file|slow_query_log_file|log_error|secure_file_priv|init_file|character_sets_dir|chroot|server_id",
-     "it is the container's"),
-    (r"ssl.*|tls_version|require_secure_transport|plugin_load.*|plugin_maturity|skip_grant_tables|skip_networking|skip_name_resolve|local_infile|old_passwords|secure_auth|strict_password_validation|extra_(port|max_connections)",
-     "it keeps out who may not come in"),
-    (r"read_only|super_read_only|innodb_force_recovery|innodb_read_only|skip_slave_start|bootstrap|initialize|transaction_read_only|autocommit",
-     "members would not serve"),
-    (r"innodb_buffer_pool_size", "it is the parameter mariadb_buffer_pool"),
-    (r"log_slave_updates|sync_binlog|max_binlog_(size|total_size)|binlog_(do_db|ignore_db|checksum|space_limit|expire_logs_seconds)|expire_logs_days|slave_connections_needed_for_purge|encrypt_binlog|gtid_.*",
-     "the binary log is the parameter mariadb_binlog_days, and the archive reads it"),
-    (r"include|includedir", "settings are read from no other file"),
+#: The settings that swarmbook manages, as regular expressions for their whole names, each with the reason.
+_MANAGED = (
+    (r"wsrep_(on|provider(_.*)?|cluster_(name|address)|node_.*|sst_(method|auth|donor|receive_address)|new_cluster|recover|start_position"
+     r"|data_home_dir|allowlist|notify_cmd)",
+     "swarmbook sets it to connect the member to its cluster"),
+    (r"wsrep_(ignore_apply_errors|osu_method|forced_binlog_format|slave_fk_checks|slave_run_triggers|restart_slave)|binlog_format"
+     r"|innodb_autoinc_lock_mode|default_storage_engine",
+     "another value can leave the members with different data"),
+    (r"innodb_flush_log_at_trx_commit|innodb_doublewrite|sync_frm", "another value can lose commits in a crash"),
+    (r"datadir|tmpdir|socket|port|bind_address|pid_file|user|basedir|plugin_dir|lc_messages_dir|character_sets_dir|chroot|log_error|init_file"
+     r"|innodb_(data_home_dir|log_group_home_dir|undo_directory|temp_data_file_path|data_file_path)|relay_log(_index|_info_file)?",
+     "the container determines the server's files, addresses and user"),
+    (r"ssl(_ca|_capath|_cert|_key)?|tls_version|require_secure_transport|plugin_load|skip_(grant_tables|networking|name_resolve)|local_infile",
+     "swarmbook sets it to control access to the database"),
+    (r"read_only|super_read_only|innodb_force_recovery|innodb_read_only|skip_slave_start|bootstrap|initialize|transaction_read_only|autocommit"
+     r"|wsrep_(desync|reject_queries|dirty_reads)",
+     "swarmbook controls when a member serves clients and accepts writes"),
+    (r"innodb_buffer_pool_size", "use the parameter mariadb_buffer_pool"),
+    (r"log_bin(_index|_compress)?|log_slave_updates|sync_binlog|max_binlog_(size|total_size)|expire_logs_days|encrypt_binlog|server_id"
+     r"|binlog_(do_db|ignore_db|checksum|space_limit|expire_logs_seconds)|slave_connections_needed_for_purge"
+     r"|gtid_(domain_id|strict_mode|ignore_duplicates|pos_auto_engines)|wsrep_gtid_(mode|domain_id)",
+     "the archive and standbys depend on it; use the parameter mariadb_binlog_days"),
+    (r"include|includedir", "an option file cannot include other files"),
 )  # fmt: skip
 
 
@@ -51,7 +59,7 @@ def refusals(names: Iterable[str]) -> list[str]:
         plain = normal(name)
         bare = plain.removeprefix("skip_")
         why = next(
-            (why for pattern, why in _NOT_YOURS if re.fullmatch(pattern, plain) or re.fullmatch(pattern, bare)), ""
+            (why for pattern, why in _MANAGED if re.fullmatch(pattern, plain) or re.fullmatch(pattern, bare)), ""
         )
         if plain in seen:
             why = "it is given twice"

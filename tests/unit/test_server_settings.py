@@ -65,9 +65,9 @@ def test_a_file_gives_what_a_server_would_read_of_it(tmp_path: Path) -> None:
     "name",
     [
         "wsrep_on", "wsrep-cluster-address", "loose_wsrep_provider_options", "binlog-format", "innodb_autoinc_lock_mode", "datadir", "port",
-        "bind-address", "ssl_ca", "require_secure_transport", "plugin_load_add", "skip-grant-tables", "read_only", "innodb_force_recovery", "sync_binlog", "gtid-strict-mode", "binlog_ignore_db", "encrypt_binlog",
+        "bind-address", "ssl_ca", "require_secure_transport", "plugin_load", "skip-grant-tables", "read_only", "innodb_force_recovery", "sync_binlog", "gtid-strict-mode", "binlog_ignore_db", "encrypt_binlog",
         "innodb_buffer_pool_size", "local-infile", "enable-local-infile", "init_file", "log_bin", "server-id", "skip-networking",
-        "innodb_flush_log_at_trx_commit",
+        "innodb_flush_log_at_trx_commit", "wsrep_ignore_apply_errors", "wsrep_OSU_method", "skip-log-bin", "wsrep_provider_gcache_size",
     ],
 )  # fmt: skip
 def test_what_would_break_the_cluster_is_refused(name: str, tmp_path: Path) -> None:
@@ -83,8 +83,13 @@ def test_what_would_break_the_cluster_is_refused(name: str, tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize(
-    "name", ["wsrep_slave_threads", "wsrep_sync_wait", "max_connections", "innodb_io_capacity", "sql_mode"]
-)
+    "name",
+    [
+        "wsrep_slave_threads", "wsrep_sync_wait", "max_connections", "innodb_io_capacity", "sql_mode", "log_bin_trust_function_creators",
+        "wsrep_max_ws_size", "wsrep_auto_increment_control", "ssl_cipher", "plugin_load_add", "relay_log_space_limit", "slow_query_log_file",
+        "secure_file_priv", "gtid_cleanup_batch_size",
+    ],
+)  # fmt: skip
 def test_what_a_member_may_be_set_to(name: str) -> None:
     assert refusals([name]) == []
 
