@@ -44,6 +44,9 @@ from swarmbook.model.formats import Format
 
 __all__ = ["FORMAT", "Cluster", "home"]
 
+#: Files that applications or running services depend on, and the file that lists those which have existed.
+_IRREPLACEABLE, _GENERATED = ("pki/*/authority.json", "secrets/*-password", "secrets/consul-gossip-key"), "generated"
+
 #: Format of a cluster's folder. A newer one is refused.
 FORMAT = 1
 _FORMAT = Format(
@@ -306,6 +309,32 @@ class Cluster:
                 )
             private = (aside / path).stat().st_mode & 0o077 == 0
             (write_private if private else write_atomic)(target, content)
+
+    def note_generated(self) -> None:
+        """Record which CAs and secrets exist that cannot be regenerated without an outage; see :meth:`refuse_lost`."""
+        found = sorted(str(file.relative_to(self.folder)) for each in _IRREPLACEABLE for file in self.folder.glob(each))
+        # The backups' password has its own check, and nothing outside the swarm uses the exporter's.
+        kept = [name for name in found if not name.endswith(("/backup-password", "-watch-password"))]
+        if self.exists():
+            write_private(self.folder / _GENERATED, "".join(f"{name}\n" for name in kept))
+
+    def refuse_lost(self) -> None:
+        """Refuse to continue if a recorded CA or secret is missing, because a run would silently replace it.
+
+        Raises:
+            WorldError: A file is missing.
+        """
+        record = self.folder / _GENERATED
+        names = record.read_text(encoding="utf-8").split() if record.exists() else []
+        if lost := [name for name in names if not (self.folder / name).exists()]:
+            raise WorldError(
+                "a CA or secret that the cluster uses is missing; nothing was changed",
+                where=str(self.folder),
+                wanted=", ".join(lost),
+                seen="no such file",
+                next=f"restore it from a copy of this directory; to generate a new one instead, delete its line from {record}",
+                code=Code.SECRET_LOST,
+            )
 
     def register_secrets(self) -> None:
         """Make every secret and private key in the folder known to the mask, also those that come later."""

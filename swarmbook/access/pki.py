@@ -26,6 +26,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID, ObjectIdentifier
 
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic, write_private
 
 __all__ = [
@@ -104,6 +106,14 @@ class Authority:
         self.folder = folder
         self._common_name = common_name
         if not self._whole():
+            if any(not file.name.startswith("ca-") for file in folder.glob("*.key")):
+                raise WorldError(
+                    "the CA is incomplete, although it has issued certificates; it was not replaced",
+                    where=f"pki/{folder.name} in the cluster's directory",
+                    wanted=f"{_STATE}, and the CA's certificate with the matching key",
+                    next="restore that directory from a copy; to create a new CA instead, delete the directory",
+                    code=Code.SECRET_LOST,
+                )
             if before is not None and (before / "ca.key").exists():
                 write_private(folder / "ca-0.key", (before / "ca.key").read_bytes())
                 write_atomic(folder / "ca-0.pem", (before / "ca.pem").read_bytes())

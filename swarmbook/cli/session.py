@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 import os
+import re
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -187,6 +188,8 @@ class Session:
                 on_failure=_asks_why(self.params, folder, console),
                 go_on=all(PHASES[number].verifies for number in self.numbers),
             )
+            if result.exit_code == 0:
+                cluster.note_generated()
             if address := self.params.runs_store:
                 from swarmbook.record.store import copied
 
@@ -238,6 +241,13 @@ def _asks_why(params: Params, folder: Path, console: Console) -> OnFailure:
     return ask
 
 
+def _referring_to(cluster: Cluster) -> list[str]:
+    """List the project's parameter files that read a secret from the cluster's directory, as a standby may."""
+    reference = re.compile(rf"^[^#\n]*file:\S*clusters/{re.escape(cluster.name)}/", re.MULTILINE)
+    files = sorted(file for file in (cluster.root / "params").glob("*.y*ml") if file.is_file())
+    return [f"params/{file.name}" for file in files if reference.search(file.read_text("utf-8", "replace"))]
+
+
 def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
     """Check what can be checked before anything runs, beyond the parameters themselves."""
     allow_open_files()
@@ -247,6 +257,14 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
 
         # Once the cluster is founded, no one reads them any more.
         initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())
+    if PHASES[numbers[-1]].kind is not Kind.TAKE_AWAY:
+        cluster.refuse_lost()
+    if "91" in numbers and (files := _referring_to(cluster)):
+        say(
+            f"warning: files in {cluster.folder} will be deleted, but are used by {', '.join(files)}. "
+            "Copy them elsewhere and update those parameters first.",
+            err=True,
+        )
     shrinks = any(PHASES[number].shrinks for number in numbers)
     if cluster.exists() and PHASES[numbers[-1]].kind is not Kind.TAKE_AWAY and not shrinks:
         cluster.refuse_removal([*params.nodes, *params.without])

@@ -23,7 +23,8 @@ from swarmbook.access.ssh_keys import (
     take_key,
     usable,
 )
-from swarmbook.base.errors import ForeignData, PlanMismatch, UsageError
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import ForeignData, HostUnreachable, PlanMismatch, UsageError
 from swarmbook.base.words import many
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
@@ -87,6 +88,13 @@ class Key(Step[KeyFile, str]):
                     seen=fingerprint(public_part(file)),
                     next="leave ssh_key_file empty: the nodes know the key that is there",
                 )
+        elif not there and any(node.identity.own for node in book.cluster.nodes):
+            raise HostUnreachable(
+                "the cluster's SSH key is gone, and its nodes would not accept a new key",
+                where=str(file),
+                next="restore it, or remove the cluster: swarmbook cancel PARAMS",
+                code=Code.KEY_GONE,
+            )
         keys = key_checks(book) if book.params.provider == "generic" else []
         return KeyFile(there, there and file.stat().st_mode & 0o077 == 0, source is not None or not keys, tuple(keys))
 
