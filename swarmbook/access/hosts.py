@@ -198,7 +198,7 @@ class Host:
                 where=where,
                 wanted=f"an SSH server within {connect_s:g} s",
                 seen=unanswered(error),
-                next="swarmbook run PARAMS --only 01 (it starts stopped machines), or: swarmbook status PARAMS",
+                next="swarmbook run PARAMS --only 01, which starts stopped machines; or: swarmbook status PARAMS",
             ) from None
         return connection
 

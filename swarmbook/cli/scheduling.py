@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 import sys
 from pathlib import Path
 
@@ -16,6 +18,14 @@ from swarmbook.params import load_params
 from swarmbook.show.schedule import COMMANDS, EVERY, Watch, cron_line, units
 
 __all__ = ["schedule"]
+
+#: Prefixes of the environment variables that hold restic's credentials, by the type of repository.
+_CREDENTIALS = {
+    "rest": ("RESTIC_REST_",), "s3": ("AWS_",), "b2": ("B2_",), "azure": ("AZURE_",), "gs": ("GOOGLE_",), "swift": ("OS_", "ST_"),
+    "rclone": ("RCLONE_",),
+}  # fmt: skip
+#: cron's default PATH.
+_PATH = ("/usr/bin", "/bin")
 
 
 @click.command(epilog=example("swarmbook schedule params/lab.yaml --every 15m --out ~/.config/systemd/user"))
@@ -33,7 +43,13 @@ __all__ = ["schedule"]
     metavar="FOLDER",
     help="Write the units to this directory, such as ~/.config/systemd/user, instead of printing them.",
 )
-def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | None) -> None:
+@click.option(
+    "--env-file",
+    type=click.Path(path_type=Path, exists=True, dir_okay=False),
+    metavar="FILE",
+    help="Set the job's environment variables, such as the backup repository's credentials, from this file of NAME=VALUE lines.",
+)
+def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | None, env_file: Path | None) -> None:
     """Generate a systemd timer or a crontab line.
 
     The command does not enable the timer or edit your crontab. You can schedule three jobs.
@@ -58,6 +74,16 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
             seen=", ".join(f"{name}: {getattr(params, name)}" for name in lost),
             next="save the value in a file with mode 0600 and use file:PATH; for ssh_agent, use the socket path",
         )
+    uses_restic = what != "verify"
+    prefixes = _CREDENTIALS.get(params.backup_repository.partition(":")[0], ())
+    if uses_restic and not env_file and (names := sorted(name for name in os.environ if name.startswith(prefixes))):
+        raise UsageError(
+            "scheduled jobs cannot use the backup repository's credentials from your environment",
+            where=", ".join(names),
+            wanted="a file with one NAME='VALUE' line for each variable",
+            next=f"save the variables in a file with mode 0600; then: swarmbook schedule PARAMS --what {what} --env-file FILE",
+        )
+    restic = os.path.dirname(os.path.abspath(shutil.which("restic") or "/usr/bin/restic"))
     watch = Watch(
         params.cluster,
         Path(path).absolute(),
@@ -65,6 +91,8 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
         Path(sys.argv[0]).absolute(),
         every or COMMANDS[what][1],
         what,
+        env_file.absolute() if env_file else None,
+        ":".join([restic, *_PATH]) if uses_restic and restic not in _PATH else "",
     )
     if cron:
         say(cron_line(watch))

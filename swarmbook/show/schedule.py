@@ -36,6 +36,8 @@ class Watch:
         program: The swarmbook command, absolute.
         every: One of :data:`EVERY`.
         what: One of :data:`COMMANDS`.
+        env_file: A file of ``NAME=VALUE`` lines for the job's environment, absolute.
+        path: The job's PATH; empty for the scheduler's default.
     """
 
     cluster: str
@@ -44,6 +46,8 @@ class Watch:
     program: Path
     every: str
     what: str = "verify"
+    env_file: Path | None = None
+    path: str = ""
 
     @property
     def command(self) -> list[str]:
@@ -68,6 +72,9 @@ def units(watch: Watch) -> dict[str, str]:
     """
     name = f"swarmbook-{watch.what}-{watch.cluster}"
     command = " ".join(_unit_word(word).replace("$", "$$") for word in watch.command)
+    more = f"Environment={_unit_word(f'PATH={watch.path}')}\n" if watch.path else ""
+    if watch.env_file:
+        more += f"EnvironmentFile={str(watch.env_file).replace('%', '%%')}\n"
     service = f"""[Unit]
 Description=swarmbook {watch.what} of the cluster {watch.cluster}
 Documentation=man:systemd.timer(5)
@@ -78,7 +85,7 @@ After=network-online.target
 Type=oneshot
 WorkingDirectory={str(watch.home).replace("%", "%%")}
 Environment={_unit_word(f"SWARMBOOK_HOME={watch.home}")}
-ExecStart={command}
+{more}ExecStart={command}
 """
     minutes = EVERY[watch.every]
     pause = f"{minutes * 60 - _TAKES_S}s" if watch.what == "archive" else f"{minutes}min"
@@ -110,5 +117,7 @@ def cron_line(watch: Watch) -> str:
     else:
         when = f"{minute} {hour}-23/{minutes // 60} * * *" if minutes < 1440 else f"{minute} {hour} * * *"
     home, command = shlex.quote(str(watch.home)), shlex.join(watch.command)
+    load = f"set -a && . {shlex.quote(str(watch.env_file))} && " if watch.env_file else ""
+    path = f"PATH={shlex.quote(watch.path)} " if watch.path else ""
     # An unquoted % ends the command and begins its input, also between quotes (crontab(5)).
-    return f"{when} cd {home} && SWARMBOOK_HOME={home} {command}".replace("%", "\\%")
+    return f"{when} cd {home} && {load}{path}SWARMBOOK_HOME={home} {command}".replace("%", "\\%")

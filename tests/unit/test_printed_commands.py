@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import os
 import re
 import shlex
@@ -64,6 +65,41 @@ def test_commands_are_found_in_every_source() -> None:
 @pytest.mark.parametrize(("source", "line"), PRINTED)
 def test_a_printed_command_parses(source: str, line: str) -> None:
     parse(shlex.split(line))
+
+
+def next_commands() -> Iterator[tuple[str, str]]:
+    """Yield the commands in the ``next`` line of every error and alert, except those that contain a computed value."""
+    package = PAGE.parents[1] / "swarmbook"
+    rules = (package / "phases" / "watch" / "rules.yaml").read_text(encoding="utf-8")
+    lines = [("rules.yaml", re.sub("{{.*?}}", "sw1", line)) for line in re.findall(r'next: "(.*)"', rules)]
+    for file in package.rglob("*.py"):
+        for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+            if isinstance(node, ast.keyword) and node.arg == "next":
+                parts = node.value.values if isinstance(node.value, ast.JoinedStr) else [node.value]
+                lines.append(
+                    (
+                        file.name,
+                        "".join(
+                            str(getattr(part, "value", "")) if isinstance(part, ast.Constant) else "\0"
+                            for part in parts
+                        ),
+                    )
+                )
+    for source, line in lines:
+        for command in re.findall(r"(?:^|[:;,] |and )swarmbook (.*?)(?:[;,]|\. | and |$)", line):
+            if "\0" not in command:
+                yield source, command
+
+
+def test_the_next_command_of_every_error_and_alert_parses() -> None:
+    found, wrong = sorted(set(next_commands())), []
+    for source, line in found:
+        name, *rest = (VALUES.get(word, word) for word in shlex.split(line))
+        try:
+            parse([name, *(rest or ["--"])])
+        except click.UsageError as error:
+            wrong.append(f"{source}: swarmbook {line}: {error.format_message()}")
+    assert len(found) > 50 and not wrong, "\n".join(wrong)
 
 
 @pytest.mark.parametrize("line", ["run PARAMS --form 03", "run PARAMS --only 77", "roll PARAMS", "status PARAMS sw1"])

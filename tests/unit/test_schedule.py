@@ -111,6 +111,35 @@ def test_what_a_timer_does_not_have_is_refused(home: Path, cluster: Cluster) -> 
     assert done.exit_code == 2 and "mariadb_password" in done.output and "file:PATH" in done.output
 
 
+def test_a_repositorys_credentials_need_a_file(home: Path, cluster: Cluster) -> None:
+    command = ["schedule", str(params(home, "backup_repository: 'rest:https://localhost:1/galera/'\n"))]
+    runner = CliRunner(env={"RESTIC_REST_PASSWORD": "made-up-for-this"})
+    done = runner.invoke(main, [*command, "--what", "backup"])
+    assert done.exit_code == 2 and "RESTIC_REST_PASSWORD" in done.output and "--env-file FILE" in done.output
+    assert "made-up-for-this" not in done.output
+    assert runner.invoke(main, command).exit_code == 0, "verify does not use the repository"
+    (home / "restic.env").touch()
+    done = runner.invoke(main, [*command, "--what", "archive", "--env-file", str(home / "restic.env")])
+    assert f"\nEnvironmentFile={home}/restic.env\n" in done.output
+
+
+def test_a_cron_job_gets_the_credentials_and_finds_restic(
+    home: Path, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    programs = home / "my programs"
+    programs.mkdir()
+    for name, script in (("restic", 'echo "$RESTIC_REST_PASSWORD"'), ("swarmbook", "restic")):
+        (programs / name).write_text(f"#!/bin/sh\n{script}\n")
+        (programs / name).chmod(0o755)
+    (home / "restic.env").write_text("RESTIC_REST_PASSWORD='made up'\n")
+    monkeypatch.setenv("PATH", str(programs))
+    monkeypatch.setattr("sys.argv", [str(programs / "swarmbook")])
+    options = ["--what", "backup", "--cron", "--env-file", str(home / "restic.env")]
+    job = CliRunner().invoke(main, ["schedule", str(params(home)), *options]).output.split(" ", 5)[5]
+    done = subprocess.run(["/bin/sh", "-c", job], env={"PATH": "/usr/bin:/bin"}, capture_output=True, text=True)
+    assert done.stdout == "made up\n"
+
+
 def test_an_agent_of_the_environment_too(home: Path, cluster: Cluster) -> None:
     file = params(
         home,

@@ -157,7 +157,7 @@ class LabProvider(Provider):
                     where="this computer",
                     wanted=f"containers of the cluster {self._book.cluster.name}",
                     seen=", ".join(sorted(there)) or "none",
-                    next="swarmbook plan PARAMS says what a run would do now",
+                    next="to see what a run would do now: swarmbook plan PARAMS",
                 )
         write_atomic(self._engine_file, self._machines.engine.about().id + "\n")
         key = self._book.cluster.key_file.with_suffix(".pub").read_text()

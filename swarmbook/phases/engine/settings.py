@@ -71,7 +71,7 @@ def refuse_driver(host: str, driver: str, under: Sequence[str]) -> None:
             where=f"{host}: {MOUNT_POINT}",
             wanted=wanted,
             seen=seen,
-            next="swarmbook run PARAMS --only 02 lays out the disk; or choose the storage_driver that fits storage_layout",
+            next="lay out the disk: swarmbook run PARAMS --only 02; or choose the storage_driver that fits storage_layout",
         )
 
 

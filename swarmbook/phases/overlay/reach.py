@@ -46,7 +46,7 @@ def reach(book: Book) -> CheckTable:
         raise OutOfOrder(
             f"run the steps before first: {what}",
             where=manager,
-            next="swarmbook run PARAMS --from 06; if its notebook has no such step, swarmbook init --diff shows what your copy lacks",
+            next="swarmbook run PARAMS --from 06; if its notebook has no such step, see what your copy lacks: swarmbook init --diff",
         )
     seen = _until_decided(book, lambda: standing(book, found.name, engine), found.mtu)
     if found.encrypted and (blocked := [pair for pair, carried in seen.items() if not carried.small]):

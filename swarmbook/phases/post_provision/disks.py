@@ -359,7 +359,7 @@ def _may_be_wiped(params: Params, name: str, disk: Disk) -> None:
             where=f"{name}: {disk.device}",
             wanted=params.storage_layout,
             seen=f"{' or '.join(ours)}{mounted}",
-            next=f"keep it: storage_layout: auto; or take it away first, with all that is on it: undo_storage: true, and swarmbook destroy; or wipe_disks: [{name}]",
+            next=f"keep it: storage_layout: auto; or take it away first, with all that is on it: undo_storage: true, and swarmbook destroy PARAMS; or wipe_disks: [{name}]",
         )
     raise ForeignData(
         f"the second disk of {name} holds data that is not ours; nothing was touched",
