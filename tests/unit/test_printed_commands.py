@@ -87,7 +87,7 @@ def next_commands() -> Iterator[tuple[str, str]]:
                 )
     for source, line in lines:
         for command in re.findall(r"(?:^|[:;,] |and )swarmbook (.*?)(?:[;,]|\. | and |$)", line):
-            if "\0" not in command:
+            if "\0" not in command and command.partition(" ")[0] in main.commands:
                 yield source, command
 
 
