@@ -61,8 +61,6 @@ innodb_flush_log_at_trx_commit = 1
 innodb_autoinc_lock_mode = 2
 default_storage_engine = InnoDB
 binlog_format = ROW
-# Lets accounts without SUPER create triggers and functions, which is safe with the ROW format
-log_bin_trust_function_creators = ON
 wsrep_slave_threads = 2
 ssl_ca = {tls}/client_ca.pem
 ssl_cert = {tls}/server_cert.pem
@@ -84,7 +82,10 @@ wsrep_sst_receive_address = {address}
 # mysql@localhost authenticates by the Unix socket
 wsrep_sst_auth = mysql:
 # A member that cannot apply a change leaves the cluster. The default hides failed schema changes and missing rows.
-wsrep_ignore_apply_errors = 1
+wsrep_ignore_apply_errors = 0
+# Lets accounts without SUPER create triggers and functions, which is safe with the ROW format. With OFF, such a statement
+# would fail only on the writer, and evict it.
+log_bin_trust_function_creators = ON
 {more}
 [sst]
 encrypt = 3

@@ -40,6 +40,7 @@ groups:
         expr: >-
           count by (awaited) (label_replace(label_replace(swarmbook_member_waiting_for == 1,
           "awaited", "$1", "member", "(.+)"), "awaited", "$1", "exported_member", "(.+)"))
+          unless on () swarmbook_member_primary == 1
         for: "@{for}"
         labels: {severity: page}
         annotations:
