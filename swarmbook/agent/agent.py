@@ -194,7 +194,9 @@ class Agent:
 
     def _look(self, *, causal: bool) -> Seen:
         # Behind everything that was committed: the server waits until that is applied here, or gives up.
-        row = ["SET SESSION wsrep_sync_wait = 1;", _ROW, "SET SESSION wsrep_sync_wait = 0;"] if causal else [_ROW]
+        # With dirty reads, the server ignores wsrep_sync_wait.
+        session = "SET SESSION wsrep_sync_wait = {}, wsrep_dirty_reads = {};".format
+        row = [session(1, "OFF"), _ROW, session(0, "ON")] if causal else [_ROW]
         names = ", ".join(f"'{name}'" for name in _STATUS)
         rows = self._server.ask(
             *row,
@@ -255,6 +257,8 @@ class Agent:
 
     def _act(self, decision: Decision, seen: Seen) -> bool:
         action, row = decision.action, seen.row
+        if self._status == "Disconnected":  # it cannot commit again before it restarts, and a fence would hang it
+            return False
         if action is Action.OPEN:
             self._server.ask("SET GLOBAL read_only = 0;")
         elif action is Action.FENCE:

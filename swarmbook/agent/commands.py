@@ -46,7 +46,7 @@ class _NoAnswer(Exception):
 
 
 def _sql(query: str, timeout_s: float) -> str:
-    command = ["mariadb", "--user=root", "--connect-timeout=3", "--batch", "--skip-column-names", "-e", query]
+    command = ["mariadb", "--user=root", "--batch", "--skip-column-names", "-e", query]
     try:
         done = subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=timeout_s, check=False)
     except subprocess.TimeoutExpired:
@@ -129,10 +129,10 @@ def _started() -> tuple[bool, str]:
     if not SOCKET.exists():
         return VISIBLE.exists(), "starting: the server is not listening yet"
     try:
-        state = _state(2)
+        state = _state(10)
         if state[:3] == ("Synced", "Primary", "ON"):
             # The agent relaxes durability while the member catches up, and may be late to restore it on a busy machine.
-            _sql("SET GLOBAL innodb_flush_log_at_trx_commit = 1; FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS", 2)
+            _sql("SET GLOBAL innodb_flush_log_at_trx_commit = 1; FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS", 10)
             READY.touch()
     except _NoAnswer as error:
         return VISIBLE.exists(), f"no answer: {error}"
@@ -141,7 +141,7 @@ def _started() -> tuple[bool, str]:
 
 def _alive() -> tuple[bool, str]:
     try:
-        state, component, _, connected = _state(4)
+        state, component, _, connected = _state(40)
     except _NoAnswer as error:
         return "ERROR 1040" in str(error), f"no answer: {error}"  # too many connections: a restart would not help
     # Only a restart brings back a member that Galera has disconnected.

@@ -195,7 +195,8 @@ def _service(
             "test": ["CMD", "galera-health"],
             # Each costs a process in the container: fifteen members and fifteen agents that are asked every 5 s take a sixth of two cores.
             "interval": "30s",
-            "timeout": "5s",
+            # A member that is only slow must not be killed. Galera evicts one that hangs much sooner anyway.
+            "timeout": "60s",
             "retries": 2,
             "start_period": "24h",
             "start_interval": "500ms",

@@ -97,7 +97,7 @@ VOLUME /var/lib/galera
 EXPOSE 3306 4444 4567 4568
 # A state transfer may take hours, and until it ends a joiner is not healthy. The start period ends at the first success, so a long one
 # costs nothing; a short one would have a joiner killed in the middle of its transfer, again and again. A server that dies ends the container
-# at once, so the retries are only about one that hangs: half a minute, since a stalled disk is no reason for a restart.
-HEALTHCHECK --interval=2s --timeout=5s --start-period=24h --retries=15 CMD ["galera-health"]
+# at once, so the retries are only about one that hangs: over a minute, since a stalled disk is no reason for a restart.
+HEALTHCHECK --interval=2s --timeout=60s --start-period=24h --retries=2 CMD ["galera-health"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["galera-entrypoint"]
