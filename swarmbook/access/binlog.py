@@ -1,7 +1,7 @@
-"""Binary logs of MariaDB's in a stream of tar, read as they pass: whether they are whole, and which transactions they hold.
+"""Validates a tar stream of MariaDB binary logs as it passes, and reports which transactions it holds.
 
-A file is events, each with its time, length and checksum; a transaction begins with an event that has its GTID. Of all else the
-content is passed over. tar has no checksum of what is in it, and ends with zeros: so what broke off is seen here, too.
+Each event has a time, a length and a checksum, and a transaction begins with a GTID event. tar has no checksum of its own
+contents, so this reader is what detects a damaged or truncated segment.
 """
 
 from __future__ import annotations
@@ -10,21 +10,33 @@ import re
 import struct
 import tarfile
 import zlib
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from datetime import datetime, timezone
 
 from swarmbook.model.archive import Span
+from swarmbook.model.gtids import followed_in
 
-__all__ = ["Held", "Reader", "Unwhole"]
+__all__ = ["Held", "Reader", "Statement", "Unwhole", "index_file", "no_logs"]
 
+#: The first file of a segment: its part of the commit index.
+_INDEX = "commit-index"
 _MAGIC = b"\xfebin"
 _BLOCK = 512
 #: Time, kind, server, length, end, flags.
 _HEAD = struct.Struct("<IBIIIH")
 #: Number, domain.
 _GTID = struct.Struct("<QI")
-_FORMAT_KIND, _GTID_KIND, _ENCRYPTED_KIND = 15, 162, 164
+#: Domain, server, number.
+_LISTED = struct.Struct("<IIQ")
+#: Thread, duration, length of the schema's name, error, length of the status variables.
+_QUERY = struct.Struct("<IIBHH")
+_QUERY_KIND, _FORMAT_KIND, _ANNOTATE_KIND, _GTID_KIND, _LIST_KIND, _ENCRYPTED_KIND = 2, 15, 160, 162, 163, 164
+_COMPRESSED_QUERY_KIND = 165
+_STATEMENTS = (_QUERY_KIND, _COMPRESSED_QUERY_KIND, _ANNOTATE_KIND)
+#: Bytes of an event that are interpreted. The rest is only checksummed.
+_MOST_READ = 1 << 20
+_MOST_INDEX = 1 << 29
 _SUM = 4
 _NAME = re.compile(r"[A-Za-z0-9_-]{1,64}\.[0-9]{6,10}")
 #: A file's name has six digits at least: this many files are years.
@@ -39,60 +51,101 @@ class Unwhole(ValueError):
 
 
 @dataclass(frozen=True)
-class Held:
-    """What a stream held.
+class Statement:
+    """An SQL statement in a binary log.
 
     Args:
-        size: Its bytes.
-        files: Names, in order.
-        spans: Numbers of the transactions of the domain that was asked for.
-        source: That domain, and their server; nothing where there are none.
-        first: When the first of them was begun.
-        others: How many transactions of other domains there were: of one member alone.
-        reached: Number and time of the last one before the moment that was given.
-        beyond: Those of the first one that is not before it; None where all are.
-        follows: Those of the first one after the number that was given; None where there is none.
+        number: The number of its transaction.
+        started: When it started.
+        text: Its text, up to the first MiB.
+    """
+
+    number: int
+    started: datetime
+    text: str
+
+
+@dataclass(frozen=True)
+class Held:
+    """The contents of a stream. A transaction is given as its number and start time.
+
+    Args:
+        size: Bytes of the stream.
+        files: The names of the logs, in order.
+        span: The first and last number of the cluster's own transactions; None if there are none.
+        index: The commit index; empty if the stream has none.
+        first: The first transaction in the selected range.
+        reached: The last transaction in the selected range.
+        beyond: The first transaction after the selected range.
+        joint: The start time of the transaction just before the selected range, if the stream holds it.
+        followed: The last GTIDs that the cluster had received as a standby by the end of the selected range.
     """
 
     size: int
     files: tuple[str, ...]
-    spans: tuple[Span, ...]
-    source: str = ""
-    first: datetime | None = None
-    others: int = 0
+    span: Span | None = None
+    index: bytes = b""
+    first: tuple[int, datetime] | None = None
     reached: tuple[int, datetime] | None = None
     beyond: tuple[int, datetime] | None = None
-    follows: tuple[int, datetime] | None = None
+    joint: datetime | None = None
+    followed: str = ""
+
+
+def index_file(text: bytes) -> bytes:
+    """Return the commit index as a tar member, to be written before a stream of logs."""
+    info = tarfile.TarInfo(_INDEX)
+    info.size = len(text)
+    return info.tobuf(tarfile.GNU_FORMAT) + text + bytes(-len(text) % _BLOCK)
+
+
+def no_logs() -> bytes:
+    """Return a tar stream without files."""
+    return bytes(2 * _BLOCK)
 
 
 class Reader:
-    """Reads a stream in pieces of any size.
+    """Reads a stream in chunks of any size.
 
     ::
 
-        reader = Reader(domain=7)
-        for piece in pieces:
-            reader.feed(piece)
+        reader = Reader("7-7")
+        for chunk in chunks:
+            reader.feed(chunk)
         held = reader.end()
 
     Args:
-        domain: Of the transactions that count.
-        after: Up to this number they were seen before.
-        through: The last number that counts; all by default.
-        before: The moment: the first transaction of this second, or of a later one, is beyond it.
+        source: Domain and server of the cluster's own transactions.
+        after: The selected range begins after this number.
+        through: The selected range ends with this number.
+        before: The selected range ends before the first transaction that started in this second or later.
+        on_statement: Called for each statement in the selected range.
     """
 
-    def __init__(self, domain: int, *, after: int = 0, through: int = 1 << 64, before: datetime | None = None) -> None:
-        self._domain, self._after, self._through = domain, after, through
-        self._before = before.timestamp() if before is not None else None
-        self._size = self._others = 0
+    def __init__(
+        self,
+        source: str,
+        *,
+        after: int = 0,
+        through: int = 1 << 64,
+        before: datetime | None = None,
+        on_statement: Callable[[Statement], None] | None = None,
+    ) -> None:
+        self._source, self._after, self._through, self._on_statement = source, after, through, on_statement
+        self._domain, self._server = map(int, source.split("-"))
+        self._before = before.timestamp() if before is not None else float("inf")
+        self._size = 0
         self._files: list[str] = []
-        self._spans: list[Span] = []
-        self._servers: set[int] = set()
-        self._first: int | None = None
+        self._span: Span | None = None
+        self._index = b""
+        self._first: tuple[int, int] | None = None
         self._reached: tuple[int, int] | None = None
         self._beyond: tuple[int, int] | None = None
-        self._follows: tuple[int, int] | None = None
+        self._joint: int | None = None
+        self._selected = False
+        #: The last GTID of each other domain: so far, and up to the end of the selected range.
+        self._others: dict[int, str] = {}
+        self._followed: dict[int, str] = {}
         self._held = bytearray()
         self._sum = 0
         self._ended = False
@@ -135,18 +188,16 @@ class Reader:
         """
         if not self._ended or self._held:
             raise Unwhole(f"it ends in the middle, after {self._size:,} bytes and {len(self._files)} files")
-        if len(self._servers) > 1:
-            raise Unwhole(f"its transactions are of several servers: {sorted(self._servers)}")
         return Held(
             self._size,
             tuple(self._files),
-            tuple(self._spans),
-            f"{self._domain}-{self._servers.copy().pop()}" if self._servers else "",
-            _when(self._first) if self._first is not None else None,
-            self._others,
+            self._span,
+            self._index,
+            _timed(self._first),
             _timed(self._reached),
             _timed(self._beyond),
-            _timed(self._follows),
+            _when(self._joint) if self._joint is not None else None,
+            followed_in(",".join(self._followed.values()), self._source),
         )
 
     def _next(self, given: bytes) -> None:
@@ -163,10 +214,19 @@ class Reader:
                 info = tarfile.TarInfo.frombuf(head, "utf-8", "strict")
             except tarfile.TarError as error:
                 raise Unwhole(f"no file begins at byte {self._size:,} or before: {error}") from None
-            if not info.isreg() or not _NAME.fullmatch(info.name) or len(self._files) >= _MOST_FILES:
-                raise Unwhole(f"{info.name[:80]!r} is no binary log")
-            yield from self._file(info.name, info.size)
-            self._files.append(info.name)
+            if (
+                info.isreg()
+                and info.name == _INDEX
+                and not self._index
+                and not self._files
+                and 0 < info.size <= _MOST_INDEX
+            ):
+                self._index = yield info.size
+            elif info.isreg() and _NAME.fullmatch(info.name) and len(self._files) < _MOST_FILES:
+                yield from self._file(info.name, info.size)
+                self._files.append(info.name)
+            else:
+                raise Unwhole(f"{info.name[:80]!r} is not a binary log")
             yield -(-info.size % _BLOCK)
         while True:
             self._ended = True
@@ -194,43 +254,58 @@ class Reader:
                 continue
             tail = _SUM if summed else 0
             self._sum = zlib.crc32(head)
-            if kind == _GTID_KIND:
-                if content - tail < _GTID.size:
-                    raise Unwhole(f"{name} has a GTID of {content} bytes")
-                given = yield content - tail
+            read = 0
+            if kind in (_GTID_KIND, _LIST_KIND) or (self._selected and self._on_statement and kind in _STATEMENTS):
+                read = min(content - tail, _MOST_READ)
+                given = yield read
                 self._sum = zlib.crc32(given, self._sum)
-                self._transaction(when, server, *_GTID.unpack_from(given))
-            else:
-                yield tail - content
+                try:
+                    self._event(kind, when, server, given)
+                except (struct.error, zlib.error, IndexError):
+                    raise Unwhole(f"{name} has a malformed event of type {kind}") from None
+            yield read + tail - content
             if summed:
                 wanted = self._sum
                 if int.from_bytes((yield _SUM), "little") != wanted:
                     raise Unwhole(f"the checksum of an event in {name} is another one")
 
+    def _event(self, kind: int, when: int, server: int, body: bytes) -> None:
+        if kind == _GTID_KIND:
+            self._transaction(when, server, *_GTID.unpack_from(body))
+        elif kind == _LIST_KIND:
+            # Each log begins with the last GTIDs before it, which also reveals transactions in logs that were not archived.
+            count = int.from_bytes(body[:4], "little") & 0x0FFFFFFF
+            for domain, origin, number in _LISTED.iter_unpack(body[4 : 4 + count * _LISTED.size]):
+                self._others[domain] = f"{domain}-{origin}-{number}"
+        elif self._on_statement and self._reached:
+            if kind != _ANNOTATE_KIND:
+                _, _, schema, _, status = _QUERY.unpack_from(body)
+                body = body[_QUERY.size + status + schema + 1 :]
+            if kind == _COMPRESSED_QUERY_KIND:
+                body = zlib.decompressobj().decompress(body[1 + (body[0] & 7) :], _MOST_READ)
+            self._on_statement(Statement(self._reached[0], _when(when), body.decode(errors="replace")))
+
     def _transaction(self, when: int, server: int, number: int, domain: int) -> None:
+        self._selected = False
         if domain != self._domain:
-            self._others += 1
+            self._others[domain] = f"{domain}-{server}-{number}"
             return
-        last = self._spans[-1][1] if self._spans else 0
-        if number <= last:
-            raise Unwhole(f"number {number} comes after {last}")
-        if number == last + 1 and self._spans:
-            self._spans[-1] = self._spans[-1][0], number
+        if self._span and number <= self._span[1]:
+            raise Unwhole(f"transaction {number} follows transaction {self._span[1]}")
+        self._span = self._span[0] if self._span else number, number
+        if number == self._after:
+            self._joint = when
+        if number <= self._after or self._beyond:
+            return
+        if server != self._server:
+            raise Unwhole(f"transaction {domain}-{server}-{number} does not belong to {self._source}")
+        if number <= self._through:
+            self._followed.update(self._others)
+        if number > self._through or when >= self._before:
+            self._beyond = number, when
         else:
-            self._spans.append((number, number))
-        self._servers.add(server)
-        if number <= self._after:
-            return
-        if number > self._through:
-            self._follows = self._follows or (number, when)
-            return
-        if self._first is None:
-            self._first = when
-        if self._beyond is None:
-            if self._before is not None and when >= self._before:
-                self._beyond = number, when
-            else:
-                self._reached = number, when
+            self._first = self._first or (number, when)
+            self._reached, self._selected = (number, when), True
 
 
 def _timed(seen: tuple[int, int] | None) -> tuple[int, datetime] | None:

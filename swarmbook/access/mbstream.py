@@ -18,6 +18,9 @@ _MARK = b"XBSTCK01"
 _HEAD = struct.Struct("<8sBcI")
 #: Length, offset, checksum.
 _PAYLOAD = struct.Struct("<QQI")
+#: Bytes that follow the path, by chunk type: payload, end of file, remove, rename (the new path's length), seek (an offset).
+#: The last three are written when DDL runs during the backup, or when the Aria log rotates.
+_AFTER_PATH = {b"P": _PAYLOAD.size, b"E": 0, b"D": 0, b"R": 4, b"S": 8}
 _MOST_PATH = 4096
 #: A chunk is at most 10 MiB where mariadb-backup writes it.
 _MOST_CHUNK = 1 << 30
@@ -136,9 +139,15 @@ class Reader:
         if len(self._held) < _HEAD.size:
             return _HEAD.size
         mark, _, kind, length = _HEAD.unpack_from(self._held)
-        if mark != _MARK or kind not in (b"P", b"E") or not 0 < length <= _MOST_PATH:
+        if mark != _MARK or kind not in _AFTER_PATH or not 0 < length <= _MOST_PATH:
             raise Broken(f"no chunk begins at byte {self._size - len(self._held):,} or before")
-        return _HEAD.size + int(length) + (_PAYLOAD.size if kind == b"P" else 0)
+        need = _HEAD.size + int(length) + _AFTER_PATH[kind]
+        if kind == b"R" and len(self._held) >= need:
+            renamed = int.from_bytes(self._held[need - 4 : need], "little")
+            if not 0 < renamed <= _MOST_PATH:
+                raise Broken(f"a file is renamed to a path of {renamed:,} bytes")
+            need += renamed
+        return need
 
     def _head(self) -> None:
         _, _, kind, length = _HEAD.unpack_from(self._held)
@@ -146,7 +155,7 @@ class Reader:
         if kind == b"E":
             self._open.discard(self._path)
             self._files += 1
-        else:
+        elif kind == b"P":
             self._left, _, self._wanted = _PAYLOAD.unpack_from(self._held, _HEAD.size + length)
             if self._left > _MOST_CHUNK:
                 raise Broken(f"a chunk of {self._left:,} bytes")

@@ -18,23 +18,26 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, TypeVar
 
 from swarmbook.base.activity import doing
 from swarmbook.base.border import border
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import WorldError
+from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.base.secrets import Secret, mask
+from swarmbook.base.wait import wait_for
 from swarmbook.base.words import typed
 from swarmbook.model import archive
 from swarmbook.model.archive import Piece, read_pieces
-from swarmbook.model.snapshots import MARK, Snapshot, keep_options, read_snapshots
+from swarmbook.model.snapshots import MARK, OLD_MARK, Snapshot, read_snapshots
 
 __all__ = ["Contents", "Intake", "Restic"]
 
+T = TypeVar("T")
+
 #: What would lead restic elsewhere than the parameters say.
 _NOT_OURS = ("RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE", "RESTIC_REPOSITORY", "RESTIC_REPOSITORY_FILE")  # fmt: skip
-_LOCKED = (11, r"already locked|unable to create lock")
+_LOCKED = (11, r"already locked")
 #: Exit code (from 0.17 on), words, code of ours, what that is, what to do.
 _FAILURES = (
     (12, r"wrong password|no key found", Code.REPOSITORY_PASSWORD, "the password is not that of the repository",
@@ -54,6 +57,11 @@ _PIECE = 1 << 20
 #: Seconds in which restic may clean up before it is killed.
 _GRACE_S = 10
 _SAID = 2000
+#: Snapshot IDs per command line.
+_BATCH = 1000
+#: restic saves whatever it has read when its input closes, which also happens when swarmbook is killed. This script holds the
+#: input open too. Its own input closes only when swarmbook dies, and it then stops restic before it lets go.
+_GUARD = 'read -r _; kill -INT "$1" && sleep 5 && kill -KILL "$1"'
 
 
 @dataclass(frozen=True)
@@ -76,12 +84,13 @@ class Restic:
         repository: As restic names it.
         password: Its password.
         timeout_s: Seconds that one call may take.
+        lock_s: Seconds to wait for another restic process to release the repository.
     """
 
-    def __init__(self, repository: str, password: Secret, timeout_s: float) -> None:
+    def __init__(self, repository: str, password: Secret, timeout_s: float, lock_s: float = 0) -> None:
         self.repository = repository
         self._password = password
-        self._timeout_s = timeout_s
+        self._timeout_s, self._lock_s = timeout_s, lock_s
 
     # -- what is there -------------------------------------------------------------------------------------------
 
@@ -91,7 +100,8 @@ class Restic:
         Raises:
             WorldError: Its place cannot be reached, the password is another one's, or its list is not understood.
         """
-        code, out, said = self._call("snapshots", "--no-lock", "--json", "--tag", MARK, "--tag", archive.MARK)
+        marks = [word for mark in (MARK, OLD_MARK, archive.MARK) for word in ("--tag", mark)]
+        code, out, said = self._call("snapshots", "--no-lock", "--json", *marks)
         if code == 10 or (code == 1 and _NO_CONFIG.search(said)):
             return None
         if code != 0:
@@ -109,37 +119,79 @@ class Restic:
         if ":" not in self.repository:
             with border("the folder of the repository cannot be made", where=self.repository):
                 Path(self.repository).mkdir(mode=0o700, parents=True, exist_ok=True)
-        self._done("init")
+        code, _, said = self._call("init")
+        # Another cluster may have created it in the meantime.
+        if code != 0 and self.contents() is None:
+            raise self._failed("restic init failed", code, said)
 
     def forget(self, ids: Sequence[str]) -> None:
-        """Forget snapshots by their ids."""
-        if ids:
-            self._done("forget", *ids)
-
-    def keep(self, policy: str, cluster: str, database: str) -> None:
-        """Forget what a policy keeps no longer, and remove what no snapshot needs.
-
-        Args:
-            policy: ``7 daily, 4 weekly``; empty for all.
-            cluster: Whose.
-            database: Whose.
-        """
-        whose = f"{MARK},cluster={cluster},database={database},state=complete"
-        if options := keep_options(policy):
-            self._done("forget", "--group-by", "", "--tag", whose, *options, "--prune")
+        """Remove snapshots, and the data that only they use."""
+        if not ids:
+            return
+        # restic retries each refused deletion for a long time, so a single snapshot shows first whether deleting is allowed.
+        for batch in (ids[:1], *(ids[at : at + _BATCH] for at in range(1, len(ids), _BATCH))):
+            self._done("forget", *batch)
+        self._done("prune")
 
     def check(self) -> str:
-        """Have restic check its repository; return what is wrong, nothing where all is well."""
-        code, _, said = self._call("check")
-        if code == 0:
-            return ""
-        if any(code == known for known, *_ in _FAILURES) or re.search(f"{_FAILURES[0][1]}|{_FAILURES[1][1]}", said):
-            raise self._failed("it could not be checked", code, said)
-        return said[-_SAID:] or f"exit code {code}"
+        """Run restic's check of the repository, and return the errors that it found."""
 
-    def retag(self, name: str, tags: Sequence[str]) -> None:
-        """Give a snapshot other tags; its id becomes another one."""
-        self._done("tag", "--set", ",".join(tags), name)
+        def once() -> str:
+            code, _, said = self._call("check", "--with-cache")
+            if any(code == known for known, *_ in _FAILURES) or re.search(f"{_FAILURES[0][1]}|{_LOCKED[1]}", said):
+                raise self._failed("it could not be checked", code, said)
+            return (said[-_SAID:] or f"exit code {code}") if code else ""
+
+        return self.retrying(once)
+
+    def retrying(self, work: Callable[[], T]) -> T:
+        """Repeat work that fails because another restic process has locked the repository.
+
+        Raises:
+            WorldError: The repository stays locked for longer than ``lock_s``.
+        """
+        results: list[T] = []
+        errors: list[WorldError] = []
+
+        def attempt() -> tuple[bool, str]:
+            try:
+                if errors:
+                    # Removes the locks of processes that no longer exist. Then a cheap command shows whether to try again.
+                    self._call("unlock")
+                    code, _, said = self._call("cat", "config")
+                    if code != 0:
+                        raise self._failed("it cannot be opened", code, said)
+                results.append(work())
+            except WorldError as error:
+                if error.code is not Code.REPOSITORY_LOCKED:
+                    raise
+                errors[:] = [error]
+            return bool(results), ""
+
+        if not attempt()[0]:
+            try:
+                wait_for("the repository is unlocked", attempt, timeout_s=self._lock_s, first_s=1, slowest_s=10)
+            except WaitTimeout:
+                raise errors[0] from None
+        return results[0]
+
+    def save(self, cluster: str, tags: Sequence[str], file: str, produce: Callable[[Callable[[bytes], None]], T]) -> T:
+        """Store a stream as a new snapshot. No snapshot is created unless ``produce`` returns.
+
+        Args:
+            cluster: The cluster's name.
+            tags: The snapshot's tags.
+            file: The name of its only file.
+            produce: Writes the stream by the function that it is given. It is called again if the repository was locked.
+        """
+
+        def once() -> T:
+            with self.intake(cluster, tags, file) as intake:
+                result = produce(intake.write)
+                intake.commit(self._timeout_s)
+            return result
+
+        return self.retrying(once)
 
     @contextlib.contextmanager
     def intake(self, cluster: str, tags: Sequence[str], file: str) -> Iterator[Intake]:
@@ -150,14 +202,13 @@ class Restic:
 
         Args:
             cluster: Whose it is.
-            tags: Those of one that is not complete.
+            tags: The snapshot's tags.
             file: The name of its one file.
         """
         words = ["backup", "--stdin", "--stdin-filename", file, "--host", cluster, "--json", "--quiet"]
         tagged = [word for tag in tags for word in ("--tag", tag)]
-        self._free()
-        with self._started([*words, *tagged], stdin=subprocess.PIPE) as (process, out, err):
-            taking = Intake(process, lambda: self._failed("it does not take the backup in", process.poll() or 1, _read(err)))  # fmt: skip
+        with self._started([*words, *tagged], stdin=subprocess.PIPE) as (process, out, err), _guarded(process) as guard:
+            taking = Intake(process, guard, lambda: self._failed("it does not take the backup in", process.poll() or 1, _read(err)))  # fmt: skip
             yield taking
             if taking.committed:
                 if process.returncode != 0:
@@ -174,13 +225,21 @@ class Restic:
         Raises:
             WorldError: It is not whole.
         """
-        self._free()
-        with self._started(["dump", name, f"/{file}"], stdout=subprocess.PIPE) as (process, _, err):
-            assert process.stdout is not None
-            while piece := process.stdout.read(_PIECE):
-                yield piece
-            if (code := self._ended(process)) != 0:
-                raise self._failed("the snapshot cannot be read to its end", code, _read(err), Code.SNAPSHOT_DAMAGED)
+
+        def chunks() -> Iterator[bytes]:
+            with self._started(["dump", name, f"/{file}"], stdout=subprocess.PIPE) as (process, _, err):
+                assert process.stdout is not None
+                while piece := process.stdout.read(_PIECE):
+                    yield piece
+                if (code := self._ended(process)) != 0:
+                    raise self._failed(
+                        "the snapshot cannot be read completely", code, _read(err), Code.SNAPSHOT_DAMAGED
+                    )
+
+        # restic takes its lock before it writes anything.
+        first, rest = self.retrying(lambda: (next(begun := chunks(), b""), begun))
+        yield first
+        yield from rest
 
     # -- within --------------------------------------------------------------------------------------------------
 
@@ -229,31 +288,25 @@ class Restic:
             ) from None
 
     def _call(self, *words: str) -> tuple[int, str, str]:
-        code, out, said = self._call_once(*words)
-        if code == _LOCKED[0] or (code == 1 and re.search(_LOCKED[1], said)):
-            self._free()
-            return self._call_once(*words)
-        return code, out, said
-
-    def _free(self) -> None:
-        """Remove the locks of restics of this computer that are gone, killed with their run, say: restic itself leaves that to a person."""
-        self._call_once("unlock")
-
-    def _call_once(self, *words: str) -> tuple[int, str, str]:
         with self._started(words) as (process, out, err):
             code = self._ended(process)
-            return code, _read(out, 64 << 20), _read(err)
+            return code, _read(out, -1), _read(err)
 
-    def _done(self, *words: str) -> str:
-        code, out, said = self._call(*words)
-        if code != 0:
-            raise self._failed(f"restic {words[0]} failed", code, said)
-        return out
+    def _done(self, *words: str) -> None:
+        def once() -> None:
+            code, _, said = self._call(*words)
+            # restic 0.14 exits with 0 although it could not delete a snapshot.
+            if code != 0 or (words[0] == "forget" and "unable to remove" in said):
+                raise self._failed(f"restic {words[0]} failed", code, said)
+
+        self.retrying(once)
 
     def _failed(self, what: str, exit_code: int, said: str, code: Code = Code.REPOSITORY_FAILED) -> WorldError:
         next_ = "read what restic says; restic -r REPOSITORY check looks at all of it"
         for number, words, known, meant, then in _FAILURES:
-            if exit_code == number or (exit_code == 1 and code is Code.REPOSITORY_FAILED and re.search(words, said)):
+            if exit_code == number or (
+                exit_code == 1 and (code is Code.REPOSITORY_FAILED or number == _LOCKED[0]) and re.search(words, said)
+            ):
                 code, what, next_ = known, meant, then
                 break
         return WorldError(
@@ -271,11 +324,14 @@ class Intake:
 
     Args:
         process: restic.
+        guard: The process that keeps restic's input open.
         failed: Makes the error where it has ended before the stream has.
     """
 
-    def __init__(self, process: subprocess.Popen[bytes], failed: Callable[[], WorldError]) -> None:
-        self._process, self._failed = process, failed
+    def __init__(
+        self, process: subprocess.Popen[bytes], guard: subprocess.Popen[bytes], failed: Callable[[], WorldError]
+    ) -> None:
+        self._process, self._guard, self._failed = process, guard, failed
         self.committed = False
         #: Of the snapshot, once it is there.
         self.id = ""
@@ -301,11 +357,29 @@ class Intake:
         """
         assert self._process.stdin is not None
         try:
-            self._process.stdin.close()
+            with contextlib.suppress(BrokenPipeError):  # restic has already failed, and its exit code tells why
+                self._process.stdin.close()
+            self._guard.kill()
             self._process.wait(timeout_s)
         except (OSError, subprocess.TimeoutExpired):
             raise self._failed() from None
         self.committed = True
+
+
+@contextlib.contextmanager
+def _guarded(process: subprocess.Popen[bytes]) -> Iterator[subprocess.Popen[bytes]]:
+    """Run :data:`_GUARD` for a restic process, in its own session so that it survives a signal to the process group."""
+    with border("restic does not start", where="here"):
+        guard = subprocess.Popen(
+            ["/bin/sh", "-c", _GUARD, "sh", str(process.pid)],
+            stdin=subprocess.PIPE, stdout=process.stdin, stderr=subprocess.DEVNULL, start_new_session=True,
+        )  # fmt: skip
+    try:
+        yield guard
+    finally:
+        _end(process)
+        guard.kill()
+        guard.communicate()
 
 
 def _widen(pipe: IO[bytes] | None) -> None:

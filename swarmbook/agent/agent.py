@@ -27,7 +27,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timezone
 
-from swarmbook.agent import durability
+from swarmbook.agent import commit_index, durability
 from swarmbook.agent.client import ANSWER_S, LOCK_S, Client, NoServer, Trouble
 from swarmbook.agent.election import Action, Decision, Memory, Place, Row, Seen, decide
 from swarmbook.agent.forks import Forks
@@ -440,6 +440,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda *_: agent.stop.set())
     listener = socket.create_server(("", PORT), backlog=64)
     Keeper().start()
+    commit_index.start()
     threading.Thread(target=agent.http.serve, args=(listener,), daemon=True).start()
     agent.run()
 

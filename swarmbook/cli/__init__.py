@@ -26,7 +26,7 @@ _ROOMS = {
     "running": ("cancel", "destroy", "plan", "rebuild", "run", "verify"),
     "batching": ("batch",),
     "caring": ("drill", "recover", "replace", "roll", "scale"),
-    "keeping": ("archive", "backup", "restore"),
+    "keeping": ("archive", "backup", "find-statement", "restore"),
     "rotating": ("rotate",),
     "serving": ("endpoint", "switch-writer"),
     "using": ("use",),

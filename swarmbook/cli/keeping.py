@@ -1,21 +1,33 @@
-"""`backup`, `archive` and `restore`: the whole database as a snapshot, what is committed after it, and back."""
+"""The commands `backup`, `archive`, `find-statement` and `restore`."""
 
 from __future__ import annotations
 
 import json
 import sys
+from dataclasses import asdict
 from typing import Any
 
 import click
 
-from swarmbook.base.errors import OutOfOrder, SwarmbookError
-from swarmbook.cli.common import example, known_secrets, require_machines, say, screen, with_json, with_parameters
+from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
+from swarmbook.base.words import typed
+from swarmbook.cli.common import (
+    example,
+    known_secrets,
+    require_machines,
+    say,
+    screen,
+    typed_file,
+    with_json,
+    with_parameters,
+)
 from swarmbook.cli.running import COMMANDS, approvals, signing_key_option, with_services
 from swarmbook.cli.session import Session
 from swarmbook.model.checks import CheckTable
+from swarmbook.model.moments import read_moment, shown
 from swarmbook.params import Params, params_from_record
 
-__all__ = ["archive", "backup", "restore"]
+__all__ = ["archive", "backup", "find_statement", "restore"]
 
 #: Less than a minute: cron starts the next one then, whether or not this one has ended.
 _PATIENCE_S = 50
@@ -87,6 +99,59 @@ def archive(params: Params, as_json: bool) -> None:
     sys.exit(1 if wrong else 0)
 
 
+@click.command("find-statement", epilog=example("swarmbook find-statement params/lab.yaml 'DROP TABLE orders'"))
+@with_parameters
+@click.argument("text")
+@click.option("--since", metavar="TIME", help="Skip statements that started before this time.")
+@click.option(
+    "--limit", type=click.IntRange(1, 10_000), default=1, show_default=True, help="Stop after this many statements."
+)
+@click.option("--of", "owner", metavar="CLUSTER", help="Search the archive of this other cluster.")
+@with_json
+def find_statement(params: Params, text: str, since: str | None, limit: int, owner: str | None, as_json: bool) -> None:
+    """Find a statement in the archived binary logs.
+
+    Searches from the newest statement backwards for TEXT, ignoring case and backticks. For each match, prints the
+    command that restores everything before the statement's transaction. The cluster does not have to be running.
+
+    Exits with code 1 if no statement matches.
+    """
+    from swarmbook.book.book import Book
+    from swarmbook.phases.backup import find_statements
+    from swarmbook.phases.support.repository import contents_of, repository_of
+
+    try:
+        start = read_moment(since).at if since else None
+    except ValueError:
+        start = None
+    if (since and start is None) or not text.strip():
+        raise UsageError(
+            "--since is not a time" if text.strip() else "the text to find is empty",
+            where="the command line",
+            wanted="a part of a statement, and optionally a time such as 2026-11-28 14:03:07",
+            next="swarmbook find-statement PARAMS 'DROP TABLE' --since '2026-11-28 14:03:07'",
+        )
+    known_secrets(params)
+    book, owner = Book("27", params), owner or params.restore_cluster
+    try:
+        contents = contents_of(book, required=True)
+        whose = f"{owner or params.cluster}/{params.mariadb_cluster_name}"
+        pieces = [piece for piece in contents.pieces if piece.owner == whose] if contents else []
+        found = list(find_statements(repository_of(book), pieces, text, limit, start))
+    finally:
+        book.close()
+    file, of = typed(typed_file()), f" --of {typed(owner)}" if owner else ""
+    if as_json:
+        say(json.dumps([{**asdict(one), "started": one.started.isoformat()} for one in found], indent=2))
+    else:
+        for one in found:
+            say(f"{shown(one.started)}, GTID {one.gtid}: {one.statement}")
+            say(f"  to restore the point before it: swarmbook restore {file}{of} --to {one.before}")
+    if not found:
+        say(f"No archived statement of {whose} matches. To add recent commits, run: swarmbook archive {file}", err=True)
+        sys.exit(1)
+
+
 @click.command(epilog=example("swarmbook restore params/lab.yaml --to '2026-11-28 14:03:07'"))
 @with_parameters
 @click.option(
@@ -98,7 +163,7 @@ def archive(params: Params, as_json: bool) -> None:
     "--to",
     "moment",
     metavar="MOMENT",
-    help="Point in time to restore: a UTC time as 'YYYY-MM-DD HH:MM:SS', or the GTID of the last transaction to include.  [default: the restore_to parameter, or the time of the snapshot]",
+    help="Point in time to restore: an ISO 8601 time, in UTC unless it has an offset, or the GTID of the last transaction to include.  [default: the restore_to parameter, or the time of the snapshot]",
 )
 @click.option("--of", "owner", metavar="CLUSTER", help="Restore a backup that was taken from this other cluster.")
 @approvals

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from pathlib import Path
 
@@ -16,6 +17,12 @@ from swarmbook.params import load_params
 from swarmbook.show.schedule import COMMANDS, EVERY, Watch, cron_line, units
 
 __all__ = ["schedule"]
+
+#: The environment variables from which restic takes its login, by kind of repository.
+_LOGINS = {
+    "rest": ("RESTIC_REST_USERNAME", "RESTIC_REST_PASSWORD"),
+    "s3": ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_PROFILE"),
+}
 
 
 @click.command(epilog=example("swarmbook schedule params/lab.yaml --every 15m --out ~/.config/systemd/user"))
@@ -33,7 +40,15 @@ __all__ = ["schedule"]
     metavar="FOLDER",
     help="Write the units to this directory, such as ~/.config/systemd/user, instead of printing them.",
 )
-def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | None) -> None:
+@click.option(
+    "--environment-file",
+    type=click.Path(path_type=Path, exists=True, dir_okay=False),
+    metavar="FILE",
+    help="File of NAME=VALUE lines that the job reads, such as the login of a rest: or s3: repository.",
+)
+def schedule(
+    path: str, what: str, every: str | None, cron: bool, out: Path | None, environment_file: Path | None
+) -> None:
     """Generate a systemd timer or a crontab line.
 
     The command does not enable the timer or edit your crontab. You can schedule three jobs.
@@ -58,6 +73,14 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
             seen=", ".join(f"{name}: {getattr(params, name)}" for name in lost),
             next="save the value in a file with mode 0600 and use file:PATH; for ssh_agent, use the socket path",
         )
+    login = [name for name in _LOGINS.get(params.backup_repository.partition(":")[0], ()) if name in os.environ]
+    if login and what != "verify" and environment_file is None:
+        raise UsageError(
+            "scheduled jobs cannot read the repository's login from your environment variables",
+            where=", ".join(login),
+            wanted="--environment-file FILE",
+            next=f"save them as NAME=VALUE lines in a file with mode 0600; then: swarmbook schedule PARAMS --what {what} --environment-file FILE",
+        )
     watch = Watch(
         params.cluster,
         Path(path).absolute(),
@@ -65,6 +88,7 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
         Path(sys.argv[0]).absolute(),
         every or COMMANDS[what][1],
         what,
+        environment_file.absolute() if environment_file else None,
     )
     if cron:
         say(cron_line(watch))

@@ -1,11 +1,13 @@
-"""The archive of binary logs: pieces in a repository, as their tags describe them, and which transactions they hold. No I/O.
+"""The archive of binary logs: its segments, as their tags describe them, and the commit index. No I/O.
 
-A GTID is ``DOMAIN-SERVER-NUMBER``. What stands before the number is the same for all transactions of a cluster; the numbers
-go up by one, on every member alike. So what an archive lacks is seen from the numbers alone.
+A GTID is ``DOMAIN-SERVER-NUMBER``, and a transaction has the same number on every member. A DDL statement that fails or
+changes nothing uses a number without logging anything. A segment therefore covers a whole range of numbers, because it holds
+consecutive logs of one member. Only a number that no segment covers is a gap.
 """
 
 from __future__ import annotations
 
+import bisect
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -14,33 +16,41 @@ from typing import Any
 
 from swarmbook.model.snapshots import Snapshot, tagged
 
-__all__ = ["MARK", "Piece", "Span", "joined", "lacking", "number_of", "read_pieces", "span_in_words", "tags_of"]
+__all__ = [
+    "MARK", "Index", "Piece", "Span", "index_text", "lacking", "number_at", "number_of", "read_index", "read_pieces",
+    "span_in_words", "superseded", "tags_of",
+]  # fmt: skip
 
-#: The tag that all pieces have; the snapshots of whole databases have another one.
+#: The tag of every segment.
 MARK = "swarmbook-binlog"
-#: The first and the last number of transactions in a row.
+#: The first and last value of a range.
 Span = tuple[int, int]
+#: For each transaction number, the seconds at which it was the cluster's last commit. See ``agent/commit_index.py``.
+Index = Mapping[int, Span]
 _SPAN = re.compile(r"([0-9]{1,19})-([0-9]{1,19})")
 _SOURCE = re.compile(r"[0-9]{1,10}-[0-9]{1,10}")
-#: More than this are not kept of one piece: what they hold counts as missing.
-_SPANS = 20
+_ENTRY = re.compile(rb"^([0-9]{1,10}) ([0-9]{1,10}) ([0-9]{1,19}) *$", re.MULTILINE)
 
 
 @dataclass(frozen=True)
 class Piece:
-    """One piece of the archive: some binary logs of one member, in order.
+    """One segment of the archive: a part of the commit index, and consecutive binary logs of one member.
 
     Args:
-        id: restic's.
-        time: When it was begun.
-        cluster: The book's cluster.
+        id: The restic snapshot ID.
+        time: When restic began to store it.
+        cluster: The cluster's name.
         database: The parameter ``mariadb_cluster_name``.
-        member: It was taken from.
-        history: The ``uuid`` of the cluster's history: a restored cluster counts on from a backup, in a history of its own.
+        member: The member that supplied the logs.
+        history: The Galera cluster UUID. A restore or a forced recovery starts a new history.
         source: Domain and server of its GTIDs, as ``DOMAIN-SERVER``.
-        spans: Numbers of its transactions.
-        until: What was committed before this is in it, or in an earlier one.
+        span: The transaction numbers that it covers; None if it holds no logs.
+        until: Everything committed before this time has a number up to ``position``.
         size: Bytes of the logs.
+        position: See ``until``.
+        since: Its index runs from this time to ``until``; None if it has no index.
+        followed: The last GTIDs that the cluster had received as a standby at ``until``.
+        merged: It repeats several earlier segments, so that they can be removed.
     """
 
     id: str
@@ -50,118 +60,163 @@ class Piece:
     member: str = ""
     history: str = ""
     source: str = ""
-    spans: tuple[Span, ...] = ()
+    span: Span | None = None
     until: datetime | None = None
     size: int = 0
+    position: int = 0
+    since: datetime | None = None
+    followed: str = ""
+    merged: bool = False
 
     @property
     def short(self) -> str:
-        """As restic shows it."""
+        """The ID as restic shows it."""
         return self.id[:8]
 
     @property
     def owner(self) -> str:
-        """Whose it is: the cluster, and its database."""
+        """The cluster and database that it belongs to."""
         return f"{self.cluster}/{self.database}"
-
-    @property
-    def last(self) -> int:
-        """The number of its last transaction."""
-        return self.spans[-1][1] if self.spans else 0
 
 
 def tags_of(piece: Piece) -> list[str]:
-    """Return the tags that describe a piece. It is born with them: giving it others would want the repository for itself.
+    """Return the tags that describe a segment.
 
     Example:
-        >>> tags_of(Piece("", datetime(2030, 1, 1), "lab", "galera", "galera-sw2", "u", "7-7", ((1, 5), (9, 9))))[4:]
-        ['history=u', 'source=7-7', 'numbers=1-5+9-9']
+        >>> tags_of(Piece("", datetime(2030, 1, 1), "lab", "galera", "galera-sw2", "u", "7-7", (1, 9)))[4:]
+        ['history=u', 'source=7-7', 'numbers=1-9']
     """
-    said = {
+    values = {
         "cluster": piece.cluster,
         "database": piece.database,
         "member": piece.member,
         "history": piece.history,
         "source": piece.source,
-        # A comma would begin another tag.
-        "numbers": "+".join(f"{first}-{last}" for first, last in piece.spans[:_SPANS]),
-        "until": f"{piece.until.timestamp():.0f}" if piece.until is not None else "",
-        "bytes": str(piece.size or ""),
+        "numbers": f"{piece.span[0]}-{piece.span[1]}" if piece.span else "",
+        "until": f"{piece.until.timestamp():.0f}" if piece.until else "",
+        "bytes": piece.size,
+        "position": piece.position,
+        "since": f"{piece.since.timestamp():.0f}" if piece.since else "",
+        # restic splits tags at commas.
+        "followed": piece.followed.replace(",", ";"),
+        "merged": int(piece.merged),
     }
-    return [MARK, *(f"{key}={value}" for key, value in said.items() if value)]
+    return [MARK, *(f"{key}={value}" for key, value in values.items() if value)]
 
 
 def read_pieces(rows: Any) -> list[Piece]:
-    """Read what restic lists; what is no piece is left out.
+    """Read the segments from restic's list of snapshots, oldest first.
 
     Args:
-        rows: Of ``restic snapshots --json``.
+        rows: The output of ``restic snapshots --json``.
 
     Raises:
-        ValueError: It is no list of pieces.
+        ValueError: The list or a tag is malformed.
     """
     found = [_piece(*row) for row in tagged(rows, MARK)]
     return sorted(found, key=lambda one: (one.time, one.id))
 
 
-def _piece(name: str, time: datetime, said: Mapping[str, str]) -> Piece:
-    source = said.get("source", "")
+def _piece(name: str, time: datetime, tags: Mapping[str, str]) -> Piece:
+    source = tags.get("source", "")
     if source and not _SOURCE.fullmatch(source):
-        raise ValueError(f"no domain and server: {source[:80]!r}")
+        raise ValueError(f"invalid domain and server: {source[:80]!r}")
+    # Version 0.1.0 wrote 1-5+9-9 where the numbers 6 to 8 logged nothing.
+    spans = [_span(each) for each in tags.get("numbers", "").split("+") if each]
+    until, since = (
+        datetime.fromtimestamp(int(tags[key]), timezone.utc) if key in tags else None for key in ("until", "since")
+    )
     return Piece(
         name,
         time,
-        said.get("cluster", ""),
-        said.get("database", ""),
-        said.get("member", ""),
-        said.get("history", ""),
+        tags.get("cluster", ""),
+        tags.get("database", ""),
+        tags.get("member", ""),
+        tags.get("history", ""),
         source,
-        tuple(_span(each) for each in said.get("numbers", "").split("+") if each),
-        datetime.fromtimestamp(int(said["until"]), timezone.utc) if "until" in said else None,
-        max(int(said.get("bytes", 0)), 0),
+        (spans[0][0], spans[-1][1]) if spans else None,
+        until,
+        max(int(tags.get("bytes", 0)), 0),
+        int(tags.get("position", spans[-1][1] if spans else 0)),
+        since,
+        tags.get("followed", "").replace(";", ","),
+        "merged" in tags,
     )
 
 
 def _span(text: str) -> Span:
     found = _SPAN.fullmatch(text)
     if not found or int(found[1]) > int(found[2]):
-        raise ValueError(f"no numbers: {text[:80]!r}")
+        raise ValueError(f"invalid range of numbers: {text[:80]!r}")
     return int(found[1]), int(found[2])
 
 
-def joined(spans: Iterable[Span]) -> list[Span]:
-    """Join spans that overlap or touch.
-
-    Example:
-        >>> joined([(7, 9), (1, 3), (4, 5), (2, 3)])
-        [(1, 5), (7, 9)]
-    """
-    found: list[Span] = []
-    for first, last in sorted(spans):
-        if found and first <= found[-1][1] + 1:
-            found[-1] = found[-1][0], max(found[-1][1], last)
-        else:
-            found.append((first, last))
-    return found
-
-
-def lacking(spans: Iterable[Span], after: int) -> list[Span]:
-    """List what is missing between a number and the last that is there.
-
-    Example:
-        >>> lacking([(1, 5), (9, 12), (14, 14)], 3)
-        [(6, 8), (13, 13)]
+def lacking(pieces: Iterable[Piece], after: int, through: int) -> list[Span]:
+    """List the ranges of numbers that no segment covers.
 
     Args:
-        spans: What is there.
-        after: The number after which it is looked at.
+        pieces: The segments.
+        after: The number before the first number of interest.
+        through: The last number of interest.
     """
     found, at = [], after
-    for first, last in joined(spans):
-        if first > at + 1:
-            found.append((at + 1, first - 1))
+    for first, last in [*sorted(piece.span for piece in pieces if piece.span), (through + 1, through + 1)]:
+        if at < min(first - 1, through):
+            found.append((at + 1, min(first - 1, through)))
         at = max(at, last)
     return found
+
+
+def superseded(pieces: Sequence[Piece]) -> list[Piece]:
+    """List the segments whose logs and index are repeated in a merged segment.
+
+    Args:
+        pieces: The segments of one owner, oldest first.
+    """
+    merged = [piece for piece in pieces if piece.merged]
+    times = [piece.time for piece in merged]
+
+    def repeats(whole: Piece, part: Piece) -> bool:
+        if not (whole.since and whole.until and part.since and part.until) or whole.history != part.history:
+            return False
+        logs = part.span is None or not lacking([whole], part.span[0] - 1, part.span[1])
+        return logs and whole.since <= part.since and part.until <= whole.until
+
+    following = ((piece, bisect.bisect(times, piece.time)) for piece in pieces)
+    return [piece for piece, at in following if at < len(merged) and repeats(merged[at], piece)]
+
+
+def read_index(text: bytes, seconds: Span = (0, 1 << 33)) -> Index:
+    r"""Combine index lines from any number of members. Lines that a power cut has damaged are skipped.
+
+    Example:
+        >>> read_index(b"10 12 5\n20 21 5  \n\0\0\n22 22 6\n", (11, 30))
+        {5: (11, 21), 6: (22, 22)}
+
+    Args:
+        text: Lines of ``FIRST LAST NUMBER``.
+        seconds: The seconds to keep.
+    """
+    found: dict[int, Span] = {}
+    for entry in _ENTRY.finditer(text):
+        first, last, number = map(int, entry.groups())
+        known = found.get(number, (first, last))
+        found[number] = min(first, known[0]), max(last, known[1])
+    clipped = {number: (max(first, seconds[0]), min(last, seconds[1])) for number, (first, last) in found.items()}
+    return {number: (first, last) for number, (first, last) in sorted(clipped.items()) if first <= last}
+
+
+def index_text(index: Index) -> bytes:
+    """Return the lines that :func:`read_index` reads."""
+    return "".join(f"{first} {last} {number}\n" for number, (first, last) in index.items()).encode()
+
+
+def number_at(index: Index, second: int) -> int | None:
+    """Return the last transaction before a second, or None if no member recorded that second.
+
+    If members disagree, the lowest number is returned, because a later transaction may be the mistake to undo.
+    """
+    return min((number for number, (first, last) in index.items() if first <= second <= last), default=None)
 
 
 def span_in_words(source: str, span: Span) -> str:
@@ -176,7 +231,7 @@ def span_in_words(source: str, span: Span) -> str:
 
 
 def number_of(snapshot: Snapshot, source: str) -> int | None:
-    """Return the number of the last transaction in a whole backup; None where it does not say.
+    """Return the number of the last transaction in a backup, or None if the backup has no such GTID.
 
     Example:
         >>> number_of(Snapshot("", datetime(2030, 1, 1), gtid="0-1-3,7-7-812"), "7-7")

@@ -125,6 +125,7 @@ class Action(str, Enum):
     BACKUP = "backup"  # the repository
     FORGET_BACKUPS = "forget-backups"  # what is kept
     REMOVE_BROKEN = "remove-broken"  # snapshots that are not complete
+    REMOVE_MERGED = "remove-merged"  # the number of segments that a merged segment repeats
     # 27: restore
     FETCH = "fetch"  # id of the snapshot, whose it is, position
     REPLAY = "replay"  # the moment, how many pieces of the archive

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-__all__ = ["number_in"]
+__all__ = ["ahead_of", "followed_in", "number_in"]
 
 _GTID = re.compile(r"([0-9]{1,10})-[0-9]{1,10}-([0-9]{1,19})")
 
@@ -21,3 +21,32 @@ def number_in(gtids: str, domain: int) -> int:
         domain: The domain.
     """
     return max((int(count) for each, count in _GTID.findall(gtids) if int(each) == domain), default=0)
+
+
+def followed_in(gtids: str, source: str) -> str:
+    """Return the highest GTID of each domain that a cluster has replicated from another cluster.
+
+    A member's local writes have their own domain too, but they carry the cluster's server ID.
+
+    Example:
+        >>> followed_in("7-7-12,9-9-1,100001-7-3,9-9-4", "7-7")
+        '9-9-4'
+
+    Args:
+        gtids: A list of GTIDs, with commas.
+        source: Domain and server of the cluster's own transactions.
+    """
+    domain, _, server = source.partition("-")
+    found = sorted(_GTID.finditer(gtids), key=lambda each: int(each[2]))
+    highest = {each[1]: each[0] for each in found if each[1] != domain and each[0].split("-")[1] != server}
+    return ",".join(sorted(highest.values()))
+
+
+def ahead_of(gtids: str, known: str) -> str:
+    """Return the GTIDs of a list that are beyond another list.
+
+    Example:
+        >>> ahead_of("8-8-2,9-9-4", "8-8-2,9-9-3")
+        '9-9-4'
+    """
+    return ",".join(each[0] for each in _GTID.finditer(gtids) if int(each[2]) > number_in(known, int(each[1])))

@@ -1,79 +1,97 @@
-"""The way to a moment: from which backup, and through which pieces of the archive of binary logs; or why there is none. Pure."""
+"""Plans a point-in-time restore: which backup and which segments reach the target, or why none do. No I/O."""
 
 from __future__ import annotations
 
+import math
 import re
-from collections.abc import Sequence
-from dataclasses import dataclass
-from datetime import datetime, timezone
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta, timezone
 from enum import Enum
+from functools import cached_property
 
-from swarmbook.model.archive import Piece, Span, joined, number_of, span_in_words
-from swarmbook.model.snapshots import Snapshot
+from swarmbook.model.archive import Piece, Span, lacking, number_at, number_of, read_index, span_in_words
+from swarmbook.model.gtids import ahead_of
+from swarmbook.model.snapshots import Snapshot, kept_by
 
-__all__ = ["Moment", "Part", "Reach", "Refusal", "Way", "Why", "reach_of", "read_moment", "shown", "way_to"]
+__all__ = [
+    "PATTERN", "Moment", "Part", "Reach", "Refusal", "Way", "Why", "expired", "reaches_of", "read_moment", "shown", "way_to",
+]  # fmt: skip
 
-_TIME = re.compile(r"(\d{4})-(\d\d)-(\d\d)[ T](\d\d):(\d\d):(\d\d)Z?", re.ASCII)
-_GTID = re.compile(r"(\d{1,10}-\d{1,10})-(\d{1,19})", re.ASCII)
+_TIME = (
+    "([0-9]{4})-?([0-9]{2})-?([0-9]{2})[ T]([0-9]{2}):?([0-9]{2})(?::?([0-9]{2})(?:[.,][0-9]{1,9})?)?"
+    " ?(?:Z|UTC|([+-])([0-9]{2})(?::?([0-5][0-9]))?)?"
+)
+_GTID = "(?:GTID )?([0-9]{1,10}-[0-9]{1,10})-([0-9]{1,19})(?:@([0-9a-f]{8}))?"
+#: Every accepted spelling of a target. If a time and a GTID are both given, as swarmbook prints them, the GTID applies.
+PATTERN = f"(?:{_TIME}|(?:{_TIME}, )?{_GTID})"
 
 
 @dataclass(frozen=True)
 class Moment:
-    """A moment that is to be restored: a time, or a transaction.
+    """The target of a restore: a time or a transaction.
 
     Args:
-        at: The time: transactions that are of this second, or of a later one, are not in it.
+        at: The time. Transactions committed in this second or later are left out.
         source: Domain and server of the transaction's GTID.
-        number: Of the transaction: it is the last that is in it.
+        number: The number of the last transaction to include.
+        history: The start of the cluster UUID, for a GTID that occurs in several histories.
     """
 
     at: datetime | None = None
     source: str = ""
     number: int = 0
+    history: str = ""
 
     def __str__(self) -> str:
-        return shown(self.at) if self.at is not None else f"{self.source}-{self.number}"
+        return shown(self.at) if self.at else f"{self.source}-{self.number}@{self.history}".rstrip("@")
 
     @property
     def word(self) -> str:
-        """In one word."""
-        return str(self).removesuffix(" UTC").replace(" ", "T")
+        """The target without spaces."""
+        return str(self).removesuffix(" UTC").replace(" ", "T").replace("@", "~")
 
 
 def shown(when: datetime) -> str:
-    """Show a time to a person."""
+    """Format a time for the user."""
     return when.astimezone(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
 def read_moment(text: str) -> Moment:
-    """Read a moment.
+    """Parse a target.
 
     Example:
-        >>> read_moment("7-7-812").number, str(read_moment("2026-11-28 14:03:07"))
+        >>> read_moment("7-7-812").number, str(read_moment("2026-11-28T15:03:07.25+01:00"))
         (812, '2026-11-28 14:03:07 UTC')
 
     Args:
-        text: A time, UTC, as ``YYYY-MM-DD HH:MM:SS``, or a GTID.
+        text: An ISO 8601 time, which is UTC unless it has an offset, or a GTID. Fractions of a second are dropped.
 
     Raises:
-        ValueError: It is neither.
+        ValueError: The text is neither.
     """
-    if found := _GTID.fullmatch(text):
-        return Moment(source=found[1], number=int(found[2]))
-    if not (found := _TIME.fullmatch(text)):
+    if found := re.fullmatch(f"(?:{_TIME}, )?{_GTID}", text):
+        source, number, history = found.groups("")[-3:]
+        return Moment(None, source, int(number), history)
+    if not (found := re.fullmatch(_TIME, text)):
         raise ValueError(f"neither a time nor a GTID: {text[:80]!r}")
-    year, month, day, hour, minute, second = map(int, found.groups())
-    return Moment(datetime(year, month, day, hour, minute, second, tzinfo=timezone.utc))
+    *parts, sign, hours, minutes = found.groups("0")
+    year, month, day, hour, minute, second = map(int, parts)
+    zone = timezone(timedelta(hours=int(hours), minutes=int(minutes)) * (-1 if sign == "-" else 1))
+    try:
+        return Moment(datetime(year, month, day, hour, minute, second, tzinfo=zone).astimezone(timezone.utc))
+    except OverflowError:
+        raise ValueError("the year is out of range") from None
 
 
 @dataclass(frozen=True)
 class Part:
-    """What is replayed of one piece.
+    """The transactions to replay from one segment.
 
     Args:
-        piece: The piece.
-        after: The number after which it begins.
-        through: The last number that is in it.
+        piece: The segment.
+        after: The number before the first transaction.
+        through: The number of the last transaction.
     """
 
     piece: Piece
@@ -83,13 +101,14 @@ class Part:
 
 @dataclass(frozen=True)
 class Way:
-    """How a moment is reached.
+    """How a target is reached.
 
     Args:
         base: The backup.
         source: Domain and server of the GTIDs.
         parts: What is replayed, in order.
-        before: The first transaction of this time, or of a later one, ends it; None where the last part's end does.
+        before: Set only if the archive has no index for the target time. The replay then stops at the first
+            transaction that *started* at this time or later, which is approximate.
     """
 
     base: Snapshot
@@ -99,46 +118,49 @@ class Way:
 
     @property
     def size(self) -> int:
-        """Bytes that are fetched beside the backup."""
+        """Bytes to download in addition to the backup."""
         return sum(part.piece.size for part in self.parts)
 
 
 class Why(str, Enum):
-    """Why there is no way to a moment."""
+    """Why a target cannot be restored."""
 
     NO_BACKUP = "no backup is from before it"
-    NO_GTID = "the backup before it knows no GTID: it was taken when the members wrote no binary log"
+    NO_GTID = "the backup before it has no GTID, because binary logging was off"
     AFTER_THE_END = "it is after the end of the archive"
-    GAP = "it is behind a gap in the archive"
-    UNKNOWN = "no backup and no piece of the archive has this transaction"
+    GAP = "it is after a gap in the archive"
+    UNKNOWN = "no backup and no segment has this transaction"
+    UNRECORDED = "no member recorded the cluster's position at that second"
+    STANDBY = "the cluster received transactions as a standby after the preceding backup, and they cannot be replayed"
+    AMBIGUOUS = (
+        "the GTID is not archived in the latest history, but an earlier history has a transaction with that GTID"
+    )
 
 
 @dataclass(frozen=True)
 class Refusal:
-    """There is no way to a moment.
+    """A target that cannot be restored.
 
     Args:
-        why: In a word.
-        gap: What is missing.
-        earliest: The earliest moment that can be had; empty where there is none.
-        latest: The latest one on the way to this.
+        why: The reason.
+        nearest: The nearest target that can be restored, as ``--to`` accepts it; empty if there is none.
+        gap: The missing GTIDs.
     """
 
     why: Why
+    nearest: str = ""
     gap: str = ""
-    earliest: str = ""
-    latest: str = ""
 
 
 @dataclass(frozen=True)
 class Reach:
-    """How far one backup leads, by the archive of its history.
+    """How far the archive leads from one backup.
 
     Args:
         base: The backup.
-        number: Of its last transaction.
+        number: The number of its last transaction.
         source: Domain and server of the GTIDs.
-        pieces: Of its history.
+        pieces: The segments of its history that were stored after it began.
     """
 
     base: Snapshot
@@ -146,118 +168,181 @@ class Reach:
     source: str
     pieces: tuple[Piece, ...]
 
+    @cached_property
+    def end(self) -> int:
+        """The highest number that the cluster is known to have reached."""
+        return max([self.number, *(max(piece.position, *piece.span or (0, 0)) for piece in self.pieces)])
+
+    @cached_property
+    def gap(self) -> Span | None:
+        """The first range of missing numbers."""
+        return next(iter(lacking(self.pieces, self.number, self.end)), None)
+
     @property
     def last(self) -> int:
-        """The last number without a gap."""
-        rows = joined([(self.number, self.number), *(span for piece in self.pieces for span in piece.spans)])
-        return next(last for first, last in rows if first <= self.number <= last)
+        """The last number before any gap."""
+        return self.gap[0] - 1 if self.gap else self.end
 
     @property
-    def gap(self) -> Span | None:
-        """What is missing behind it, where something follows."""
-        beyond = [first for piece in self.pieces for first, _ in piece.spans if first > self.last]
-        return (self.last + 1, min(beyond) - 1) if beyond else None
-
-    @property
-    def until(self) -> datetime:
-        """What was committed before this is within reach."""
-        whole = [piece.until for piece in self.pieces if piece.until is not None and piece.last <= self.last]
-        return max([self.base.ended, *whole])
+    def earliest(self) -> str:
+        """The backup itself, as a target."""
+        return self._target(datetime.fromtimestamp(math.ceil(self.base.ended.timestamp()), timezone.utc), self.number)
 
     @property
     def latest(self) -> str:
-        """The latest moment within reach, for a person."""
-        return f"{shown(self.until)}, GTID {self.source}-{self.last}"
+        """The latest target that can be restored."""
+        own = [piece for piece in self.pieces if not self.lacks_replicated(piece.followed)]
+        ends = [(piece.until, piece.position) for piece in own if piece.until and piece.position <= self.last]
+        until, number = max([(self.base.ended, self.number), *ends], key=lambda each: (each[1], each[0]))
+        return self._target(until, self.last if len(own) == len(self.pieces) else number)
 
-    def parts(self, through: int) -> tuple[Part, ...]:
-        """Choose pieces as far as a number within reach: as few as can be."""
-        found, at = [], self.number
-        while at < through:
-            able = [
-                (last, piece) for piece in self.pieces for first, last in piece.spans if first <= at + 1 <= last
-            ]  # fmt: skip
-            last, piece = max(able, key=lambda each: (each[0], each[1].time))
-            found.append(Part(piece, at, min(last, through)))
+    def _target(self, when: datetime, number: int) -> str:
+        return f"{shown(when)}, GTID {self.source}-{number}@{self.base.history[:8]}"
+
+    def lacks_replicated(self, followed: str) -> bool:
+        """Tell whether the backup lacks some of these GTIDs, which the cluster received as a standby."""
+        return bool(followed and ahead_of(followed, self.base.known))
+
+    def to(self, number: int) -> Way | Refusal:
+        """Choose the fewest segments that lead to a number."""
+        if number > self.last:
+            return self.refused()
+        waiting = sorted(((piece.span, piece) for piece in self.pieces if piece.span), key=lambda each: -each[0][0])
+        parts, at = [], self.number
+        while at < number:
+            able = []
+            while waiting and waiting[-1][0][0] <= at + 1:
+                able.append(waiting.pop())
+            (_, last), piece = max(able, key=lambda each: (each[0][1], each[1].time))
+            parts.append(Part(piece, at, min(last, number)))
             at = last
-        return tuple(found)
+        return Way(self.base, self.source, tuple(parts))
 
-    def refused(self, why: Why, earliest: str) -> Refusal:
-        """Say why no further, and where the gap is, if it is one.
-
-        Args:
-            why: Where it is none.
-            earliest: The earliest moment that can be had.
-        """
-        gap = self.gap
-        if gap is None or why is Why.NO_BACKUP:
-            return Refusal(why, "", earliest, self.latest)
-        return Refusal(Why.GAP, span_in_words(self.source, gap), earliest, self.latest)
+    def refused(self) -> Refusal:
+        """Refuse a target beyond :attr:`last`."""
+        if self.gap:
+            return Refusal(Why.GAP, self.latest, span_in_words(self.source, self.gap))
+        return Refusal(Why.AFTER_THE_END, self.latest)
 
 
-def way_to(moment: Moment, snapshots: Sequence[Snapshot], pieces: Sequence[Piece], owner: str) -> Way | Refusal:
-    """Find the way to a moment: the last backup before it, and what the archive has from there on.
-
-    A number comes twice where a cluster was restored: its new history counts on from the backup. A GTID is then the one of the
-    latest history that has it; a time is not ambiguous.
+def reaches_of(snapshots: Sequence[Snapshot], pieces: Sequence[Piece], owner: str) -> list[Reach]:
+    """Return the reach of each complete backup that has a GTID, oldest first.
 
     Args:
-        moment: Where to.
-        snapshots: Of the repository, the oldest first.
-        pieces: Of the archive.
-        owner: Whose may be taken: see :attr:`Snapshot.owner`.
+        snapshots: The repository's backups, oldest first.
+        pieces: The repository's segments, oldest first.
+        owner: See :attr:`Snapshot.owner`.
     """
-    bases = [one for one in snapshots if one.complete and one.owner == owner]
-    held = [one for one in pieces if one.owner == owner]
-    with_gtid = [reach for base in bases if (reach := reach_of(base, held)) is not None]
-    earliest = shown(with_gtid[0].base.ended) if with_gtid else ""
-    if moment.at is not None:
-        return _to_time(moment.at, bases, with_gtid, earliest)
-    return _to_number(moment, with_gtid, earliest)
+    found, held = [], [piece for piece in pieces if piece.owner == owner]
+    for base in snapshots:
+        own = [piece for piece in held if piece.history == base.history]
+        source = base.source or (own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2])
+        number = number_of(base, source) if source else None
+        if base.complete and base.owner == owner and base.history and number is not None:
+            # An older segment can hold higher numbers only if version 0.1.0 gave those transactions up and reused the numbers.
+            later = tuple(piece for piece in own if piece.source == source and piece.time >= base.time)
+            found.append(Reach(base, number, source, later))
+    return found
 
 
-def reach_of(base: Snapshot, pieces: Sequence[Piece]) -> Reach | None:
-    """Return how far a backup leads; None where it knows no GTID.
+def way_to(
+    moment: Moment,
+    snapshots: Sequence[Snapshot],
+    pieces: Sequence[Piece],
+    owner: str,
+    index_of: Callable[[Piece], bytes],
+) -> Way | Refusal:
+    """Find the last backup before a target, and the segments to replay on it.
 
     Args:
-        base: The backup.
-        pieces: Of the archive, of its owner.
+        moment: The target.
+        snapshots: The repository's backups, oldest first.
+        pieces: The repository's segments, oldest first.
+        owner: See :attr:`Snapshot.owner`.
+        index_of: Reads the index of a segment.
     """
-    own = tuple(piece for piece in pieces if piece.history == base.history and piece.spans)
-    source = own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2]
-    number = number_of(base, source) if source else None
-    own = tuple(piece for piece in own if piece.source == source)
-    return Reach(base, number, source, own) if number is not None and base.history else None
-
-
-def _to_time(at: datetime, bases: Sequence[Snapshot], reaches: Sequence[Reach], earliest: str) -> Way | Refusal:
-    before = [base for base in bases if base.ended <= at]
-    if not before:
-        return Refusal(Why.NO_BACKUP, "", earliest, reaches[-1].latest if reaches else "")
-    reach = next((each for each in reaches if each.base is before[-1]), None)
+    reaches = reaches_of(snapshots, pieces, owner)
+    if moment.at is None:
+        return _to_number(moment, reaches)
+    at, held = moment.at, [piece for piece in pieces if piece.owner == owner]
+    covering = [piece for piece in held if piece.since and piece.until and piece.since <= at <= piece.until]
+    if covering:
+        return _to_indexed_time(at, reaches, covering, index_of)
+    before = [base for base in snapshots if base.complete and base.owner == owner and base.ended <= at]
+    reach = next((each for each in reaches if before and each.base is before[-1]), None)
     if reach is None:
-        return Refusal(Why.NO_GTID, "", earliest, shown(before[-1].ended))
-    last = reach.last
-    ends = [
-        piece.last for piece in reach.pieces if piece.until is not None and piece.until >= at and piece.last <= last
-    ]
+        return Refusal(Why.NO_GTID if before else Why.NO_BACKUP, reaches[0].earliest if reaches else "")
+    ends = [piece.position for piece in reach.pieces if piece.until and piece.until >= at]
     if not ends:
-        return reach.refused(Why.AFTER_THE_END, earliest)
-    return Way(reach.base, reach.source, reach.parts(min(ends)), at)
+        return reach.refused()
+    if any(piece.since and piece.since <= at and piece.history == reach.base.history for piece in held):
+        return Refusal(Why.UNRECORDED, replace(reach, pieces=tuple(p for p in reach.pieces if p.until and p.until < at)).latest)  # fmt: skip
+    way = reach.to(min(ends))
+    return replace(way, before=at) if isinstance(way, Way) else way
 
 
-def _to_number(moment: Moment, reaches: Sequence[Reach], earliest: str) -> Way | Refusal:
-    ours = [reach for reach in reaches if reach.source == moment.source]
-    # The latest history first, and of that the latest backup.
-    for reach in reversed(ours):
-        if reach.number <= moment.number <= reach.last:
-            return Way(reach.base, reach.source, reach.parts(moment.number))
-    behind = [
-        reach for reach in reversed(ours) if any(moment.number <= piece.last for piece in reach.pieces) and reach.number < moment.number
-    ]  # fmt: skip
-    if behind:
-        return behind[0].refused(Why.GAP, earliest)
-    if ours and moment.number < min(reach.number for reach in ours):
-        return Refusal(Why.NO_BACKUP, "", earliest, ours[-1].latest)
-    if ours:
-        return Refusal(Why.AFTER_THE_END, "", earliest, ours[-1].latest)
-    return Refusal(Why.UNKNOWN, "", earliest, reaches[-1].latest if reaches else "")
+def _to_indexed_time(
+    at: datetime, reaches: Sequence[Reach], covering: Sequence[Piece], index_of: Callable[[Piece], bytes]
+) -> Way | Refusal:
+    second, history = int(at.timestamp()), covering[-1].history
+    covering = [piece for piece in covering if piece.history == history]
+    index = read_index(b"".join(map(index_of, covering)))
+    number = number_at(index, second)
+    if number is None:
+        earlier = max((last for _, last in index.values() if last < second), default=None)
+        return Refusal(Why.UNRECORDED, shown(datetime.fromtimestamp(earlier, timezone.utc)) if earlier else "")
+    own = [reach for reach in reaches if reach.base.history == history]
+    able = [reach for reach in own if reach.number <= number and reach.base.ended <= at]
+    # A later backup is equivalent if nothing was committed in between, which the number does not show on a standby.
+    able = able or [reach for reach in own if reach.number == number and not reach.base.followed][:1]
+    if not able:
+        return Refusal(Why.NO_BACKUP, own[0].earliest if own else "")
+    if all(able[-1].lacks_replicated(piece.followed) for piece in covering):
+        return Refusal(Why.STANDBY, able[-1].latest)
+    return able[-1].to(number)
+
+
+def _to_number(moment: Moment, reaches: Sequence[Reach]) -> Way | Refusal:
+    own = [each for each in reaches if each.source == moment.source and each.base.history.startswith(moment.history)]
+    if not own:
+        return Refusal(Why.UNKNOWN, reaches[-1].latest if reaches else "")
+    able = [reach for reach in own if reach.number <= moment.number]
+    if not able:
+        return Refusal(Why.NO_BACKUP, own[0].earliest)
+    way = able[-1].to(moment.number)
+    others = [each for each in able if each.base.history != able[-1].base.history and moment.number <= each.last]
+    if isinstance(way, Refusal) and others:
+        return Refusal(Why.AMBIGUOUS, str(replace(moment, history=others[-1].base.history[:8])))
+    return way
+
+
+def expired(
+    snapshots: Sequence[Snapshot], pieces: Sequence[Piece], owner: str, policy: str, start: datetime
+) -> tuple[list[Snapshot], list[Piece]]:
+    """List the backups and segments that retention removes. Every target since ``start`` remains restorable.
+
+    Args:
+        snapshots: The repository's backups, oldest first.
+        pieces: The repository's segments, oldest first.
+        owner: See :attr:`Snapshot.owner`.
+        policy: The parameter ``backup_keep``.
+        start: The start of the period that ``archive_days`` covers.
+    """
+    own = [one for one in snapshots if one.complete and one.owner == owner]
+    reaches = [each for each in reaches_of(own, pieces, owner) if any(piece.time >= start for piece in each.pieces)]
+    needed: list[Reach] = []
+    for reach in reaches:
+        last = needed[-1] if needed and needed[-1].base.history == reach.base.history else None
+        if last and reach.base.ended <= start:
+            needed[-1] = reach
+        # One backup a day is kept, so that the oldest needed backup, and with it the archive's start, moves forward.
+        elif (
+            not last
+            or last.last < reach.number
+            or last.lacks_replicated(reach.base.followed)
+            or reach.base.time - last.base.time >= timedelta(days=1)
+        ):
+            needed.append(reach)
+    kept = {*kept_by(policy, own), *(reach.base for reach in needed)}
+    oldest = min([start, *(reach.base.time for reach in needed)])
+    return [one for one in own if one not in kept], [one for one in pieces if one.owner == owner and one.time < oldest]

@@ -1,24 +1,30 @@
-"""A snapshot: one backup in a repository, as its tags describe it; and how long snapshots are kept. No I/O."""
+"""Backups in a restic repository, as their tags describe them, and the retention policy. No I/O.
+
+A backup is two restic snapshots with the same random token. The first holds the data. The second, the completion marker,
+records the position, which is known only at the end. No snapshot is rewritten, so the repository may be append-only.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from swarmbook.base.plain import plain
 
-__all__ = ["MARK", "Snapshot", "chosen", "keep_options", "read_snapshots", "tagged", "tags_of"]
+__all__ = ["MARK", "OLD_MARK", "Snapshot", "chosen", "kept_by", "read_snapshots", "tagged", "tags_of"]
 
-#: The tag that all of ours have.
-MARK = "swarmbook"
+#: The tag of every backup and completion marker.
+MARK = "swarmbook-backup"
+#: The tag of backups from version 0.1.0, which has no markers and would delete newer backups as incomplete if it saw them.
+OLD_MARK = "swarmbook"
 _ID = re.compile(r"[0-9a-f]{64}")
 _TIME = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d{1,6})\d*)?(?:Z|([+-])(\d\d):(\d\d))", re.ASCII)
 _KEPT = re.compile(r"([1-9][0-9]{0,3}) (last|hourly|daily|weekly|monthly|yearly)")
-#: A repository that lists more than this is no answer.
-_MOST = 1_000_000
+#: For each rule of a policy, the format that names a backup's period.
+_PERIODS = {"last": "%F %T.%f", "hourly": "%F %H", "daily": "%F", "weekly": "%G %V", "monthly": "%Y %m", "yearly": "%Y"}
 _TAG = 1000
 
 
@@ -38,6 +44,10 @@ class Snapshot:
         size: Bytes of the stream.
         seconds: How long it took.
         complete: mariadb-backup said that it was, and the stream was whole.
+        token: Links the data to its completion marker; empty in backups from version 0.1.0.
+        marker: The restic ID of the completion marker.
+        source: Domain and server of the cluster's own GTIDs.
+        followed: The last GTIDs that the cluster had received as a standby when the backup began.
     """
 
     id: str
@@ -51,6 +61,15 @@ class Snapshot:
     size: int = 0
     seconds: float = 0.0
     complete: bool = False
+    token: str = ""
+    marker: str = ""
+    source: str = ""
+    followed: str = ""
+
+    @property
+    def known(self) -> str:
+        """GTIDs that the backup is known to contain, of all domains."""
+        return f"{self.gtid},{self.followed}"
 
     @property
     def short(self) -> str:
@@ -79,11 +98,11 @@ class Snapshot:
 
 
 def tags_of(snapshot: Snapshot) -> list[str]:
-    """Return the tags that describe a snapshot.
+    """Return the tags of a backup's data, or of its completion marker once the backup is complete.
 
     Example:
         >>> tags_of(Snapshot("", datetime(2030, 1, 1), "lab", "galera", "galera-sw2"))
-        ['swarmbook', 'cluster=lab', 'database=galera', 'member=galera-sw2', 'state=incomplete']
+        ['swarmbook-backup', 'cluster=lab', 'database=galera', 'member=galera-sw2']
     """
     said = {
         "cluster": snapshot.cluster,
@@ -95,7 +114,10 @@ def tags_of(snapshot: Snapshot) -> list[str]:
         "server": snapshot.server,
         "bytes": snapshot.size or "",
         "seconds": f"{snapshot.seconds:.1f}" if snapshot.complete else "",
-        "state": "complete" if snapshot.complete else "incomplete",
+        "state": "complete" if snapshot.complete else "",
+        "token": snapshot.token,
+        "source": snapshot.source,
+        "followed": snapshot.followed.replace(",", ";"),
     }
     return [MARK, *(f"{key}={value}" for key, value in said.items() if value != "")]
 
@@ -109,8 +131,15 @@ def read_snapshots(rows: Any) -> list[Snapshot]:
     Raises:
         ValueError: It is no list of snapshots.
     """
-    found = [_snapshot(*row) for row in tagged(rows, MARK)]
-    return sorted(found, key=lambda one: (one.time, one.id))
+    found = [_snapshot(*row) for mark in (OLD_MARK, MARK) for row in tagged(rows, mark)]
+    markers = {one.token: one for one in found if one.token and one.complete}
+    backups = [one for one in found if not (one.token and one.complete)]
+    for at, one in enumerate(backups):
+        if marker := markers.pop(one.token, None):
+            backups[at] = replace(marker, id=one.id, time=one.time, marker=marker.id)
+    # A marker whose data was removed by hand counts as an incomplete backup, so the next backup removes it.
+    backups += [replace(marker, complete=False) for marker in markers.values()]
+    return sorted(backups, key=lambda one: (one.time, one.id))
 
 
 def tagged(rows: Any, mark: str) -> Iterator[tuple[str, datetime, Mapping[str, str]]]:
@@ -123,7 +152,7 @@ def tagged(rows: Any, mark: str) -> Iterator[tuple[str, datetime, Mapping[str, s
     Raises:
         ValueError: It is no list of snapshots.
     """
-    if not isinstance(rows, list) or len(rows) > _MOST:
+    if not isinstance(rows, list):
         raise ValueError("no list of snapshots")
     for row in rows:
         if mark not in (row.get("tags") or ()):
@@ -148,6 +177,10 @@ def _snapshot(name: str, time: datetime, said: Mapping[str, str]) -> Snapshot:
         max(int(said.get("bytes", 0)), 0),
         float(said.get("seconds", 0.0)),
         said.get("state") == "complete",
+        said.get("token", ""),
+        "",
+        said.get("source", ""),
+        said.get("followed", "").replace(";", ","),
     )
 
 
@@ -178,15 +211,17 @@ def chosen(snapshots: Sequence[Snapshot], wanted: str, owner: str) -> Snapshot |
     return meant[0] if len(meant) == 1 else None
 
 
-def keep_options(policy: str) -> list[str]:
-    """Return what restic is given for a policy such as ``7 daily, 4 weekly``; nothing for an empty one: all are kept.
+def kept_by(policy: str, snapshots: Sequence[Snapshot]) -> list[Snapshot]:
+    """Return the backups that a policy such as ``7 daily, 4 weekly`` keeps.
 
-    Example:
-        >>> keep_options("7 daily, 4 weekly")
-        ['--keep-daily', '7', '--keep-weekly', '4']
+    Each rule keeps the last backup of each of the most recent periods that have a backup, in local time, as restic does.
+
+    Args:
+        policy: The rules; empty to keep everything.
+        snapshots: The complete backups of one owner, oldest first.
     """
-    return [word for count, each in _kept(policy) for word in (f"--keep-{each}", count)]
-
-
-def _kept(policy: str) -> Iterable[tuple[str, str]]:
-    return _KEPT.findall(policy)
+    kept: set[Snapshot] = set()
+    for count, period in _KEPT.findall(policy):
+        last = {one.time.astimezone().strftime(_PERIODS[period]): one for one in snapshots}
+        kept.update(list(last.values())[-int(count) :])
+    return [one for one in snapshots if one in kept or not kept]

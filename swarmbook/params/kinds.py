@@ -13,6 +13,7 @@ from typing import Annotated, Any, Literal
 from pydantic import BeforeValidator, Field, StringConstraints
 
 from swarmbook.base.secrets import REFERENCE
+from swarmbook.model.moments import PATTERN as MOMENT
 
 __all__ = [
     "WORDS", "Address", "AddressEntry", "ConsulVersion", "Database", "DiskDevice", "Domain", "Endpoint", "HookTarget", "HostEntry", "HostFolder", "HostLogin", "Image", "Kept", "Label", "LocalPath", "MachineImage", "MachineType", "Moment", "Name", "Network", "Package", "Port", "RentedDomain", "Repository", "Rotates", "SecretReference", "SecurityGroup", "Series", "ServiceUrl", "Size", "SnapshotId", "Subnet", "SubnetId", "SystemCode", "SystemUser", "User", "Word", "kind", "near_name",
@@ -96,13 +97,13 @@ Kept = Annotated[
     ),
 ]
 SnapshotId = Annotated[str, kind("^(latest|[0-9a-f]{8,64})$", "latest, or the id of a snapshot", 64)]
-#: A second of UTC, or a GTID of MariaDB's: domain, server, number.
+#: The target of a point-in-time restore.
 Moment = Annotated[
     str,
     kind(
-        "^([0-9]{4}-[0-9]{2}-[0-9]{2}[ T][0-9]{2}:[0-9]{2}:[0-9]{2}Z?|[0-9]{1,10}-[0-9]{1,10}-[0-9]{1,19})?$",
-        "one moment: a time, UTC, such as 2026-11-28 14:03:07, or a GTID such as 41234-41234-812; or empty",
-        40,
+        f"^{MOMENT}?$",
+        "a time such as 2026-11-28 14:03:07 (UTC) or 2026-11-28T15:03:07+01:00, a GTID such as 41234-41234-812, or empty",
+        100,
     ),
 ]
 ConsulVersion = Annotated[

@@ -299,13 +299,13 @@ class Params(BaseModel):
         "retention policy, applied after each backup; empty: keep all backups",
     )
     backup_verify: bool = _p(False, "26", "run a test restore after the backup and read every table")
-    archive_days: int = _p(7, "26", "number of days to keep archived binary logs", ge=1, le=99)
+    archive_days: int = _p(7, "26", "number of days for which point-in-time restore remains possible", ge=1, le=99)
     backup_timeout: int = _p(14400, "26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800)
     restore_snapshot: SnapshotId = _p("latest", "27", "snapshot to restore: latest, or a prefix of its ID")
     restore_to: Moment = _p(
         "",
         "27",
-        "point in time to restore, as YYYY-MM-DD HH:MM:SS in UTC or as a GTID; empty: the time of the snapshot",
+        "point in time to restore, as an ISO 8601 time (UTC unless it has an offset) or a GTID; empty: the time of the snapshot",
     )
     restore_cluster: NameOrNone = _p(
         "", "27", "name of another cluster whose snapshots may be restored here; empty: only this cluster's snapshots"

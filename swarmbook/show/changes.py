@@ -216,10 +216,13 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.REJOIN: _rejoined,
     Action.MAKE_REPOSITORY: _with("repository made: {}"),
     Action.BACKUP: _with("backup of its member into {}"),
-    Action.FORGET_BACKUPS: _with("backups forgotten but for {0}"),
+    Action.FORGET_BACKUPS: _with("backups removed, except {0} and those that the archive needs"),
+    Action.REMOVE_MERGED: _with("archive segments removed that a merged segment repeats: {}"),
     Action.REMOVE_BROKEN: _with("snapshots that are not complete removed: {}"),
     Action.FETCH: lambda change: "snapshot {} of {}, at {}, fetched and prepared".format(*change.things),
-    Action.REPLAY: _with("binary logs replayed on it up to {0}"),
+    Action.REPLAY: lambda change: "; ".join(
+        [f"binary logs replayed on it up to {change.things[0]}", *change.things[2:]]
+    ),
     Action.REPLACE_DATA: _replaced,
     Action.PUT_IN_PLACE: _with("the data of snapshot {} put in place"),
     Action.FOUND_RESTORED: _with("cluster founded from the data of snapshot {}"),

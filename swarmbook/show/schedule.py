@@ -36,6 +36,7 @@ class Watch:
         program: The swarmbook command, absolute.
         every: One of :data:`EVERY`.
         what: One of :data:`COMMANDS`.
+        environment: A file of environment variables for the job, absolute.
     """
 
     cluster: str
@@ -44,6 +45,7 @@ class Watch:
     program: Path
     every: str
     what: str = "verify"
+    environment: Path | None = None
 
     @property
     def command(self) -> list[str]:
@@ -68,6 +70,7 @@ def units(watch: Watch) -> dict[str, str]:
     """
     name = f"swarmbook-{watch.what}-{watch.cluster}"
     command = " ".join(_unit_word(word).replace("$", "$$") for word in watch.command)
+    environment = f"EnvironmentFile={watch.environment}\n".replace("%", "%%") if watch.environment else ""
     service = f"""[Unit]
 Description=swarmbook {watch.what} of the cluster {watch.cluster}
 Documentation=man:systemd.timer(5)
@@ -78,7 +81,7 @@ After=network-online.target
 Type=oneshot
 WorkingDirectory={str(watch.home).replace("%", "%%")}
 Environment={_unit_word(f"SWARMBOOK_HOME={watch.home}")}
-ExecStart={command}
+{environment}ExecStart={command}
 """
     minutes = EVERY[watch.every]
     pause = f"{minutes * 60 - _TAKES_S}s" if watch.what == "archive" else f"{minutes}min"
@@ -110,5 +113,6 @@ def cron_line(watch: Watch) -> str:
     else:
         when = f"{minute} {hour}-23/{minutes // 60} * * *" if minutes < 1440 else f"{minute} {hour} * * *"
     home, command = shlex.quote(str(watch.home)), shlex.join(watch.command)
+    environment = f"set -a && . {shlex.quote(str(watch.environment))} && " if watch.environment else ""
     # An unquoted % ends the command and begins its input, also between quotes (crontab(5)).
-    return f"{when} cd {home} && SWARMBOOK_HOME={home} {command}".replace("%", "\\%")
+    return f"{when} cd {home} && {environment}SWARMBOOK_HOME={home} {command}".replace("%", "\\%")

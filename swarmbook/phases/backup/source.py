@@ -1,14 +1,86 @@
-"""From which member a backup is taken: one that is Synced and not the writer, where there is another; pure."""
+"""Chooses the members that supply a backup and the binary logs."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 
+from swarmbook.access.hosts import Host
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import WorldError
-from swarmbook.phases.endpoint.agents import Says
+from swarmbook.base.errors import CommandFailed, HostUnreachable, WorldError
+from swarmbook.book.book import Book
+from swarmbook.model.gtids import followed_in
+from swarmbook.phases.backup.logs import Written, written
+from swarmbook.phases.endpoint.agents import Says, agents_of, writer_among
 
-__all__ = ["source_among"]
+__all__ = ["Member", "caught_up", "followed_by_any", "source_among", "survey"]
+
+
+@dataclass(frozen=True)
+class Member:
+    """A member that answers queries.
+
+    Args:
+        container: Its container.
+        log: Its position.
+        follows: The cluster that it follows as a standby; empty if none.
+    """
+
+    container: str
+    log: Written
+    follows: str = ""
+
+
+def survey(book: Book) -> dict[str, Member]:
+    """Return the members that answer queries, by node: Synced readers first, then the writer and any others.
+
+    Raises:
+        WorldError: No member answers.
+    """
+
+    def ask(host: Host) -> tuple[Says, Written] | None:
+        try:
+            says = host.ask(agents_of(book.params, host.name), quiet=True)
+            log = host.ask(written(says.container), quiet=True) if says else None
+        except (CommandFailed, HostUnreachable):
+            return None
+        return (says, log) if says and log else None
+
+    found = {node: one for node, one in book.fleet.each(ask, book.ready(book.params.members())).items() if one}
+    if not found:
+        raise _none_ready(", ".join(book.params.members()))
+    writer = writer_among(book.params, {node: says for node, (says, _) in found.items()})
+    order = sorted(reversed(found), key=lambda node: (not found[node][0].reader, node == writer))
+    return {node: Member(found[node][0].container, found[node][1], found[node][0].follows) for node in order}
+
+
+def caught_up(book: Book, members: Mapping[str, Member]) -> tuple[str, Written]:
+    """Return the first node whose member has applied everything that the cluster has committed, and its position.
+
+    Raises:
+        WorldError: No member catches up within Galera's timeout for causal reads.
+    """
+    for node, member in members.items():
+        if log := book.fleet[node].ask(written(member.container, wait=True)):
+            return node, log
+    raise _none_ready(", ".join(members))
+
+
+def followed_by_any(members: Mapping[str, Member]) -> str:
+    """Return the last GTIDs that the cluster received as a standby. A member forgets them in a full state transfer."""
+    logs = [member.log for member in members.values() if member.log.on]
+    return followed_in(",".join(log.followed for log in logs), logs[0].source) if logs else ""
+
+
+def _none_ready(nodes: str) -> WorldError:
+    return WorldError(
+        "no member is ready to supply the cluster's latest commits",
+        where=nodes,
+        wanted="a running member that is in the primary component and has caught up",
+        seen="none",
+        next="swarmbook status PARAMS",
+        code=Code.MEMBERS_NOT_SYNCED,
+    )
 
 
 def source_among(says: Mapping[str, Says], members: int, writer: str) -> str:

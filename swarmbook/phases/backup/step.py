@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
+import secrets
 import time
-from collections.abc import Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta, timezone
 
@@ -11,34 +13,38 @@ from swarmbook.access.channel import Flow
 from swarmbook.access.commands import Script, sh
 from swarmbook.access.mbstream import About, Broken, Reader
 from swarmbook.access.packed import PACK, unpacked
+from swarmbook.access.probe import Probe, line
 from swarmbook.access.restic import Contents, Restic
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
-from swarmbook.model.archive import Piece
+from swarmbook.model.archive import Piece, superseded
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
+from swarmbook.model.moments import expired
 from swarmbook.model.snapshots import Snapshot, tags_of
 from swarmbook.params import Params
-from swarmbook.phases.backup.source import source_among
+from swarmbook.phases.backup.logs import Written
+from swarmbook.phases.backup.source import Member, caught_up, followed_by_any, source_among, survey
 from swarmbook.phases.backup.tidings import Tidings, tell
 from swarmbook.phases.endpoint.agents import ask_agents, writer_among
 from swarmbook.phases.support.member_data import data_folder
-from swarmbook.phases.support.members import member_name
+from swarmbook.phases.support.members import member_name, of_service, service_name
 from swarmbook.phases.support.pipes import poured_out
 from swarmbook.phases.support.repository import (
     FILE,
-    alone_at,
+    contents_of,
     in_words,
     owner_of,
     place_of_backups,
+    remember,
     repository_of,
     snapshots_table,
 )
 
-__all__ = ["BACKUP", "Backups", "Take", "seen_in", "snapshots", "take"]
+__all__ = ["BACKUP", "Backups", "Take", "snapshots", "take"]
 
 _PIPE = "backup.stream"
 #: Characters of what mariadb-backup has said last that an error carries.
@@ -59,6 +65,7 @@ class Backups:
         container: That member's.
         owner: Whose the cluster's snapshots are.
         wrong: What restic's own check has found, once a snapshot was taken.
+        left_out: Tables whose rows a backup of one member may lack.
     """
 
     place: str
@@ -70,6 +77,12 @@ class Backups:
     container: str = field(default="", repr=False)
     owner: str = ""
     wrong: str = ""
+    left_out: tuple[str, ...] = ()
+
+    @property
+    def repeated(self) -> list[Piece]:
+        """This cluster's segments that a merged segment repeats."""
+        return superseded([one for one in self.pieces if one.owner == self.owner])
 
     @property
     def own(self) -> list[Snapshot]:
@@ -82,23 +95,10 @@ class Backups:
         return next((one for one in reversed(self.own) if one.complete and one.time >= self.opened), None)
 
 
-def seen_in(book: Book) -> Contents | None:
-    """Look into the repository; no password is made for that.
-
-    Args:
-        book: The open book.
-
-    Returns:
-        What is ours in it; None where there is none.
-    """
-    with book.cluster.untouched():
-        return repository_of(book).contents()
-
-
 @look(hosts=0)
 def snapshots(book: Book) -> Table:
     """List what is in the repository."""
-    return snapshots_table((seen_in(book) or Contents()).snapshots)
+    return snapshots_table((contents_of(book) or Contents()).snapshots)
 
 
 class Take(Step[Backups, Params]):
@@ -115,13 +115,14 @@ class Take(Step[Backups, Params]):
         return 1
 
     def observe(self, book: Book) -> Backups:
-        params, there = book.params, seen_in(book)
+        params, there = book.params, contents_of(book)
         found = there or Contents()
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
         seen = Backups(place_of_backups(book), there is not None, opened, tuple(found.snapshots), tuple(found.pieces), owner=owner_of(book))  # fmt: skip
         if seen.taken is not None:
-            with alone_at(book, params.backup_timeout):
-                return replace(seen, wrong=repository_of(book).check())
+            source = next(node for node in params.members() if member_name(params, node) == seen.taken.member)
+            left_out = book.fleet[source].ask(unreplicated(service_name(params, source)))
+            return replace(seen, wrong=repository_of(book).check(), left_out=left_out)
         says = ask_agents(book, all_of_them=False)
         source = source_among(says, len(params.members()), writer_among(params, says))
         return replace(seen, source=source, container=says[source].container)
@@ -136,6 +137,8 @@ class Take(Step[Backups, Params]):
         changes.append(Change(seen.source, Action.BACKUP, (seen.place,)))
         if wanted.backup_keep:
             changes.append(Change("here", Action.FORGET_BACKUPS, (wanted.backup_keep,)))
+        if seen.repeated:
+            changes.append(Change("here", Action.REMOVE_MERGED, (str(len(seen.repeated)),)))
         # Of a run that was killed.
         broken = tuple(one.short for one in seen.own if not one.complete)
         return changes + ([Change("here", Action.REMOVE_BROKEN, broken)] if broken else [])
@@ -145,15 +148,22 @@ class Take(Step[Backups, Params]):
         with Todo(changes) as todo:
             if todo.take(Action.MAKE_REPOSITORY):
                 restic.make()
-            for change in todo.take(Action.REMOVE_BROKEN):
-                with alone_at(book, wanted.backup_timeout):
-                    restic.forget(change.things)
             for change in todo.take(Action.BACKUP):
                 _take(book, restic, change.host, seen.container)
-            for change in todo.take(Action.FORGET_BACKUPS):
-                with alone_at(book, wanted.backup_timeout):
-                    restic.forget(_old(seen.pieces, seen.owner, wanted.archive_days))
-                    restic.keep(change.things[0], book.cluster.name, wanted.mariadb_cluster_name)
+            ids = [name for change in todo.take(Action.REMOVE_BROKEN) for name in change.things]
+            if todo.take(Action.REMOVE_MERGED):
+                ids += [one.id for one in seen.repeated]
+            if todo.take(Action.FORGET_BACKUPS):
+                found = contents_of(book) or Contents()
+                start = datetime.now(timezone.utc) - timedelta(days=wanted.archive_days)
+                backups, pieces = expired(found.snapshots, found.pieces, seen.owner, wanted.backup_keep, start)
+                # Markers go first, so that an interruption leaves incomplete backups, which the next run removes.
+                ids += [one.marker for one in backups if one.marker] + [one.id for one in (*backups, *pieces)]
+                restic.forget(list(dict.fromkeys(ids)))
+            else:
+                # Without a policy the repository may be append-only. The checks report what could not be removed.
+                with contextlib.suppress(WorldError):
+                    restic.forget(ids)
 
     def verify(self, wanted: Params, seen: Backups) -> list[Check]:
         taken = seen.taken
@@ -166,7 +176,11 @@ class Take(Step[Backups, Params]):
             ]
         whole = sum(one.complete for one in seen.own)
         rows.append(equal("here", "restic's check of the repository", "no errors", seen.wrong or "no errors"))
-        rows.append(Check("here", "snapshots of this cluster", "1 or more, all complete", f"{whole}, and {len(seen.own) - whole} not complete", whole == len(seen.own) > 0))  # fmt: skip
+        rows.append(Check("here", "snapshots of this cluster", "1 or more, all complete", f"{whole}, and {len(seen.own) - whole} not complete", whole > 0 and (whole == len(seen.own) or not wanted.backup_keep)))  # fmt: skip
+        if seen.repeated and not wanted.backup_keep:
+            rows.append(Check("here", "redundant archive segments", "removed, unless the repository is append-only", str(len(seen.repeated)), True))  # fmt: skip
+        if seen.left_out:
+            rows.append(Check("here", "WARNING: tables whose rows may be missing", "none; convert them with ALTER TABLE ... ENGINE=InnoDB", ", ".join(seen.left_out), True))  # fmt: skip
         if wanted.backup_password == "generate":  # noqa: S105
             rows.append(Check("here", "the password", "a copy elsewhere, where backups should outlive the cluster's folder", "generated, in the cluster's folder", True))  # fmt: skip
         return rows
@@ -175,10 +189,27 @@ class Take(Step[Backups, Params]):
 take = Take()
 
 
-def _old(pieces: Sequence[Piece], owner: str, days: int) -> list[str]:
-    """List the pieces of the archive that are kept no longer."""
-    kept = datetime.now(timezone.utc) - timedelta(days=days)
-    return [one.id for one in pieces if one.owner == owner and (one.until or one.time) < kept]
+#: Galera replicates the rows of other engines only if wsrep_mode says so, and MEMORY tables are never in a backup.
+_UNREPLICATED = (
+    "SELECT CONCAT(table_schema, '.', table_name, ' (', engine, ')') FROM information_schema.tables "
+    "WHERE table_schema NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND engine NOT IN ('InnoDB', 'BLACKHOLE') "
+    "AND NOT FIND_IN_SET(CONCAT('REPLICATE_', UPPER(engine)), @@wsrep_mode) ORDER BY 1 LIMIT 100"
+)
+
+
+def unreplicated(service: str) -> Probe[tuple[str, ...]]:
+    """List the tables whose rows a backup of one member may lack.
+
+    Args:
+        service: The member's service.
+    """
+    script = sh(
+        """tables=$(docker exec "$(@!{running} -q | head -n 1)" mariadb --user=root --batch --skip-column-names -e @{sql}) || tables='could not be checked'
+echo "$tables" | as tables""",
+        running=of_service(service),
+        sql=_UNREPLICATED,
+    )
+    return Probe(script, lambda facts: tuple(line(each) for each in facts["tables"] if each))
 
 
 def _measured(snapshot: Snapshot) -> str:
@@ -206,19 +237,23 @@ def command(container: str, folder: str) -> Script:
 
 
 def _take(book: Book, restic: Restic, node: str, container: str) -> None:
-    """Stream a backup into a new snapshot; it is called complete when its position is known."""
-    params, began = book.params, time.monotonic()
-    now = datetime.now(timezone.utc)
-    about = Snapshot("", now, book.cluster.name, params.mariadb_cluster_name, member_name(params, node))
-    reader = Reader()
-    with restic.intake(about.cluster, tags_of(about), FILE) as intake:
+    """Stream a backup into a new snapshot, and then store its completion marker."""
+    params, began, now = book.params, time.monotonic(), datetime.now(timezone.utc)
+    followed = followed_by_any(survey(book))
+    # A reader may lag, and the backup must hold everything that was committed before it began.
+    _, log = caught_up(book, {node: Member(container, Written(False))})
+    member, token = member_name(params, node), secrets.token_hex(8)
+    about = Snapshot("", now, book.cluster.name, params.mariadb_cluster_name, member, token=token)
+
+    def copy(write: Callable[[bytes], None]) -> About:
+        reader = Reader()
 
         def sink(piece: bytes) -> None:
             try:
                 reader.feed(piece)
             except Broken as error:
                 raise _failed(node, str(error)) from None
-            intake.write(piece)
+            write(piece)
 
         try:
             output = book.fleet[node].run(
@@ -231,8 +266,9 @@ def _take(book: Book, restic: Restic, node: str, container: str) -> None:
             raise _failed(node, error.seen or error.what) from None
         if not output.ok or "completed OK!" not in output.stderr:
             raise _failed(node, output.stderr)
-        read = _whole(node, reader)
-        intake.commit(params.backup_timeout)
+        return _whole(node, reader)
+
+    read = restic.save(about.cluster, tags_of(about), FILE, copy)
     done = replace(
         about,
         position=read.position,
@@ -241,9 +277,12 @@ def _take(book: Book, restic: Restic, node: str, container: str) -> None:
         size=read.size,
         seconds=time.monotonic() - began,
         complete=True,
+        source=log.source,
+        followed=followed,
     )
-    with alone_at(book, params.backup_timeout):
-        restic.retag(intake.id, tags_of(done))
+    tags = tags_of(done)
+    restic.save(done.cluster, tags, "complete.txt", lambda write: write("\n".join(tags).encode()))
+    remember(book)
     tell(book, node, Tidings.TAKEN, done.time)
 
 

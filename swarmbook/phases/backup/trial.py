@@ -18,12 +18,11 @@ from swarmbook.book.step import look
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.snapshots import Snapshot, chosen
 from swarmbook.phases.backup.source import source_among
-from swarmbook.phases.backup.step import seen_in
 from swarmbook.phases.backup.tidings import Tidings, tell
 from swarmbook.phases.endpoint.agents import ask_agents, writer_among
 from swarmbook.phases.support.images import image_there
 from swarmbook.phases.support.member_data import data_folder
-from swarmbook.phases.support.repository import in_words, owner_of, repository_of
+from swarmbook.phases.support.repository import contents_of, in_words, owner_of, repository_of
 from swarmbook.phases.support.throwaway import LOGIN, started
 from swarmbook.phases.support.unpacking import fetch, removed, require_room, require_series
 
@@ -33,12 +32,15 @@ _CONTAINER, _FOLDER = "swarmbook-trial", "trial"
 #: Each server's own, or of the moment.
 _OWN = ("mysql.", "sys.", "swarmbook.", "swarmbook_verify.")
 _MOST = 100_000
+_FAILED = "failed"
 
 #: ``CHECK TABLE`` and ``CHECKSUM TABLE`` for each table, made by the server itself.
 _EACH = (
     "SELECT CONCAT('{verb} TABLE `', REPLACE(table_schema, '`', '``'), '`.`', REPLACE(table_name, '`', '``'), '`;') FROM information_schema.tables "
-    "WHERE table_type = 'BASE TABLE' AND table_schema NOT IN ('information_schema', 'performance_schema', 'sys') ORDER BY table_schema, table_name"
+    "WHERE table_type NOT IN ({skipped}) AND table_schema NOT IN ('information_schema', 'performance_schema', 'sys') ORDER BY table_schema, table_name"
 )
+#: Views hold no rows. Each member caches its own values of a sequence, so sequences are checked but have no checksum.
+_SKIPPED = {"CHECK": "'VIEW'", "CHECKSUM": "'VIEW', 'SEQUENCE'"}
 
 
 @dataclass(frozen=True)
@@ -56,14 +58,22 @@ class Read:
     @property
     def wrong(self) -> dict[str, str]:
         """Those that are not as they should be, and why."""
-        return {name: said for name, said in self.tables.items() if said != "OK"}
+        unread = {name: "it could not be read" for name, value in self.sums.items() if value == "NULL"}
+        return unread | {name: said for name, said in self.tables.items() if said != "OK"}
 
 
 def _sql(name: str, login: Sequence[str], verb: str) -> Script:
     """Build the command that has a server do something with each of its tables."""
-    client = ["mariadb", *login, "--batch", "--skip-column-names", "--raw"]
-    each = sh("@{client} -e @{sql} | @{client} --force", client=client, sql=_EACH.format(verb=verb))
-    return sh("docker exec @{name} sh -c @{each}", name=name, each=each)
+    client = ["mariadb", *login, "--batch", "--skip-column-names", "--default-character-set=utf8mb4"]
+    sql = _EACH.format(verb=verb, skipped=_SKIPPED[verb])
+    # A statement that fails prints no row, so its table would otherwise go unnoticed.
+    each = sh(
+        "set -o pipefail; @{client} --raw -e @{sql} | @{client} || echo @{failed}",
+        client=client,
+        sql=sql,
+        failed=_FAILED,
+    )
+    return sh("docker exec @{name} bash -c @{each}", name=name, each=each)
 
 
 def tables_read(name: str, login: Sequence[str], *, check: bool = True) -> Probe[Read]:
@@ -88,15 +98,17 @@ def read_tables(facts: Facts) -> Read:
     """
     if max(len(facts["checked"]), len(facts["sums"])) > _MOST:
         raise ValueError("more tables than are read")
-    tables: dict[str, str] = {}
-    for each in filter(None, facts["checked"]):
+    failed = _FAILED in (*facts["checked"], *facts["sums"])
+    tables = {"the remaining tables": "a statement failed before they were read"} if failed else {}
+    checked, summed = ([each for each in facts[key] if each not in ("", _FAILED)] for key in ("checked", "sums"))
+    for each in checked:
         name, _, kind, said = (line(part) for part in each.split("\t", 3))
         # A note says that an engine knows no check; whatever else is said first is worth more than the OK at the end.
         good = kind in ("status", "note") and (said == "OK" or "doesn't support check" in said)
         if tables.get(name, "OK") == "OK":
             tables[name] = "OK" if good else f"{kind}: {said}"
     sums = {}
-    for each in filter(None, facts["sums"]):
+    for each in summed:
         name, value = (line(part) for part in each.split("\t", 1))
         sums[name] = value if value == "NULL" else str(number(value, 1 << 64))
     return Read(tables, sums)
@@ -150,7 +162,7 @@ def prove(book: Book) -> Table | list[Check]:
     params = book.params
     if not params.backup_verify:
         return Table(["restored for a trial"], [["no: backup_verify is false"]])
-    restic, found = repository_of(book), seen_in(book) or Contents()
+    restic, found = repository_of(book), contents_of(book) or Contents()
     snapshot = chosen(found.snapshots, "latest", owner_of(book))
     if snapshot is None:
         raise OutOfOrder(

@@ -36,6 +36,7 @@ from swarmbook.model.change import NEW_NODE, Action, Change, Todo, Word
 from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.phases.support.engine_data import OLDEST_ENGINE
 from swarmbook.phases.support.images import images_to_build
+from swarmbook.phases.support.repository import PASSWORD, used_by
 from swarmbook.phases.support.systems import lacks_engine_package, release_named
 
 __all__ = ["cancel", "doomed", "key", "machines", "price", "reach"]
@@ -314,7 +315,15 @@ def _folder(cluster: Cluster) -> list[str]:
     """
     folder = cluster.folder
     kept = {path.name for path in folder.iterdir()} - {"lock", "lock.json"} if folder.is_dir() else set()
-    return [f"folder {folder} with the cluster's keys, certificates and secrets"] if kept else []
+    if not kept:
+        return []
+    thing = f"folder {folder} with the cluster's keys, certificates and secrets"
+    if (password := folder / "secrets" / PASSWORD).exists():
+        places = ", ".join(used_by(cluster)) or "backup_repository"
+        thing += (
+            f", including the password without which the backups in {places} cannot be read (copy {password} first)"
+        )
+    return [thing]
 
 
 class Cancel(Step[tuple[str, ...], None]):

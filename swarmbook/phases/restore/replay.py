@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from datetime import datetime
+from datetime import datetime, timedelta
 
-from swarmbook.access.binlog import Held, Reader, Unwhole
+from swarmbook.access.binlog import Held, Reader
 from swarmbook.access.channel import Flow
 from swarmbook.access.commands import Script, sh
 from swarmbook.access.hosts import Host
@@ -16,23 +15,29 @@ from swarmbook.access.packed import UNPACK, packed
 from swarmbook.access.probe import Facts, Probe
 from swarmbook.access.restic import Restic
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import CommandFailed, SwarmbookError, WorldError
+from swarmbook.base.errors import CommandFailed, SwarmbookError, UsageError, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.model.archive import number_of
-from swarmbook.model.moments import Part, Way, shown
+from swarmbook.model.gtids import ahead_of, number_in
+from swarmbook.model.moments import Part, Way, Why, shown
 from swarmbook.phases.support.last_transaction import last_transaction
-from swarmbook.phases.support.repository import LOGS
 from swarmbook.phases.support.throwaway import LOGIN, started
-from swarmbook.phases.support.unpacking import AT, MYSQL, container, removed
+from swarmbook.phases.support.unpacking import AT, MYSQL, container, removed, segment
 
-__all__ = ["LOGS_FOLDER", "Reached", "replay"]
+__all__ = ["APPROXIMATE", "LOGS_FOLDER", "Reached", "replay"]
 
 #: In the restored data, until they are replayed: a name that a server takes for no schema.
 LOGS_FOLDER = ".replay"
 _POSITION = re.compile(
     r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}:-?[0-9]{1,19}(?:,[0-9]{1,10}-[0-9]{1,10}-[0-9]{1,19})?"
 )
+APPROXIMATE = (
+    "WARNING: the archive has no commit index for this time, so the cut is approximate: "
+    "a statement that started earlier and committed later is included"
+)
+#: How much later than in a backup, or in another member's log, the same transaction may seem to have started.
+_CLOCK_ERROR, _LOG_ERROR = timedelta(seconds=60), timedelta(seconds=2)
 _LAST_WORDS = 2000
 #: Seconds in which the server may write what it has in memory.
 _STOP_S = 600
@@ -44,7 +49,7 @@ class Reached:
 
     Args:
         gtid: Of the last transaction that is in.
-        at: Its time; nothing where the backup itself is the moment.
+        at: When it started; nothing where the backup itself is the moment.
         beyond: The GTID and the time of the first one that was left out, where it is known.
     """
 
@@ -53,7 +58,7 @@ class Reached:
     beyond: str = ""
 
     def __str__(self) -> str:
-        at = f", of {shown(self.at)}" if self.at is not None else ", the last one of the backup"
+        at = f", started {shown(self.at)}" if self.at is not None else ", the last one of the backup"
         return f"GTID {self.gtid}{at}" + (f"; left out from GTID {self.beyond} on" if self.beyond else "")
 
 
@@ -74,8 +79,8 @@ def replay(book: Book, restic: Restic, node: str, way: Way, image: str, name: st
     """
     host, cleared = book.fleet[node], removed(name, folder)
     try:
-        _require_base(host, way, image, name, folder)
-        fetched, reached = _fetch(book, restic, host, way, image, name, folder)
+        used = _require_base(host, way, image, name, folder)
+        fetched, reached = _fetch(book, restic, host, way, used, image, name, folder)
         if fetched:
             _apply(book, host, way, fetched, image, name, folder)
         host.run(sh("rm -rf @{logs}", logs=f"{folder}/{LOGS_FOLDER}"))
@@ -85,7 +90,7 @@ def replay(book: Book, restic: Restic, node: str, way: Way, image: str, name: st
     except SwarmbookError:
         host.run(cleared, check=False)
         raise
-    book.keep_files({"restored-to.json": json.dumps({"snapshot": way.base.id, "gtid": reached.gtid, "said": str(reached)}, indent=2) + "\n"})  # fmt: skip
+    book.keep_files({"restored-to.json": json.dumps({"snapshot": way.base.id, "gtid": reached.gtid, "said": str(reached), "exact": way.before is None}, indent=2) + "\n"})  # fmt: skip
     return reached
 
 
@@ -108,14 +113,21 @@ def recovered(name: str, folder: str, image: str) -> Probe[str]:
     return Probe(sh("@!{asked} | as position", asked=asked), read)
 
 
-def _require_base(host: Host, way: Way, image: str, name: str, folder: str) -> None:
-    """Refuse where the data does not end with the transaction that the backup's tags name: one would be left out, or done twice."""
-    wanted = f"{way.base.position},{way.source}-{number_of(way.base, way.source)}"
+def _require_base(host: Host, way: Way, image: str, name: str, folder: str) -> int:
+    """Confirm that the data is at the position in the backup's tags, and return the last number that it had used.
+
+    That number is above the backup's GTID if the last statements before the backup logged nothing.
+    """
+    tagged = number_of(way.base, way.source) or 0
     seen = host.ask(recovered(name, folder, image), timeout_s=_STOP_S)
-    if seen != wanted:
+    position, _, gtid = seen.partition(",")
+    used = number_in(gtid, int(way.source.partition("-")[0]))
+    if position != way.base.position or used < tagged:
+        wanted = f"{way.base.position},{way.source}-{tagged}"
         raise _unreplayed(
             host.name, f"the backup ends with {seen or 'an unknown transaction'}, and its tags say {wanted}"
         )
+    return used
 
 
 @dataclass(frozen=True)
@@ -129,12 +141,13 @@ class _Fetched:
 
 
 def _fetch(
-    book: Book, restic: Restic, host: Host, way: Way, image: str, name: str, folder: str
+    book: Book, restic: Restic, host: Host, way: Way, used: int, image: str, name: str, folder: str
 ) -> tuple[list[_Fetched], Reached]:
     """Bring the logs onto the node, as far as the moment."""
     base = way.parts[0].after if way.parts else 0
     reached = Reached(f"{way.source}-{base}" if way.parts else way.base.gtid)
     found: list[_Fetched] = []
+    latest = None if way.base.token else way.base.ended + _CLOCK_ERROR
     for index, part in enumerate(way.parts):
         inner = f"{LOGS_FOLDER}/{index}"
         made = sh(
@@ -143,41 +156,54 @@ def _fetch(
             folders=[f"{folder}/{LOGS_FOLDER}", f"{folder}/{LOGS_FOLDER}/scratch", f"{folder}/{inner}"],
         )
         host.run(made)
-        reader = Reader(int(way.source.partition("-")[0]), after=part.after, through=part.through, before=way.before)
+        reader = Reader(way.source, after=part.after, through=part.through, before=way.before)
         extract = sh("@!{unpack} | tar --extract --file=- --directory=@{to}", unpack=UNPACK, to=f"{AT}/{inner}")
         unpack = container(name, folder, image, "bash", ["-o", "pipefail", "-c", extract])
-        flow = Flow(sent=packed(_checked(restic, part, reader)))
+        flow = Flow(sent=packed(segment(restic, part.piece, reader)))
         done = host.run(unpack, check=False, timeout_s=book.params.backup_timeout, flow=flow)
         if not done.ok:
             raise _unreplayed(host.name, done.stderr)
-        held = _whole(part, reader)
+        held = reader.end()
+        if held.first and held.first[0] <= used:
+            raise _unreplayed(
+                host.name, f"the backup already holds GTID {way.source}-{held.first[0]}, which its tags omit"
+            )
+        _require_one_line(way, part, held, latest)
+        latest = None
         if held.reached:
             found.append(_Fetched(f"{AT}/{inner}", held.files, part.after, held.reached[0]))
             reached = Reached(f"{way.source}-{held.reached[0]}", held.reached[1])
-        last = part is way.parts[-1]
-        if left := held.beyond or (held.follows if last else None):
-            return found, replace(reached, beyond=f"{way.source}-{left[0]}, of {shown(left[1])}")
+            if part.piece.since is None and held.reached[0] == part.through:
+                latest = held.reached[1] + _LOG_ERROR
+        if held.beyond:
+            return found, replace(reached, beyond=f"{way.source}-{held.beyond[0]}, started {shown(held.beyond[1])}")
     return found, reached
 
 
-def _checked(restic: Restic, part: Part, reader: Reader) -> Iterator[bytes]:
-    """Give the stream of a piece as it was checked."""
-    try:
-        for data in restic.stream(part.piece.id, LOGS):
-            reader.feed(data)
-            yield data
-    except Unwhole as error:
-        raise _damaged(part, str(error)) from None
+def _require_one_line(way: Way, part: Part, held: Held, latest: datetime | None) -> None:
+    """Refuse a segment that does not continue what has been restored so far.
 
-
-def _whole(part: Part, reader: Reader) -> Held:
-    try:
-        held = reader.end()
-    except Unwhole as error:
-        raise _damaged(part, str(error)) from None
-    if not any(first <= part.after + 1 and part.through <= last for first, last in held.spans):
-        raise _damaged(part, f"it holds {held.spans}, and not {part.after + 1} to {part.through}")
-    return held
+    Args:
+        way: The way to the target.
+        part: What is replayed of the segment.
+        held: The segment's contents.
+        latest: The latest possible start of the transaction before the part. Version 0.1.0 reused numbers after a forced
+            recovery, so a later start reveals a different transaction with the same number.
+    """
+    if ahead := ahead_of(held.followed, way.base.known):
+        seen = f"{Why.STANDBY.value} (GTID {ahead})"
+    elif latest and held.joint and held.joint > latest:
+        seen = f"GTID {way.source}-{part.after} names two different transactions, because a recovery gave up commits"
+    else:
+        return
+    raise UsageError(
+        "the archive cannot restore this point exactly; nothing was touched",
+        where=f"snapshot {part.piece.short}",
+        wanted="one unbroken history from the backup to the target",
+        seen=seen,
+        next=f"restore a point after a later backup, or an earlier point: swarmbook restore PARAMS --to {way.source}-{part.after}@{way.base.history[:8]}",
+        code=Code.MOMENT_BEHIND_GAP,
+    )
 
 
 def _apply(book: Book, host: Host, way: Way, logs: list[_Fetched], image: str, name: str, folder: str) -> None:
@@ -230,17 +256,6 @@ def command(name: str, source: str, folder: str, names: tuple[str, ...], after: 
         login=LOGIN,
     )
     return sh("docker exec @{name} bash -c @{inner}", name=name, inner=inner)
-
-
-def _damaged(part: Part, seen: str) -> WorldError:
-    return WorldError(
-        f"the piece {part.piece.short} of the archive is damaged; the database was not touched",
-        where=f"snapshot {part.piece.short}",
-        wanted="whole binary logs",
-        seen=seen,
-        next="restore an earlier moment, or a later one: swarmbook restore PARAMS --to MOMENT; restic check says what else is damaged",
-        code=Code.SNAPSHOT_DAMAGED,
-    )
 
 
 def _unreplayed(node: str, said: str) -> WorldError:

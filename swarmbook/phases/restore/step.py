@@ -4,15 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import partial
 
+from swarmbook.access.binlog import Reader
 from swarmbook.access.commands import sh
 from swarmbook.access.restic import Contents
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import OutOfOrder, UsageError, WorldError
+from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
+from swarmbook.model.archive import Piece
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.moments import Refusal, Way, read_moment, way_to
@@ -21,20 +24,21 @@ from swarmbook.params import Params
 from swarmbook.phases.restore.place import Place, place_on
 from swarmbook.phases.restore.placing import NEW, mark_of, put_in_place
 from swarmbook.phases.restore.reach import out_of_reach
-from swarmbook.phases.restore.replay import Reached, replay
+from swarmbook.phases.restore.replay import APPROXIMATE, Reached, replay
 from swarmbook.phases.support import stack
 from swarmbook.phases.support.images import ensure_images, image_of, nodes_without_image
 from swarmbook.phases.support.member_data import data_folder, folder_made
 from swarmbook.phases.support.members import running_of, service_name
 from swarmbook.phases.support.preconditions import require_swarm
 from swarmbook.phases.support.repository import (
+    contents_of,
     in_words,
     owner_of,
     place_of_backups,
     repository_of,
     snapshots_table,
 )
-from swarmbook.phases.support.unpacking import fetch, require_room, require_series
+from swarmbook.phases.support.unpacking import fetch, read_segment, require_room, require_series
 
 __all__ = ["restore", "snapshots"]
 
@@ -95,18 +99,12 @@ def _owner(book: Book) -> str:
 
 def _found(book: Book) -> Contents:
     """List what is in the repository; there has to be one."""
+    return contents_of(book, required=True) or Contents()
+
+
+def _index_of(book: Book, piece: Piece) -> bytes:
     with book.cluster.untouched():
-        found = repository_of(book).contents()
-    if found is None:
-        raise WorldError(
-            "the repository is not there",
-            where=place_of_backups(book),
-            wanted="a repository of restic's with backups",
-            seen="none",
-            next="correct backup_repository, or mount what holds it; where there is no backup yet: swarmbook backup PARAMS",
-            code=Code.REPOSITORY_NOT_THERE,
-        )
-    return found
+        return read_segment(repository_of(book), piece, Reader(piece.source)).index
 
 
 @look(hosts=0)
@@ -133,9 +131,9 @@ class Restore(Step[Seen, Wanted]):
     def observe(self, book: Book) -> Seen:
         params, manager = book.params, require_swarm(book)
         found, owner = _found(book), _owner(book)
-        way = (
-            way_to(read_moment(params.restore_to), found.snapshots, found.pieces, owner) if params.restore_to else None
-        )
+        way = None
+        if params.restore_to:
+            way = way_to(read_moment(params.restore_to), found.snapshots, found.pieces, owner, partial(_index_of, book))
         if isinstance(way, Way):
             snapshot: Snapshot | None = way.base
         else:
@@ -177,9 +175,8 @@ class Restore(Step[Seen, Wanted]):
         ]
         changes.append(Change(first, Action.FETCH, (snapshot.short, snapshot.owner, snapshot.position)))
         if isinstance(seen.way, Way):
-            changes.append(
-                Change(first, Action.REPLAY, (str(read_moment(wanted.params.restore_to)), str(len(seen.way.parts))))
-            )
+            things = str(read_moment(wanted.params.restore_to)), str(len(seen.way.parts))
+            changes.append(Change(first, Action.REPLAY, (*things, APPROXIMATE) if seen.way.before else things))
         changes += [Change("cluster", Action.REMOVE_MEMBER, (service,)) for service in seen.services]
         number = max(place.replaced for place in seen.places.values()) + 1
         changes += [
@@ -230,6 +227,8 @@ class Restore(Step[Seen, Wanted]):
                 rows.append(equal(name, "data in place", "of the snapshot", there))
                 if wanted.params.restore_to:
                     rows.append(Check(name, "replayed up to", str(read_moment(wanted.params.restore_to)), place.reached or "nothing", bool(place.reached)))  # fmt: skip
+                if isinstance(seen.way, Way) and seen.way.before:
+                    rows.append(Check(name, "precision", "one second", APPROXIMATE, True))
             else:
                 rows.append(
                     equal(name, "data in place", "none: it joins", "none: it joins" if not place.data else "there")

@@ -9,9 +9,12 @@ from pathlib import Path
 
 import filelock
 
-from swarmbook.access.restic import Restic
+from swarmbook.access.cluster import Cluster
+from swarmbook.access.restic import Contents, Restic
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
+from swarmbook.base.files import write_atomic
+from swarmbook.base.words import typed
 from swarmbook.book.book import Book
 from swarmbook.model.checks import Table
 from swarmbook.model.snapshots import Snapshot
@@ -21,17 +24,22 @@ __all__ = [
     "LOGS",
     "PASSWORD",
     "alone_at",
+    "contents_of",
     "in_words",
     "owner_of",
     "place_of_backups",
+    "remember",
     "repository_of",
     "snapshots_table",
+    "used_by",
 ]
 
 #: The one file of each snapshot of a database, and of each piece of the archive of binary logs.
 FILE, LOGS = "galera.mbstream", "binlogs.tar"
 #: What the password is called among the cluster's secrets.
 PASSWORD = "backup-password"  # noqa: S105 - a name
+#: In the cluster's folder: the repositories that hold its backups, one per line.
+_USED = "repositories"
 
 
 def place_of_backups(book: Book) -> str:
@@ -46,29 +54,71 @@ def place_of_backups(book: Book) -> str:
     return where if ":" in where else str(book.cluster.root / Path(where).expanduser())
 
 
-def repository_of(book: Book) -> Restic:
+def repository_of(book: Book, lock_s: float | None = None) -> Restic:
     """Return the repository of the cluster's backups.
 
     Args:
         book: The open book.
+        lock_s: Seconds to wait for another restic process; ``backup_timeout`` by default.
     """
     params = book.params
     password = book.cluster.secret(PASSWORD, params.backup_password)
-    return Restic(place_of_backups(book), password, params.backup_timeout)
+    return Restic(place_of_backups(book), password, params.backup_timeout, lock_s or params.backup_timeout)
+
+
+def used_by(cluster: Cluster) -> list[str]:
+    """List the repositories that a cluster has been backed up to."""
+    file = cluster.folder / _USED
+    return file.read_text("utf-8").splitlines() if file.exists() else []
+
+
+def remember(book: Book) -> None:
+    """Record that the repository holds backups, so that it is not silently created again if it disappears."""
+    used, place = used_by(book.cluster), place_of_backups(book)
+    if place not in used:
+        write_atomic(book.cluster.folder / _USED, "".join(f"{each}\n" for each in (*used, place)))
+
+
+def contents_of(book: Book, *, required: bool = False) -> Contents | None:
+    """List the repository's backups and segments, without generating a password.
+
+    Args:
+        book: The open book.
+        required: Refuse a missing repository even if it has never been used.
+
+    Returns:
+        None if the repository has not been created yet.
+
+    Raises:
+        WorldError: The repository cannot be opened, or has disappeared.
+    """
+    with book.cluster.untouched():
+        found = repository_of(book).contents()
+    used = place_of_backups(book) in used_by(book.cluster)
+    if found is None and (used or required):
+        anew = f"to start an empty repository there, run: rm {typed(book.cluster.folder / _USED)}"
+        raise WorldError(
+            "the repository is not there" + (", although this cluster has been backed up to it" if used else ""),
+            where=place_of_backups(book),
+            wanted="a restic repository with backups",
+            seen="none",
+            next="mount its storage or correct backup_repository; "
+            + (anew if used else "if there is no backup yet, run: swarmbook backup PARAMS"),
+            code=Code.REPOSITORY_NOT_THERE,
+        )
+    return found
 
 
 @contextlib.contextmanager
 def alone_at(book: Book, limit_s: float) -> Iterator[None]:
-    """Have the repository alone, as far as this folder's commands go: restic refuses where two want that at once.
-
-    A backup takes hours and holds the cluster all the time; the archive has to go on meanwhile. So it is not the cluster's lock.
+    """Let only one archive run work at a time. This is not the cluster's lock, because archiving continues during a backup.
 
     Args:
         book: The open book.
-        limit_s: Seconds to wait for another one.
+        limit_s: Seconds to wait for another run.
 
     Raises:
-        WorldError: Another one has it for longer than that.
+        WorldError: Another run takes longer than that.
     """
     file = book.cluster.folder / "repository.lock"
     lock = filelock.FileLock(file, mode=0o600)
@@ -76,10 +126,10 @@ def alone_at(book: Book, limit_s: float) -> Iterator[None]:
         lock.acquire(timeout=limit_s)
     except filelock.Timeout:
         raise WorldError(
-            "the repository is locked: another command of this folder works on it",
+            "the repository is locked: another archive run is in progress",
             where=str(file),
             wanted=f"it ends within {limit_s:g} s",
-            seen="it goes on",
+            seen="it is still running",
             next="run it again when that has ended",
             code=Code.REPOSITORY_LOCKED,
         ) from None

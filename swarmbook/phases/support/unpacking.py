@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from swarmbook.access import binlog
 from swarmbook.access.channel import Flow
 from swarmbook.access.commands import Script, sh
 from swarmbook.access.mbstream import Broken, Reader
@@ -12,10 +13,12 @@ from swarmbook.access.restic import Restic
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, SwarmbookError, UsageError, WorldError
 from swarmbook.base.secrets import mask
+from swarmbook.base.words import typed
 from swarmbook.book.book import Book
+from swarmbook.model.archive import Piece
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.phases.support.pipes import MYSQL, poured_in
-from swarmbook.phases.support.repository import FILE
+from swarmbook.phases.support.repository import FILE, LOGS
 
 __all__ = [
     "AT",
@@ -25,9 +28,11 @@ __all__ = [
     "damaged",
     "fetch",
     "needed",
+    "read_segment",
     "removed",
     "require_room",
     "require_series",
+    "segment",
 ]
 
 #: Where a container has the folder.
@@ -188,6 +193,36 @@ def _checked(restic: Restic, snapshot: Snapshot) -> Iterator[bytes]:
         reader.end()
     except Broken as error:
         raise damaged(snapshot, str(error)) from None
+
+
+def segment(restic: Restic, piece: Piece, reader: binlog.Reader) -> Iterator[bytes]:
+    """Stream a segment of the archive through a reader.
+
+    Raises:
+        WorldError: The segment is damaged or truncated.
+    """
+    try:
+        for data in restic.stream(piece.id, LOGS):
+            reader.feed(data)
+            yield data
+        reader.end()
+    except binlog.Unwhole as error:
+        raise WorldError(
+            f"the archive segment {piece.short} is damaged; the database was not touched",
+            where=f"snapshot {piece.short}",
+            wanted="complete binary logs",
+            seen=str(error),
+            next=f"remove it with: restic -r {typed(restic.repository)} forget {piece.short}; "
+            "then fetch the logs again from the members: swarmbook archive PARAMS",
+            code=Code.SNAPSHOT_DAMAGED,
+        ) from None
+
+
+def read_segment(restic: Restic, piece: Piece, reader: binlog.Reader) -> binlog.Held:
+    """Read a whole segment, and return its contents. See :func:`segment`."""
+    for _ in segment(restic, piece, reader):
+        pass
+    return reader.end()
 
 
 def damaged(snapshot: Snapshot, seen: str) -> WorldError:

@@ -1,0 +1,110 @@
+"""Records which transaction the cluster had committed at each second, for point-in-time restore.
+
+The binary log holds only each statement's start time. So every member runs a causal read shortly before each second begins.
+The read waits until the member has applied everything that the cluster had committed, which makes the sample valid on a
+lagging reader too. Outside the primary component the read fails, and no sample is recorded.
+
+A sample that begins at ``t0``, ends at ``t1`` and returns number ``N`` answers the seconds from ``ceil(t1)`` to
+``floor(t0) + 1``: nothing up to ``N`` was committed after such a second began, and everything committed more than one
+second earlier is included. Numbers only rise, so two samples with the same number also answer every second between them.
+
+The files are named ``UUID.HOUR`` and hold one line ``FIRST LAST NUMBER`` per number. They are not synced: a second that a
+power cut removes from every member's index cannot be restored by time.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import os
+import re
+import threading
+import time
+from pathlib import Path
+
+from swarmbook.agent.client import Client, Trouble
+
+__all__ = ["FOLDER", "UNLOGGED", "Index", "sample", "start"]
+
+FOLDER = Path("/var/lib/galera/commit-index")
+#: Touched when the server runs without a binary log. Its logs then lack transactions, although they look continuous.
+UNLOGGED = "unlogged"
+#: How far into each second a sample begins. The rest of the second is the time that the server has to answer.
+_AT_S = 0.8
+#: Longer than Galera's own timeout for a causal read, so that waiting reads do not pile up.
+_ANSWER_S = 35.0
+#: Lines have a fixed width that divides a disk sector, so the last line can be rewritten in place.
+_WIDTH = 64
+_HOUR_S = 3600
+#: Files are kept as long as the binary logs, and this long if the logs never expire.
+_LONGEST_S = 100 * 24 * _HOUR_S
+_UUID = re.compile(r"[0-9a-f-]{36}")
+#: Dirty reads, which the client enables, turn wsrep_sync_wait off.
+_SAMPLE = (
+    "SET SESSION wsrep_dirty_reads = OFF, wsrep_sync_wait = 1;",
+    "SELECT 'at', @@log_bin, @@wsrep_gtid_domain_id, @@gtid_binlog_pos, @@binlog_expire_logs_seconds;",
+    "SET SESSION wsrep_dirty_reads = ON, wsrep_sync_wait = 0;",
+    "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_state_uuid';",
+)
+
+
+class Index:
+    """The index files of one member.
+
+    Args:
+        folder: Where the files are.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self._file: Path | None = None
+        self._number = self._first = self._offset = 0
+
+    def add(self, history: str, number: int, began: float, ended: float, keep_s: int) -> None:
+        """Record one sample, and delete expired files when a new file begins."""
+        file, first = self.folder / f"{history}.{int(ended) // _HOUR_S}", math.ceil(ended)
+        if file != self._file:
+            for old in self.folder.glob("*.*"):
+                if old.stat().st_mtime < ended - (keep_s or _LONGEST_S):
+                    old.unlink()
+        descriptor = os.open(file, os.O_WRONLY | os.O_CREAT, 0o640)
+        try:
+            if (file, number) != (self._file, self._number):
+                self._offset = os.fstat(descriptor).st_size // _WIDTH * _WIDTH
+                self._file, self._number, self._first = file, number, first
+            line = f"{self._first} {int(began) + 1} {number}".ljust(_WIDTH - 1) + "\n"
+            os.pwrite(descriptor, line.encode(), self._offset)
+        finally:
+            os.close(descriptor)
+
+
+def sample(server: Client, index: Index) -> bool:
+    """Take one sample, and return False if the server writes no binary log."""
+    began = time.time()
+    rows = server.ask(*_SAMPLE, timeout_s=_ANSWER_S)
+    ended = time.time()
+    match rows:
+        case [["at", "0" | "OFF", *_], _]:
+            (index.folder / UNLOGGED).touch()
+            return False
+        case [["at", _, domain, gtids, keep_s], [_, history]] if _UUID.fullmatch(history):
+            for gtid in gtids.split(","):
+                if gtid.startswith(f"{domain}-"):
+                    index.add(history, int(gtid.rpartition("-")[2]), began, ended, int(keep_s))
+    return True
+
+
+def _record(folder: Path) -> None:
+    server, index = Client(), Index(folder)
+    while True:
+        time.sleep((_AT_S - time.time()) % 1)
+        # A server that does not answer, or a full disk, leaves this second to the other members.
+        with contextlib.suppress(Trouble, OSError):
+            if not sample(server, index):
+                server.close()
+                return
+
+
+def start(folder: Path = FOLDER) -> None:
+    """Start recording in a background thread."""
+    threading.Thread(target=_record, args=(folder,), name="commit-index", daemon=True).start()
