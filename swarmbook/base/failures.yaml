@@ -582,7 +582,7 @@ backup-failed:
 repository-not-there:
   title: The backup repository was not found
   codes: [repository-not-there]
-  means: The location in `backup_repository` is unreachable or contains no restic repository. A backup creates a missing repository, but a restore does not.
+  means: The location in `backup_repository` is unreachable or contains no restic repository. Only the first backup to a location creates a repository.
   fix: |
     Correct `backup_repository`, or mount or start the storage that it refers to. The default is `backups/CLUSTER` in the project directory.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
@@ -590,7 +590,7 @@ repository-not-there:
 repository-locked:
   title: The backup repository is locked
   codes: [repository-locked]
-  means: Another restic process is using the repository, or was killed on another computer within the last 30 minutes. Stale locks from the control host are removed automatically.
+  means: Another restic process used the repository for longer than the timeout, or was killed on another computer within the last 30 minutes. Stale locks from the control host are removed automatically.
   fix: |
     Wait for the other process. If you are sure that none is running, run `restic -r REPOSITORY unlock`. Then repeat the command.
   test: tests/live/test_backup.py::test_a_locked_repository
@@ -683,7 +683,7 @@ snapshot-damaged:
 moment-outside:
   title: The point in time is outside the archive
   codes: [moment-outside]
-  means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. One of these is missing. Nothing was changed.
+  means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. One of these is missing, no member recorded that second, or the cluster was a standby since the backup. Nothing was changed.
   fix: |
     The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. A restored cluster starts a new history, so run `swarmbook backup PARAMS` after every restore.
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
@@ -691,7 +691,7 @@ moment-outside:
 moment-behind-gap:
   title: The point in time is after a gap in the archive
   codes: [moment-behind-gap]
-  means: Some transactions between the preceding backup and the requested time were never archived, so later transactions cannot be replayed. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
+  means: Some transactions between the preceding backup and the requested time were never archived, came from standby replication, or were given up in a recovery, so later transactions cannot be replayed. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
   fix: |
     Restore to a point before the gap, or to a point after the next backup. Then take a new backup with `swarmbook backup PARAMS`. Gaps occur when `swarmbook archive PARAMS` does not run for longer than `mariadb_binlog_days`.
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing

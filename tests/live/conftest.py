@@ -14,6 +14,7 @@ One lab a file, and the tests of a file tell its story in the order in which the
 - ``test_by_hand.py``: three nodes; every box of commands in the notebooks, typed
 - ``test_use.py``: three nodes and an application that works while the writer is killed
 - ``test_backup.py``: two nodes; a dropped table comes back, and what cannot be restored touches nothing
+- ``test_restore_model.py``: three nodes; a random workload, restored to random seconds and compared with a model
 - ``test_reading.py``: no lab; the book as ``make book`` serves it, in a browser
 - ``test_repositories.py``: no lab; backups in places that are no folder
 - ``test_browser.py``: two nodes, built in JupyterLab by a browser, and replayed by nbval

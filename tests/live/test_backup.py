@@ -76,6 +76,7 @@ def test_restic_is_not_here(lab: Lab) -> None:
 def test_a_dropped_table_comes_back(lab: Lab) -> None:
     lab.need()
     fill(lab)
+    ask(lab, NODES[0], "CREATE TABLE app.versioned (id INT PRIMARY KEY) WITH SYSTEM VERSIONING")
     before = checksums(lab)
     assert len(before) == 1
     uuid = ask(lab, NODES[0], "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")[0][1]
@@ -85,7 +86,8 @@ def test_a_dropped_table_comes_back(lab: Lab) -> None:
     metrics = lab.machine("b2").sh("cat /etc/swarmbook/metrics/galera-*.prom")
     assert 'swarmbook_backup_last_verified_seconds{database="galera"} 1' in metrics and "last_taken" in metrics
     lab.machine("b2").sh(f"test ! -e {DATA}/trial")
-    (made,) = snapshots(lab)
+    assert {"app.versioned", "app.kept"} <= set(read["checksums"])
+    _, made = json.loads(restic(lab, "snapshots", "--json", "--tag", "swarmbook-backup"))  # the data, and its marker
     tags = dict(tag.split("=", 1) for tag in made["tags"] if "=" in tag)
     assert tags["cluster"] == lab.name and tags["member"] == "galera-b2" and tags["state"] == "complete", made
     assert tags["position"].startswith(f"{uuid}:") and int(tags["bytes"]) > 1 << 20, made
@@ -127,11 +129,12 @@ def on_member(lab: Lab, node: str, sql: str) -> str:
 
 
 def archived(lab: Lab) -> list[dict[str, str]]:
-    """The tags of the pieces."""
+    """The tags of the segments that hold logs."""
     found = json.loads(restic(lab, "snapshots", "--json", "--tag", "swarmbook-binlog"))
     return [
         dict(tag.split("=", 1) for tag in each["tags"] if "=" in tag)
         for each in sorted(found, key=lambda one: str(one["time"]))
+        if any(tag.startswith("numbers=") for tag in each["tags"])
     ]
 
 
@@ -148,7 +151,7 @@ def test_back_to_the_transaction_before_a_table_was_dropped(lab: Lab) -> None:
     assert good == gtid(lab, NODES[1]), "members agree on the GTID"
     ask(lab, NODES[1], "DROP TABLE app.kept")
     ask(lab, NODES[0], "CREATE TABLE app.later (id INT PRIMARY KEY)")
-    lab.book("restore", "--yes", "--to", good).refused(2, "swarmbook explain moment-outside", "latest moment")
+    lab.book("restore", "--yes", "--to", good).refused(2, "swarmbook explain moment-outside", "swarmbook archive")
     lab.book("archive").expect(0)
     first, second = archived(lab)[-2:]
     assert first["member"] == second["member"] == "galera-b2" and first["source"] == good.rpartition("-")[0]
@@ -160,7 +163,7 @@ def test_back_to_the_transaction_before_a_table_was_dropped(lab: Lab) -> None:
     lab.book("run", "--from", "07").expect(0)
     assert not changes(lab)
     # It has a history of its own, and no backup of that.
-    lab.book("archive").refused(2, "no backup that the archive could go on from", "swarmbook backup PARAMS")
+    lab.book("archive").refused(2, "no backup to build on", "swarmbook backup PARAMS")
 
 
 @pytest.mark.long
@@ -184,8 +187,7 @@ def test_to_a_time_and_in_pieces_of_two_members(lab: Lab) -> None:
     assert archived(lab)[-1]["member"] == "galera-b2"
     before = checksums(lab)
     lab.book("restore", "--yes", "--to", str(at)).expect(0, "08 verify_galera")
-    said = json.loads((lab.runs[-1] / "restored-to.json").read_text())["said"]
-    assert "left out from GTID" in said, said
+    assert json.loads((lab.runs[-1] / "restored-to.json").read_text())["exact"]
     assert ask(lab, NODES[0], "SELECT v FROM app.times") == [("in",)]
     assert checksums(lab) == before
 
@@ -194,6 +196,7 @@ def test_to_a_time_and_in_pieces_of_two_members(lab: Lab) -> None:
 def test_moments_that_cannot_be_had_touch_nothing(lab: Lab) -> None:
     backed_up(lab)
     lab.book("backup").expect(0)
+    ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('before the gap')")
     lab.book("archive").expect(0)
     good = gtid(lab)
     # Logs that no one has archived, and that no member has any more.
@@ -209,7 +212,7 @@ def test_moments_that_cannot_be_had_touch_nothing(lab: Lab) -> None:
     until(lambda: level(lab))
     lab.book("archive").expect(1, f"{lost}: take another backup")
     before = checksums(lab)
-    lab.book("restore", "--yes", "--to", beyond).refused(
+    lab.book("restore", "--yes", "--to", f"{beyond}@{archived(lab)[-1]['history'][:8]}").refused(
         2, f"missing: GTID {lost}", good, "swarmbook explain moment-behind-gap"
     )
     lab.book("restore", "--yes", "--to", "2016-01-01 00:00:00").refused(
@@ -218,7 +221,7 @@ def test_moments_that_cannot_be_had_touch_nothing(lab: Lab) -> None:
     lab.book("restore", "--yes", "--to", "2100-01-01 00:00:00").refused(2, "swarmbook explain moment-behind-gap")
     lab.book("restore", "--yes", "--to", "1-1-1").refused(2, "swarmbook explain moment-outside")
     lab.book("restore", "--yes", "--to", good, "--snapshot", "0" * 8).expect(2, "two moments")
-    lab.book("restore", "--yes", "--to", "yesterday").expect(2, "one moment")
+    lab.book("restore", "--yes", "--to", "yesterday").expect(2, "a time such as")
     assert checksums(lab) == before
     lab.book("backup").expect(0)
     lab.book("archive").expect(0)
@@ -265,6 +268,18 @@ def test_what_cannot_be_restored_is_refused_before_anything_is_touched(lab: Lab,
 
 
 @pytest.mark.long
+def test_ddl_during_a_backup(lab: Lab) -> None:
+    backed_up(lab)
+    running, number = lab.start("backup", "--verify"), 0
+    while running.process.poll() is None:
+        number += 1
+        sql = f"CREATE DATABASE d{number}; CREATE TABLE d{number}.t (id INT PRIMARY KEY); DROP DATABASE IF EXISTS d{number - 1}"
+        on_member(lab, "b1", sql)
+    on_member(lab, "b1", f"DROP DATABASE IF EXISTS d{number}")
+    running.wait().expect(0)
+
+
+@pytest.mark.long
 def test_a_backup_that_fails_leaves_no_snapshot(lab: Lab) -> None:
     backed_up(lab)
     before = len(snapshots(lab))
@@ -286,7 +301,9 @@ def test_a_locked_repository(lab: Lab) -> None:
     try:
         until(lambda: list((repository(lab) / "locks").iterdir()))
         # A backup goes on beside it; what forgets and checks does not.
-        lab.book("backup").refused(3, "the repository is locked", "swarmbook explain repository-locked")
+        lab.book("backup", backup_timeout=60).refused(
+            3, "the repository is locked", "swarmbook explain repository-locked"
+        )
     finally:
         at_work.kill()
         at_work.communicate()

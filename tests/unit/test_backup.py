@@ -7,6 +7,7 @@ import random
 import shutil
 import struct
 import subprocess
+import sys
 import zlib
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -28,22 +29,24 @@ from swarmbook.access.restic import Contents, Restic
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.secrets import Secret
+from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.model.archive import Piece
 from swarmbook.model.archive import tags_of as tags_of_piece
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.moments import Part, Refusal, Way, Why
-from swarmbook.model.snapshots import Snapshot, chosen, keep_options, read_snapshots, tags_of
+from swarmbook.model.snapshots import Snapshot, chosen, kept_by, read_snapshots, tags_of
 from swarmbook.params import Params
 from swarmbook.phases.backup.source import source_among
 from swarmbook.phases.backup.step import Backups, Take
 from swarmbook.phases.backup.trial import Read, compared, read_tables
 from swarmbook.phases.endpoint.agents import Says
+from swarmbook.phases.provision.step import _folder
 from swarmbook.phases.restore.place import Place
 from swarmbook.phases.restore.placing import mark_of
 from swarmbook.phases.restore.replay import command
 from swarmbook.phases.restore.step import Restore, Seen, Wanted
-from swarmbook.phases.support.repository import place_of_backups
+from swarmbook.phases.support.repository import PASSWORD, contents_of, place_of_backups, remember
 from swarmbook.phases.support.unpacking import needed
 from swarmbook.show.changes import sentence
 from swarmbook.testing.errors import raises
@@ -86,6 +89,15 @@ def test_a_stream_is_read_in_pieces_of_any_size(size: int) -> None:
     about = read(STREAM, size)
     assert (about.size, about.files) == (len(STREAM), 5)
     assert about.position == f"{UUID}:30" and about.server == "11.8.9-MariaDB-0+deb13u1" and about.gtid == ""
+
+
+@given(st.integers(1, 60))
+def test_a_stream_may_remove_rename_and_seek(size: int) -> None:
+    def head(kind: bytes) -> bytes:
+        return struct.pack("<8sBcI", b"XBSTCK01", 0, kind, 3) + b"old"
+
+    ddl = head(b"D") + head(b"R") + struct.pack("<I", 5) + b"app/x" + head(b"S") + struct.pack("<Q", 8192)
+    assert read(ddl + STREAM, size).files == 5
 
 
 def test_gtids_are_read_where_there_are_any() -> None:
@@ -201,6 +213,28 @@ def test_what_is_no_list_of_snapshots_is_refused(row: dict[str, Any]) -> None:
         read_snapshots([row] if row else {})
 
 
+def test_a_backup_is_complete_only_with_its_marker() -> None:
+    data, marker = (
+        one(1, complete=False, position="", token="t"),
+        one(2, token="t", source="7-7", followed="8-8-1,9-9-1"),
+    )
+    (found,) = read_snapshots(listed(data, marker))
+    assert replace(found, time=NOW) == replace(marker, id=data.id, marker=marker.id, time=NOW)
+    assert found.time.replace(microsecond=0) == data.time
+    for alone in (data, marker):
+        assert [(each.id, each.complete) for each in read_snapshots(listed(alone))] == [(alone.id, False)]
+    assert "swarmbook" not in tags_of(data), "version 0.1.0 would delete it as incomplete"
+
+
+def test_released_backups_are_listed() -> None:
+    tags = ["swarmbook", "cluster=lab", "database=galera", f"position={UUID}:5", "gtid=0-1-1;7-7-3", "seconds=2.0"]
+    rows = [{"id": digit * 64, "time": "2030-01-01T00:00:00Z", "tags": [*tags, f"state={state}"]} for digit, state in (("a", "complete"), ("b", "incomplete"))]  # fmt: skip
+    assert [(each.complete, each.gtid) for each in read_snapshots(rows)] == [
+        (True, "0-1-1,7-7-3"),
+        (False, "0-1-1,7-7-3"),
+    ]
+
+
 def test_which_one_is_meant() -> None:
     snapshots = [one(1), one(2), one(3, cluster="other"), one(4, complete=False)]
     assert chosen(snapshots, "latest", "lab/galera") == snapshots[1]
@@ -212,8 +246,10 @@ def test_which_one_is_meant() -> None:
 
 
 def test_what_is_kept() -> None:
-    assert keep_options("") == [] and keep_options("3 last") == ["--keep-last", "3"]
-    assert keep_options(Params().backup_keep)[2:4] == ["--keep-daily", "7"]
+    backups = [one(hours) for hours in (0, 48, 96, 24 * 40, 24 * 42, 24 * 44)]
+    assert kept_by("", backups) == backups == kept_by(Params().backup_keep, backups)
+    assert kept_by("2 last", backups) == kept_by("2 daily", backups) == backups[-2:]
+    assert kept_by("1 last, 2 monthly", backups) == [backups[2], backups[-1]]
 
 
 # -- 26 ------------------------------------------------------------------------------------------------------------------
@@ -269,6 +305,22 @@ def test_where_backups_are(open_book: Callable[..., Book], home: Path) -> None:
     assert place_of_backups(open_book("26", backup_repository="sftp:me@nas:/x")) == "sftp:me@nas:/x"
 
 
+def test_a_repository_that_disappeared_is_not_created_again(open_book: Callable[..., Book], repository: Restic) -> None:
+    book = open_book("26", backup_repository=repository.repository)
+    assert contents_of(book) is None
+    remember(book)
+    with raises(Code.REPOSITORY_NOT_THERE, "has been backed up to it"):
+        contents_of(book)
+
+
+def test_cancel_names_the_backups_that_lose_their_password(open_book: Callable[..., Book]) -> None:
+    book = open_book("26", backup_repository="/mnt/nas")
+    remember(book)
+    assert "backups in" not in _folder(book.cluster)[0]
+    book.cluster.secret(PASSWORD)
+    assert "the backups in /mnt/nas cannot be read" in _folder(book.cluster)[0]
+
+
 def facts(checked: str, sums: str) -> dict[str, list[str]]:
     return {"checked": checked.split("\n"), "sums": sums.split("\n")}
 
@@ -279,6 +331,10 @@ def test_what_a_trial_has_read() -> None:
     read = read_tables(facts(said, "app.t\t17\napp.u\tNULL\n"))
     assert read.tables == {"app.t": "OK", "mysql.log": "OK", "app.u": "error: Corrupt"}
     assert read.wrong == {"app.u": "error: Corrupt"} and read.sums == {"app.t": "17", "app.u": "NULL"}
+    assert list(read_tables(facts("app.t\tcheck\tstatus\tOK\nfailed", "app.t\tNULL")).wrong) == [
+        "app.t",
+        "the remaining tables",
+    ]
     for wrong in (("app.t", ""), ("", "app.t\tmany"), ("", "app.t\t-1")):
         with pytest.raises(ValueError):
             read_tables(facts(*wrong))
@@ -350,7 +406,7 @@ def test_what_is_not_restored() -> None:
 
 def test_a_moment_is_replayed_before_anything_is_touched() -> None:
     base = one(7, gtid="7-7-10")
-    piece = Piece("f" * 64, NOW, "lab", "galera", "m", UUID, "7-7", ((11, 20),), NOW, 1 << 20)
+    piece = Piece("f" * 64, NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 1 << 20)
     way = Way(base, "7-7", (Part(piece, 10, 15),))
     seen = Seen({"sw1": replace(DATA, founded=True), "sw2": ROOM}, base, 1, ("galera_sw1",), way=way)
     changes = planned(seen, restore_to="7-7-15")
@@ -373,12 +429,17 @@ def test_a_moment_is_replayed_before_anything_is_touched() -> None:
 
 def test_a_moment_that_cannot_be_had_is_refused_with_the_nearest_one() -> None:
     seen = Seen({"sw1": DATA}, one(7), 1, repository="/b")
-    gap = Refusal(Why.GAP, "7-7-13 to 7-7-20", "2030-01-01 00:00:00 UTC", "2030-01-02 00:00:00 UTC, GTID 7-7-12")
-    with raises(Code.MOMENT_BEHIND_GAP, "7-7-13 to 7-7-20", "7-7-12"):
+    gap = Refusal(Why.GAP, "2030-01-02 00:00:00 UTC, GTID 7-7-12", "7-7-13 to 7-7-20")
+    with raises(Code.MOMENT_BEHIND_GAP, "7-7-13 to 7-7-20", f"--to '{gap.nearest}'"):
         planned(replace(seen, way=gap), restore_to="7-7-30")
-    for why, nearest in ((Why.NO_BACKUP, gap.earliest), (Why.NO_GTID, gap.earliest), (Why.AFTER_THE_END, gap.latest)):
-        with raises(Code.MOMENT_OUTSIDE, why.value, nearest):
+    for why in set(Why) - {Why.GAP}:
+        with raises(Code.MOMENT_OUTSIDE, why.value, gap.nearest):
             planned(replace(seen, way=replace(gap, why=why)), restore_to="2030-01-01 00:00:00")
+
+
+def test_the_plan_warns_of_an_approximate_cut() -> None:
+    seen = Seen({"sw1": DATA}, one(7), 1, way=Way(one(7), "7-7", (), NOW))
+    assert "WARNING" in sentence(planned(seen, restore_to="2030-01-02 03:04:05")[1])
 
 
 def test_logs_are_given_to_the_server_by_their_gtids() -> None:
@@ -409,7 +470,7 @@ def test_a_snapshot_is_there_when_it_is_whole_and_not_before(repository: Restic)
     assert repository.contents() is None
     repository.make()
     assert repository.contents() == Contents([], [])
-    begun = one(1, complete=False, position="", size=0, seconds=0.0, server="")
+    begun = one(1, complete=False, position="", size=0, seconds=0.0, server="", token="t")
     with pytest.raises(ZeroDivisionError), repository.intake("lab", tags_of(begun), FILE) as intake:
         intake.write(STREAM)
         _ = 1 / 0
@@ -418,20 +479,19 @@ def test_a_snapshot_is_there_when_it_is_whole_and_not_before(repository: Restic)
         intake.write(STREAM)
         intake.commit(60)
     assert [each.complete for each in ours_in(repository).snapshots] == [False]
-    repository.retag(intake.id, tags_of(one(1)))
+    repository.save("lab", tags_of(one(1, token="t")), "complete.txt", lambda write: write(b"done"))
     (made,) = ours_in(repository).snapshots
+    assert made.id.startswith(intake.id), "the snapshot was not rewritten"
     assert made.complete and made.position == f"{UUID}:1" and made.owner == "lab/galera"
     assert b"".join(repository.stream(made.id, FILE)) == STREAM
     assert repository.check() == ""
-    repository.keep("1 last", "lab", "galera")
-    assert ours_in(repository).snapshots == [made]
-    repository.forget([made.id])
+    repository.forget([made.marker, made.id])
     assert ours_in(repository).snapshots == []
 
 
 def test_pieces_of_the_archive_lie_beside_backups(repository: Restic) -> None:
     repository.make()
-    piece = Piece("", NOW, "lab", "galera", "m", UUID, "7-7", ((11, 20),), NOW, 9)
+    piece = Piece("", NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 9)
     for tags, file in ((tags_of_piece(piece), "binlogs.tar"), (tags_of(one(1)), FILE)):
         with repository.intake("lab", tags, file) as intake:
             intake.write(b"logs")
@@ -439,10 +499,49 @@ def test_pieces_of_the_archive_lie_beside_backups(repository: Restic) -> None:
     (found,) = ours_in(repository).pieces
     assert replace(found, id="", time=NOW) == piece
     assert b"".join(repository.stream(found.id, "binlogs.tar")) == b"logs"
-    repository.keep("1 last", "lab", "galera")
-    assert ours_in(repository).pieces == [found] and len(ours_in(repository).snapshots) == 1, (
-        "a policy of backups is not about pieces"
-    )
+    assert len(ours_in(repository).snapshots) == 1
+
+
+KILLED = """
+import os, sys
+from swarmbook.access.restic import Restic
+from swarmbook.base.secrets import Secret
+
+with Restic(sys.argv[1], Secret("x", "a-Password-of-ours-1"), 120).intake("lab", ["swarmbook-binlog"], "f") as intake:
+    intake.write(bytes(8 << 20))
+    print(intake._process.pid, flush=True)
+    os.kill(os.getpid(), 9)
+"""
+
+
+def test_a_killed_run_leaves_no_truncated_snapshot(repository: Restic) -> None:
+    repository.make()
+    killed = subprocess.run([sys.executable, "-c", KILLED, repository.repository], capture_output=True, check=False)
+    command = Path(f"/proc/{int(killed.stdout)}/cmdline")
+
+    def gone() -> tuple[bool, str]:
+        try:
+            return not command.read_bytes(), ""
+        except OSError:
+            return True, ""
+
+    wait_for("restic ends", gone, timeout_s=300)
+    assert ours_in(repository).pieces == []
+
+
+def test_work_is_repeated_while_another_cluster_holds_the_lock(repository: Restic) -> None:
+    repository.make()
+    errors = [Code.REPOSITORY_FAILED, Code.REPOSITORY_LOCKED, Code.REPOSITORY_LOCKED]
+
+    def work() -> str:
+        if errors:
+            raise WorldError("no", code=errors.pop())
+        return "done"
+
+    patient = Restic(repository.repository, Secret("x", "a-Password-of-ours-1"), 120, lock_s=600)
+    with raises(Code.REPOSITORY_FAILED):
+        patient.retrying(work)
+    assert patient.retrying(work) == "done"
 
 
 @pytest.mark.long

@@ -174,3 +174,16 @@ def test_a_run_that_was_interrupted_or_cannot_be_read_is_passed_over(
     for file in ("ledger.jsonl", "summary.json"):
         (broken / file).write_text("{")
     assert not is_news(recorded(cluster, "2026-01-04T00-00-00Z", checks=[BAD]))
+
+
+def test_a_job_reads_the_repositorys_login_from_a_file(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Cluster, "exists", lambda _: True)
+    monkeypatch.setenv("RESTIC_REST_PASSWORD", "not-for-the-unit")
+    (home / "p.yaml").write_text("cluster: lab\nbackup_repository: rest:https://nas.example/galera/\n")
+    (home / "login").touch()
+    words = ["schedule", str(home / "p.yaml"), "--what", "backup"]
+    refused = CliRunner().invoke(main, words)
+    assert refused.exit_code == 2 and "RESTIC_REST_PASSWORD" in refused.output and "not-for" not in refused.output
+    words += ["--environment-file", str(home / "login")]
+    assert f"\nEnvironmentFile={home}/login\n" in CliRunner().invoke(main, words).output
+    assert f"set -a && . {home}/login && " in CliRunner().invoke(main, [*words, "--cron"]).output

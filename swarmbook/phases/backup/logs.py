@@ -182,13 +182,17 @@ def lacked(logs: Sequence[Log], gap: Span) -> tuple[list[Log], Span]:
     Example:
         >>> lacked([Log("b.000002", 5), Log("b.000003", 9), Log("b.000004", 12), Log("b.000005", 20)], (10, 11))
         ([Log(name='b.000003', before=9, size=0)], (10, 12))
+        >>> lacked([Log("b.000001", 5), Log("b.000002", 5)], (4, 8))
+        ([], (0, 0))
 
     Args:
         logs: Consecutive logs. The last log only marks the end of the others.
         gap: The missing numbers.
     """
     found = [(log, after.before) for log, after in pairwise(logs) if after.before >= gap[0] and log.before < gap[1]]
-    return [log for log, _ in found], (max(found[0][0].before + 1, gap[0]), found[-1][1]) if found else (0, 0)
+    if not found or found[0][0].before >= found[-1][1]:
+        return [], (0, 0)
+    return [log for log, _ in found], (max(found[0][0].before + 1, gap[0]), found[-1][1])
 
 
 def stream(container: str, folder: str, names: Sequence[str]) -> Script:

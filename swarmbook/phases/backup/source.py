@@ -50,7 +50,7 @@ def survey(book: Book) -> dict[str, Member]:
     if not found:
         raise _none_ready(", ".join(book.params.members()))
     writer = writer_among(book.params, {node: says for node, (says, _) in found.items()})
-    order = sorted(reversed(found), key=lambda node: (not found[node][0].reader, node == writer))
+    order = sorted(found, key=lambda node: (found[node][0].reader, node != writer))[::-1]
     return {node: Member(found[node][0].container, found[node][1], found[node][0].follows) for node in order}
 
 

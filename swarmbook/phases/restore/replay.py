@@ -245,8 +245,9 @@ def command(name: str, source: str, folder: str, names: tuple[str, ...], after: 
         after: The number after which it begins.
         through: The last number that is executed.
     """
+    # In strict mode, mariadb-binlog rejects a log whose member has ever written in another domain.
     inner = sh(
-        "set -o pipefail; cd @{folder} && mariadb-binlog --verify-binlog-checksum --do-domain-ids=@{domain} --start-position=@{start} --stop-position=@{stop} @{names} "
+        "set -o pipefail; cd @{folder} && mariadb-binlog --verify-binlog-checksum --skip-gtid-strict-mode --do-domain-ids=@{domain} --start-position=@{start} --stop-position=@{stop} @{names} "
         "| mariadb @{login} --binary-mode --max-allowed-packet=1G",
         folder=folder,
         domain=source.partition("-")[0],

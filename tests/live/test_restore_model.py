@@ -1,0 +1,199 @@
+"""Point-in-time restore against a model: run a seeded workload, restore to random seconds, and compare the contents.
+
+Set SWARMBOOK_TEST_SEED to run another workload.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import random
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta, timezone
+from typing import Any
+
+import pymysql
+import pytest
+
+from .conftest import Lab, until
+from .writer import connect
+
+NODES = ["m1", "m2", "m3"]
+WRITER = 3307
+SEED = int(os.environ.get("SWARMBOOK_TEST_SEED", "48"))
+RESTORES = 30
+DATA = "/var/lib/docker/volumes/galera-data/_data"
+#: The rows of each table.
+Contents = dict[str, list[tuple[Any, ...]]]
+
+#: Each entry is one transaction or DDL statement. {key} and {value} are random.
+QUICK = [
+    ["REPLACE INTO model (id, v) VALUES ({key}, {value})"],
+    ["UPDATE model SET v = v + {value} WHERE id <= {key}"],
+    ["DELETE FROM model WHERE id = {key}"],
+    ["BEGIN", "UPDATE model SET v = 0", "ROLLBACK"],
+    ["CREATE TABLE IF NOT EXISTS model (id INT PRIMARY KEY)"],
+    ["CREATE TABLE model (id INT PRIMARY KEY)"],
+    ["ALTER TABLE model ADD COLUMN extra INT DEFAULT {value}"],
+    ["ALTER TABLE model DROP COLUMN extra"],
+    ["CREATE TABLE side (id INT PRIMARY KEY)"],
+    ["INSERT INTO side VALUES ({value})"],
+    ["DROP TABLE side"],
+]
+#: These commit at least SLOW_S seconds after their first statement starts.
+SLOW = [
+    ["UPDATE model SET v = v + {value} WHERE id = 0 AND SLEEP(4) = 0"],
+    ["BEGIN", "UPDATE model SET v = v + {value}", "DO SLEEP(4)", "COMMIT"],
+]
+SLOW_S = 4
+#: A table or column exists, or does not exist; a duplicate key.
+EXPECTED_ERRORS = (1050, 1051, 1060, 1062, 1091, 1146)
+
+
+def contents(cursor: Any) -> Contents:
+    cursor.execute("SHOW TABLES")
+    found: Contents = {}
+    for name in sorted({"model", "side"} & {row[0] for row in cursor.fetchall()}):
+        cursor.execute(f"SELECT * FROM {name} ORDER BY id")
+        found[name] = list(cursor.fetchall())
+    return found
+
+
+@dataclass
+class Model:
+    """A workload, and the contents that each of its transactions left.
+
+    Args:
+        connect: Opens a connection to the writer.
+        draw: The source of randomness.
+    """
+
+    connect: Callable[[], Any]
+    draw: random.Random
+    #: For each transaction: the earliest and latest time of its commit, and the contents afterwards.
+    commits: list[tuple[float, float, Contents]] = field(default_factory=list)
+    #: Seconds at which a slow transaction had started and had not committed.
+    during_slow: list[int] = field(default_factory=list)
+
+    def run(self, statements: list[str]) -> None:
+        values = {"key": self.draw.randint(1, 9), "value": self.draw.randint(1, 10**6)}
+        with contextlib.closing(self.connect()) as connection, connection.cursor() as cursor:
+            began = time.time()
+            try:
+                for statement in statements:
+                    cursor.execute(statement.format(**values))
+            except pymysql.MySQLError as error:
+                if error.args[0] not in EXPECTED_ERRORS:
+                    raise
+            slow = statements in SLOW
+            self.commits.append((began + SLOW_S * slow, time.time(), contents(cursor)))
+            if slow:
+                self.during_slow.append(int(began) + SLOW_S - 1)
+
+    def create(self) -> None:
+        self.run(["DROP TABLE IF EXISTS side"])
+        self.run(["CREATE OR REPLACE TABLE model (id INT PRIMARY KEY, v BIGINT)"])
+        self.run(["INSERT INTO model VALUES (0, 0), (1, 1), (2, 2)"])
+
+    def work(self, count: int) -> None:
+        """Run one slow transaction among some quick ones, with pauses that spread them over several seconds."""
+        for statements in self.draw.sample([*self.draw.choices(QUICK, k=count), self.draw.choice(SLOW)], count + 1):
+            self.run(statements)
+            time.sleep(self.draw.choice([0, 0, 0.3, 1.2]))
+
+    def allowed(self, second: int) -> list[Contents]:
+        """Return the contents that the database may have had in the last second before a given second."""
+        replaced = [*(latest for _, latest, _ in self.commits[1:]), float("inf")]
+        pairs = zip(self.commits, replaced, strict=True)
+        return [found for (earliest, _, found), end in pairs if earliest <= second and end >= second - 1]
+
+
+@pytest.fixture(scope="module")
+def lab(make_lab: Callable[..., Lab]) -> Lab:
+    return make_lab(NODES, lab_disk_gb=8, with_endpoint=True, endpoint_writer_port=WRITER, mariadb_binlog_days=1)
+
+
+def at_writer(lab: Lab) -> Any:
+    """Connect through the endpoint, as soon as it leads to a member that accepts writes."""
+
+    def attempt() -> Any:
+        with contextlib.suppress(pymysql.MySQLError, OSError):
+            connection = connect(lab, NODES[0], WRITER)
+            with contextlib.ExitStack() as stack, connection.cursor() as cursor:
+                stack.callback(connection.close)
+                cursor.execute("SELECT @@read_only")
+                if cursor.fetchall()[0][0] in (0, "OFF"):
+                    stack.pop_all()
+                    return connection
+        return None
+
+    return until(attempt, pause=0.5, why="the endpoint leads to no writer")
+
+
+def readers(lab: Lab) -> list[str]:
+    writer = lab.book("endpoint", "--json").expect(0).json["writer"]["member"].partition("-")[2]
+    return [node for node in NODES if node != writer]
+
+
+def started(lab: Lab) -> Model:
+    """Create the tables and take the first backup."""
+    lab.need()
+    model = Model(lambda: at_writer(lab), random.Random(SEED))
+    model.create()
+    lab.book("backup").expect(0)
+    return model
+
+
+def restores_exactly(lab: Lab, model: Model, seconds: list[int]) -> None:
+    """Restore to the first of these seconds that a member recorded. A stalled machine may have missed some."""
+    for second in seconds:
+        zone = timezone(timedelta(minutes=30 * (second % 9 - 4)))
+        done = lab.book("restore", "--yes", "--to", datetime.fromtimestamp(second, zone).isoformat())
+        if done.code == 2 and "no member recorded" in done.said:
+            continue
+        assert "WARNING: the archive" not in done.expect(0).said
+        with contextlib.closing(at_writer(lab)) as connection, connection.cursor() as cursor:
+            assert contents(cursor) in model.allowed(second), f"seed {SEED}, second {second}"
+        for node in NODES:
+            lab.machine(node).sh(f"rm -rf {DATA}/replaced-*")
+        return
+    pytest.fail(f"no member recorded any of the seconds {seconds}")
+
+
+def test_a_restore_leaves_out_a_transaction_that_was_still_running(lab: Lab) -> None:
+    model = started(lab)
+    model.run(["CREATE TABLE model (id INT PRIMARY KEY)"])
+    model.work(5)
+    lab.book("switch-writer", readers(lab)[0]).expect(0)
+    model.work(5)
+    model.run(["DROP TABLE model"])
+    lab.book("archive").expect(0)
+    (found,) = lab.book("find-statement", "drop table model", "--json").expect(0).json
+    lab.book("plan", "--for", "restore", "-p", f"restore_to={found['before']}").expect(0, found["before"])
+    restores_exactly(lab, model, model.during_slow[::-1])
+
+
+@pytest.fixture(scope="module")
+def history(lab: Lab) -> tuple[Model, list[int]]:
+    """A long workload with every kind of event, and its seconds in the order in which they are tried."""
+    model = started(lab)
+    events = ["switch-writer", "archive"] * 3 + ["backup", "replace"]
+    seconds: set[int] = set()
+    for event in [*model.draw.sample(events, len(events)), "archive"]:
+        began = int(time.time()) + 1
+        model.work(12)
+        seconds.update(range(began, int(time.time()) + 1))
+        # The archive prefers the last reader, so replacing that node forces it to ask another member.
+        arguments = {"switch-writer": [model.draw.choice(readers(lab))], "replace": [readers(lab)[-1], "--yes"]}
+        lab.book(event, *arguments.get(event, [])).expect(0)
+    others = sorted(seconds - set(model.during_slow))
+    return model, [*model.during_slow, *model.draw.sample(others, len(others))]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("number", range(RESTORES))
+def test_a_restore_to_a_random_second_is_exact(lab: Lab, history: tuple[Model, list[int]], number: int) -> None:
+    model, seconds = history
+    restores_exactly(lab, model, seconds[number::RESTORES])
