@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 
 from swarmbook.model.archive import Span
-from swarmbook.model.gtids import followed_in
+from swarmbook.model.gtids import followed_in, number_in
 
 __all__ = ["Held", "Reader", "Statement", "Unwhole", "index_file", "no_logs"]
 
@@ -79,6 +79,7 @@ class Held:
         beyond: The first transaction after the selected range.
         joint: The start time of the transaction just before the selected range, if the stream holds it.
         followed: The last GTIDs that the cluster had received as a standby by the end of the selected range.
+        others: The highest GTID of every other domain that the logs mention.
     """
 
     size: int
@@ -90,6 +91,7 @@ class Held:
     beyond: tuple[int, datetime] | None = None
     joint: datetime | None = None
     followed: str = ""
+    others: tuple[str, ...] = ()
 
 
 def index_file(text: bytes) -> bytes:
@@ -198,6 +200,7 @@ class Reader:
             _timed(self._beyond),
             _when(self._joint) if self._joint is not None else None,
             followed_in(",".join(self._followed.values()), self._source),
+            tuple(self._others.values()),
         )
 
     def _next(self, given: bytes) -> None:
@@ -276,7 +279,7 @@ class Reader:
             # Each log begins with the last GTIDs before it, which also reveals transactions in logs that were not archived.
             count = int.from_bytes(body[:4], "little") & 0x0FFFFFFF
             for domain, origin, number in _LISTED.iter_unpack(body[4 : 4 + count * _LISTED.size]):
-                self._others[domain] = f"{domain}-{origin}-{number}"
+                self._other(domain, origin, number)
         elif self._on_statement and self._reached:
             if kind != _ANNOTATE_KIND:
                 _, _, schema, _, status = _QUERY.unpack_from(body)
@@ -285,10 +288,14 @@ class Reader:
                 body = zlib.decompressobj().decompress(body[1 + (body[0] & 7) :], _MOST_READ)
             self._on_statement(Statement(self._reached[0], _when(when), body.decode(errors="replace")))
 
+    def _other(self, domain: int, server: int, number: int) -> None:
+        if domain != self._domain and number >= number_in(self._others.get(domain, ""), domain):
+            self._others[domain] = f"{domain}-{server}-{number}"
+
     def _transaction(self, when: int, server: int, number: int, domain: int) -> None:
         self._selected = False
         if domain != self._domain:
-            self._others[domain] = f"{domain}-{server}-{number}"
+            self._other(domain, server, number)
             return
         if self._span and number <= self._span[1]:
             raise Unwhole(f"transaction {number} follows transaction {self._span[1]}")

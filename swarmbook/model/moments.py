@@ -70,6 +70,8 @@ def read_moment(text: str) -> Moment:
     Raises:
         ValueError: The text is neither.
     """
+    if re.fullmatch("[0-9]{4}-[0-9]{2}-[0-9]{2}", text):  # it would pass for a GTID
+        raise ValueError("a date needs a time of day")
     if found := re.fullmatch(f"(?:{_TIME}, )?{_GTID}", text):
         source, number, history = found.groups("")[-3:]
         return Moment(None, source, int(number), history)

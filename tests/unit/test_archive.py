@@ -75,6 +75,7 @@ def test_a_stream_is_read_in_pieces_of_any_size(size: int) -> None:
     found = held(STREAM, size)
     assert found.files == ("binlog.000007", "binlog.000008") and found.size == len(STREAM)
     assert found.span == (5, 10) and found.followed == "", "a member's local writes were not received as a standby"
+    assert found.others == ("9-7-1",)
     assert found.first is not None and found.first[1].timestamp() == 100
     assert found.beyond is None and found.reached is not None and found.reached[0] == 10
 
@@ -138,8 +139,8 @@ def test_transactions_received_as_a_standby_are_noticed() -> None:
     assert held(packed(binlog_000009=log(listed, begun(6)))).followed == "9-9-80", "from a log that was not archived"
 
 
-def query(text: bytes, kind: int = 2) -> bytes:
-    return event(kind, struct.pack("<IIBHH", 1, 0, 3, 0, 2) + b"\0\0app\0" + text)
+def query(text: bytes, kind: int = 2, when: int = 0) -> bytes:
+    return event(kind, struct.pack("<IIBHH", 1, 0, 3, 0, 2) + b"\0\0app\0" + text, when)
 
 
 def test_statements_are_read_from_every_kind_of_event() -> None:
@@ -152,7 +153,10 @@ def test_statements_are_read_from_every_kind_of_event() -> None:
 
 def test_a_statement_is_found_once_with_the_point_before_it() -> None:
     drop, user = query(b"DROP  TABLE `orders`"), query(b"CREATE USER a IDENTIFIED BY 'hunter2'")
-    logs = {"a": log(begun(5), drop, begun(6), user), "b": log(begun(6), user, begun(9, 100), drop)}
+    logs = {
+        "a": log(begun(5), drop, begun(6), user),
+        "b": log(begun(6), user, begun(9), query(b"DROP TABLE orders", when=100)),
+    }
     restic = cast("Restic", SimpleNamespace(stream=lambda name, _: [packed(binlog_000001=logs[name])]))
     pieces = [piece((5, 6), id="a"), piece((6, 9), until=9, id="b")]
 

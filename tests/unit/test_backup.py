@@ -445,6 +445,7 @@ def test_the_plan_warns_of_an_approximate_cut() -> None:
 def test_logs_are_given_to_the_server_by_their_gtids() -> None:
     script = command("c", "7-8", "/restore/.replay/0", ("binlog.000007", "binlog.000008"), 10, 15)
     assert "--do-domain-ids=7 --start-position=7-8-10 --stop-position=7-8-15 binlog.000007 binlog.000008" in script
+    assert "--start-position=7-8-10,100001-8-3 " in command("c", "7-8", "/x", ("b.000001",), 10, 15, ("100001-8-3",))
 
 
 # -- restic itself -------------------------------------------------------------------------------------------------------
@@ -491,7 +492,7 @@ def test_a_snapshot_is_there_when_it_is_whole_and_not_before(repository: Restic)
 
 def test_pieces_of_the_archive_lie_beside_backups(repository: Restic) -> None:
     repository.make()
-    piece = Piece("", NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 9)
+    piece = Piece("", NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 9, 20)
     for tags, file in ((tags_of_piece(piece), "binlogs.tar"), (tags_of(one(1)), FILE)):
         with repository.intake("lab", tags, file) as intake:
             intake.write(b"logs")

@@ -214,9 +214,8 @@ class _Run:
         if gap[0] > gap[1] or log.oldest >= gap[1]:
             return None
         for rotate in (False, True) if piece.merged or gap[1] < self.log.number else (True,):
-            logs, span = lacked(
-                self.book.fleet[node].ask(closed(container, log.domain, gap[0] - 1, rotate=rotate)), gap
-            )
+            listed = self.book.fleet[node].ask(closed(container, log.domain, gap[0] - 1, rotate=rotate))
+            logs, span = lacked(listed, gap)
             if span[1] >= gap[1]:
                 break
         if not logs:

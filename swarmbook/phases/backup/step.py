@@ -158,7 +158,8 @@ class Take(Step[Backups, Params]):
                 start = datetime.now(timezone.utc) - timedelta(days=wanted.archive_days)
                 backups, pieces = expired(found.snapshots, found.pieces, seen.owner, wanted.backup_keep, start)
                 # Markers go first, so that an interruption leaves incomplete backups, which the next run removes.
-                ids += [one.marker for one in backups if one.marker] + [one.id for one in (*backups, *pieces)]
+                ids += [one.marker for one in backups if one.marker] + [one.id for one in backups]
+                ids += [one.id for one in pieces]
                 restic.forget(list(dict.fromkeys(ids)))
             else:
                 # Without a policy the repository may be append-only. The checks report what could not be removed.

@@ -138,6 +138,7 @@ class _Fetched:
     names: tuple[str, ...]
     after: int
     through: int
+    others: tuple[str, ...]
 
 
 def _fetch(
@@ -171,7 +172,7 @@ def _fetch(
         _require_one_line(way, part, held, latest)
         latest = None
         if held.reached:
-            found.append(_Fetched(f"{AT}/{inner}", held.files, part.after, held.reached[0]))
+            found.append(_Fetched(f"{AT}/{inner}", held.files, part.after, held.reached[0], held.others))
             reached = Reached(f"{way.source}-{held.reached[0]}", held.reached[1])
             if part.piece.since is None and held.reached[0] == part.through:
                 latest = held.reached[1] + _LOG_ERROR
@@ -217,7 +218,7 @@ def _apply(book: Book, host: Host, way: Way, logs: list[_Fetched], image: str, n
     again = "swarmbook restore PARAMS --to MOMENT; the database was not touched"
     started(book, host, name, image, folder, options, again)
     for part in logs:
-        done = host.run(command(name, way.source, part.folder, part.names, part.after, part.through), check=False, timeout_s=book.params.backup_timeout)  # fmt: skip
+        done = host.run(command(name, way.source, part.folder, part.names, part.after, part.through, part.others), check=False, timeout_s=book.params.backup_timeout)  # fmt: skip
         if not done.ok:
             raise _unreplayed(host.name, done.stderr or done.stdout)
     wanted = f"{way.source}-{logs[-1].through}"
@@ -234,7 +235,9 @@ def _apply(book: Book, host: Host, way: Way, logs: list[_Fetched], image: str, n
         raise _unreplayed(host.name, "the server did not stop as it should")
 
 
-def command(name: str, source: str, folder: str, names: tuple[str, ...], after: int, through: int) -> Script:
+def command(
+    name: str, source: str, folder: str, names: tuple[str, ...], after: int, through: int, others: tuple[str, ...] = ()
+) -> Script:
     """Build the command that has the server execute some logs.
 
     Args:
@@ -244,14 +247,15 @@ def command(name: str, source: str, folder: str, names: tuple[str, ...], after: 
         names: Of the logs, in order.
         after: The number after which it begins.
         through: The last number that is executed.
+        others: The highest GTID of every other domain in the logs. mariadb-binlog requires a start position for each
+            domain, even for those that it skips.
     """
-    # In strict mode, mariadb-binlog rejects a log whose member has ever written in another domain.
     inner = sh(
         "set -o pipefail; cd @{folder} && mariadb-binlog --verify-binlog-checksum --skip-gtid-strict-mode --do-domain-ids=@{domain} --start-position=@{start} --stop-position=@{stop} @{names} "
         "| mariadb @{login} --binary-mode --max-allowed-packet=1G",
         folder=folder,
         domain=source.partition("-")[0],
-        start=f"{source}-{after}",
+        start=",".join([f"{source}-{after}", *others]),
         stop=f"{source}-{through}",
         names=names,
         login=LOGIN,
