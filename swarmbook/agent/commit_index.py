@@ -36,9 +36,11 @@ _ANSWER_S = 35.0
 #: Lines have a fixed width that divides a disk sector, so the last line can be rewritten in place.
 _WIDTH = 64
 _HOUR_S = 3600
+#: Seconds between samples while the server writes no binary log.
+_UNLOGGED_S = 60
 #: Files are kept as long as the binary logs, and this long if the logs never expire.
 _LONGEST_S = 100 * 24 * _HOUR_S
-_UUID = re.compile(r"[0-9a-f-]{36}")
+_UUID = re.compile(r"(?!0{8}-0{4})[0-9a-f-]{36}")
 #: Dirty reads, which the client enables, turn wsrep_sync_wait off.
 _SAMPLE = (
     "SET SESSION wsrep_dirty_reads = OFF, wsrep_sync_wait = 1;",
@@ -84,10 +86,11 @@ def sample(server: Client, index: Index) -> bool:
     rows = server.ask(*_SAMPLE, timeout_s=_ANSWER_S)
     ended = time.time()
     match rows:
-        case [["at", "0" | "OFF", *_], _]:
-            (index.folder / UNLOGGED).touch()
-            return False
-        case [["at", _, domain, gtids, keep_s], [_, history]] if _UUID.fullmatch(history):
+        # A temporary server without Galera has no UUID, and says nothing about the member.
+        case [["at", logged, domain, gtids, keep_s], [_, history]] if _UUID.fullmatch(history):
+            if logged in ("0", "OFF"):
+                (index.folder / UNLOGGED).touch()
+                return False
             for gtid in gtids.split(","):
                 if gtid.startswith(f"{domain}-"):
                     index.add(history, int(gtid.rpartition("-")[2]), began, ended, int(keep_s))
@@ -102,7 +105,7 @@ def _record(folder: Path) -> None:
         with contextlib.suppress(Trouble, OSError):
             if not sample(server, index):
                 server.close()
-                return
+                time.sleep(_UNLOGGED_S)
 
 
 def start(folder: Path = FOLDER) -> None:

@@ -295,8 +295,8 @@ def _to_indexed_time(
         return Refusal(Why.UNRECORDED, shown(datetime.fromtimestamp(earlier, timezone.utc)) if earlier else "")
     own = [reach for reach in reaches if reach.base.history == history]
     able = [reach for reach in own if reach.number <= number and reach.base.ended <= at]
-    # A later backup is equivalent if nothing was committed in between, which the number does not show on a standby.
-    able = able or [reach for reach in own if reach.number == number and not reach.base.followed][:1]
+    # A backup that ended later is usable if it holds no later commit, which its number does not show on a standby.
+    able = able or [reach for reach in own if reach.number <= number and not reach.base.followed][:1]
     if not able:
         return Refusal(Why.NO_BACKUP, own[0].earliest if own else "")
     if all(able[-1].lacks_replicated(piece.followed) for piece in covering):

@@ -74,6 +74,8 @@ def test_only_a_successful_causal_read_is_recorded(tmp_path: Path, rows: list[li
 
 
 def test_a_server_without_a_binary_log_is_marked(tmp_path: Path) -> None:
+    temporary = Server(["at", "0", "0", "", "0"], ["wsrep_cluster_state_uuid", ""])
+    assert sample(cast("Client", temporary), Index(tmp_path)) and not list(tmp_path.iterdir())
     assert not sample(cast("Client", Server(["at", "0", "0", "", "0"], STATUS)), Index(tmp_path))
     assert [file.name for file in tmp_path.iterdir()] == [UNLOGGED]
 

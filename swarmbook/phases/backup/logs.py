@@ -43,7 +43,7 @@ class Written:
         used: The last number used, which is above ``number`` after DDL that logged nothing.
         oldest: The last number before its oldest log; 0 if unknown.
         followed: The last GTIDs that it received as a standby.
-        unlogged: When it last started without a binary log, in seconds since 1970; 0 if never.
+        unlogged: When it last ran without a binary log, in seconds since 1970; 0 if never.
     """
 
     on: bool
@@ -101,6 +101,8 @@ def read_written(facts: Facts) -> Written | None:
     said = {key: value for key, _, value in (each.partition("\t") for each in facts["said"] if each)}
     if said.get("on") != "1":
         return Written(False) if "on" in said else None
+    if not said["wsrep_cluster_state_uuid"]:  # it has not joined yet
+        return None
     history, (folder, _, _) = said["wsrep_cluster_state_uuid"], said["log"].rpartition("/")
     if not _UUID.fullmatch(history) or not _PATH.fullmatch(folder):
         raise ValueError(f"invalid cluster UUID or log folder: {line(history)!r}, {line(folder)!r}")
@@ -141,7 +143,7 @@ _CLOSED = """@!{client}
 [ @{rotate} = 0 ] || q -e 'FLUSH LOCAL BINARY LOGS' </dev/null || exit 1
 all=$(q -e 'SHOW BINARY LOGS' </dev/null) || exit 1
 needed=$(echo "$all" | cut -f 1 | tac | @!{before} 2>/dev/null | awk -F '\\t' -v domain=@{domain} -v after=@{after} '
-    { last = 0; count = split($2, gtids, /[][,]/)
+    { last = 0; count = split($2, gtids, /[^0-9-]+/)
       for (i = 1; i <= count; i++) if (split(gtids[i], part, "-") == 3 && part[1] == domain && part[3] + 0 > last + 0) last = part[3]
       print $1 "\\t" last
       if (last + 0 <= after) exit }' | tac | head -n @{most})
@@ -173,7 +175,7 @@ def read_closed(facts: Facts) -> tuple[Log, ...]:
     before = dict(each.split("\t") for each in facts["before"] if each)
     if not sizes or list(sizes) != list(before) or not all(map(_LOG.fullmatch, sizes)):
         raise ValueError(f"{len(sizes)} binary logs, of which {len(before)} have a GTID list")
-    return tuple(Log(name, number(before[name], 1 << 64), number(size)) for name, size in sizes.items())
+    return tuple(Log(name, number(before[name], (1 << 63) - 1), number(size)) for name, size in sizes.items())
 
 
 def lacked(logs: Sequence[Log], gap: Span) -> tuple[list[Log], Span]:

@@ -11,7 +11,7 @@ from swarmbook.base.errors import CommandFailed, HostUnreachable, WorldError
 from swarmbook.book.book import Book
 from swarmbook.model.gtids import followed_in
 from swarmbook.phases.backup.logs import Written, written
-from swarmbook.phases.endpoint.agents import Says, agents_of, writer_among
+from swarmbook.phases.endpoint.agents import Says, agents_of, ask_agents, writer_among
 
 __all__ = ["Member", "caught_up", "followed_by_any", "source_among", "survey"]
 
@@ -35,6 +35,7 @@ def survey(book: Book) -> dict[str, Member]:
     """Return the members that answer queries, by node: Synced readers first, then the writer and any others.
 
     Raises:
+        OutOfOrder: No member runs.
         WorldError: No member answers.
     """
 
@@ -48,6 +49,7 @@ def survey(book: Book) -> dict[str, Member]:
 
     found = {node: one for node, one in book.fleet.each(ask, book.ready(book.params.members())).items() if one}
     if not found:
+        ask_agents(book, all_of_them=False)  # raises the more specific error if no member runs
         raise _none_ready(", ".join(book.params.members()))
     writer = writer_among(book.params, {node: says for node, (says, _) in found.items()})
     order = sorted(found, key=lambda node: (found[node][0].reader, node != writer))[::-1]

@@ -120,8 +120,8 @@ class Take(Step[Backups, Params]):
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
         seen = Backups(place_of_backups(book), there is not None, opened, tuple(found.snapshots), tuple(found.pieces), owner=owner_of(book))  # fmt: skip
         if seen.taken is not None:
-            source = next(node for node in params.members() if member_name(params, node) == seen.taken.member)
-            left_out = book.fleet[source].ask(unreplicated(service_name(params, source)))
+            nodes = [node for node in params.members() if member_name(params, node) == seen.taken.member]
+            left_out = book.fleet[nodes[0]].ask(unreplicated(service_name(params, nodes[0]))) if nodes else ()
             return replace(seen, wrong=repository_of(book).check(), left_out=left_out)
         says = ask_agents(book, all_of_them=False)
         source = source_among(says, len(params.members()), writer_among(params, says))
@@ -239,15 +239,17 @@ def command(container: str, folder: str) -> Script:
 
 def _take(book: Book, restic: Restic, node: str, container: str) -> None:
     """Stream a backup into a new snapshot, and then store its completion marker."""
-    params, began, now = book.params, time.monotonic(), datetime.now(timezone.utc)
-    followed = followed_by_any(survey(book))
-    # A reader may lag, and the backup must hold everything that was committed before it began.
-    _, log = caught_up(book, {node: Member(container, Written(False))})
+    params = book.params
     member, token = member_name(params, node), secrets.token_hex(8)
-    about = Snapshot("", now, book.cluster.name, params.mariadb_cluster_name, member, token=token)
+    about = Snapshot(
+        "", datetime.now(timezone.utc), book.cluster.name, params.mariadb_cluster_name, member, token=token
+    )
 
-    def copy(write: Callable[[bytes], None]) -> About:
-        reader = Reader()
+    def copy(write: Callable[[bytes], None]) -> Snapshot:
+        began, reader = time.monotonic(), Reader()
+        followed = followed_by_any(survey(book))
+        # A reader may lag, and the backup must hold everything that was committed before it began.
+        _, log = caught_up(book, {node: Member(container, Written(False))})
 
         def sink(piece: bytes) -> None:
             try:
@@ -267,20 +269,20 @@ def _take(book: Book, restic: Restic, node: str, container: str) -> None:
             raise _failed(node, error.seen or error.what) from None
         if not output.ok or "completed OK!" not in output.stderr:
             raise _failed(node, output.stderr)
-        return _whole(node, reader)
+        read = _whole(node, reader)
+        return replace(
+            about,
+            position=read.position,
+            gtid=read.gtid,
+            server=read.server,
+            size=read.size,
+            seconds=time.monotonic() - began,
+            complete=True,
+            source=log.source,
+            followed=followed,
+        )
 
-    read = restic.save(about.cluster, tags_of(about), FILE, copy)
-    done = replace(
-        about,
-        position=read.position,
-        gtid=read.gtid,
-        server=read.server,
-        size=read.size,
-        seconds=time.monotonic() - began,
-        complete=True,
-        source=log.source,
-        followed=followed,
-    )
+    done = restic.save(about.cluster, tags_of(about), FILE, copy)
     tags = tags_of(done)
     restic.save(done.cluster, tags, "complete.txt", lambda write: write("\n".join(tags).encode()))
     remember(book)

@@ -1,12 +1,10 @@
 case: a log that does not say what was before it
 probe: swarmbook.phases.backup.logs:closed
-arguments: [c0ffee, 41234]
+arguments: [c0ffee, 41234, 0]
 answer: |2
-  until
-   1900000000
   sizes
    binlog.000001	330
    binlog.000002	330
   before
-   binlog.000001	[]
+   binlog.000001	0
 refused: true

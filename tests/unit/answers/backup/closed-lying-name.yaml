@@ -1,11 +1,9 @@
 case: a name that leads elsewhere
 probe: swarmbook.phases.backup.logs:closed
-arguments: [c0ffee, 41234]
+arguments: [c0ffee, 41234, 0]
 answer: |2
-  until
-   1900000000
   sizes
    ../passwd	330
   before
-   ../passwd	[]
+   ../passwd	0
 refused: true

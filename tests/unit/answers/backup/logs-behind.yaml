@@ -1,0 +1,9 @@
+case: a member whose causal read timed out
+probe: swarmbook.phases.backup.logs:written
+arguments: [c0ffee]
+answer: |2
+  said
+   now	1900000000
+  oldest
+  unlogged
+gives: null
