@@ -227,7 +227,7 @@ class Restic:
         """
 
         def chunks() -> Iterator[bytes]:
-            with self._started(["dump", name, f"/{file}"], stdout=subprocess.PIPE) as (process, _, err):
+            with self._started(["dump", "--quiet", name, f"/{file}"], stdout=subprocess.PIPE) as (process, _, err):
                 assert process.stdout is not None
                 while piece := process.stdout.read(_PIECE):
                     yield piece
@@ -236,7 +236,7 @@ class Restic:
                         "the snapshot cannot be read completely", code, _read(err), Code.SNAPSHOT_DAMAGED
                     )
 
-        # restic takes its lock before it writes anything.
+        # restic takes its lock before it writes anything. Without --quiet, 0.18 reports a lock on standard output.
         first, rest = self.retrying(lambda: (next(begun := chunks(), b""), begun))
         yield first
         yield from rest

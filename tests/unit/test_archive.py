@@ -12,17 +12,22 @@ from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
+import zstandard
 from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.access.binlog import Held, Reader, Statement, Unwhole, index_file, no_logs
+from swarmbook.access.channel import Output
 from swarmbook.access.restic import Restic
 from swarmbook.base.codes import Code
 from swarmbook.model.archive import Piece, Span, index_text, lacking, number_of, read_pieces, superseded, tags_of
-from swarmbook.model.moments import Moment, Part, Refusal, Way, Why, expired, read_moment, way_to
+from swarmbook.model.moments import Moment, Part, Reach, Refusal, Way, Why, expired, read_moment, way_to
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.backup import find_statements
+from swarmbook.phases.backup.archiving import _Run
+from swarmbook.phases.backup.logs import Log, Written
+from swarmbook.phases.backup.source import Member
 from swarmbook.phases.restore.replay import _require_one_line
 from swarmbook.testing.errors import raises
 
@@ -462,3 +467,65 @@ def test_every_way_is_whole_and_none_is_overlooked(
     if way.why is Why.GAP:
         first, last = (int(each.rpartition("-")[2]) for each in (way.gap.split(" to ") * 2)[:2])
         assert not have & set(range(first, last + 1)) and last + 1 in have
+
+
+# -- archive runs --------------------------------------------------------------------------------------------------------
+
+
+class Node:
+    """A member with one closed log that holds some numbers, and an empty current log."""
+
+    def __init__(self, name: str, before: int, numbers: list[int], **state: int) -> None:
+        self.name, self.stream = name, packed(binlog_000001=log(*map(begun, numbers)))
+        self.logs = Log("binlog.000001", before), Log("binlog.000002", numbers[-1])
+        self.member = Member("c", Written(True, UUID, "7-7", numbers[-1], "/logs", oldest=before, **state))
+
+    def ask(self, _: object) -> tuple[Log, ...]:
+        return self.logs
+
+    def run(self, script: str, *, flow: Any, **_: object) -> Output:
+        flow.sink(zstandard.compress(self.stream if "tar --create" in script else b""))
+        return Output(0, "", "")
+
+
+def archive_run(*nodes: Node) -> tuple[list[tuple[str, Span | None]], list[Span]]:
+    """Archive what follows a backup at number 10, and return the new segments and the remaining gaps."""
+    rows: list[dict[str, Any]] = []
+
+    def save(_: str, tags: list[str], __: str, produce: Any) -> Any:
+        result = produce(lambda _: None)
+        rows.append({"id": f"{len(rows):064x}", "time": NOW.isoformat(), "tags": tags})
+        return result
+
+    fleet = type("Fleet", (dict,), {"each": lambda self, work, names: {name: work(self[name]) for name in names}})
+    book = SimpleNamespace(
+        params=Params(), cluster=SimpleNamespace(name="lab"), fleet=fleet({n.name: n for n in nodes})
+    )
+    members, reaches = {node.name: node.member for node in nodes}, [Reach(base(10), 10, "7-7", ())]
+    run = _Run(cast("Any", book), cast("Any", SimpleNamespace(save=save)), members, reaches, nodes[0].member.log)
+    run.store(run.gaps(), 0)
+    return [(one.member, one.span) for one in read_pieces(rows)], run.gaps()
+
+
+def test_numbers_that_logged_nothing_are_no_gap() -> None:
+    assert archive_run(Node("sw3", 10, [12, 15])) == ([("galera-sw3", (11, 15))], [])
+
+
+@pytest.mark.parametrize("before", [13, 0])
+def test_another_member_supplies_what_a_replaced_member_lacks(before: int) -> None:
+    replaced = Node("sw3", before, [14, 15])
+    assert archive_run(replaced) == ([("galera-sw3", (14, 15))], [(11, 13)])
+    both = [("galera-sw3", (14, 15)), ("galera-sw1", (11, 15))]
+    assert archive_run(replaced, Node("sw1", 9, [10, 11, 13, 14, 15])) == (both, [])
+
+
+def test_a_damaged_log_is_an_error_only_if_no_member_has_a_copy() -> None:
+    damaged = Node("sw3", 10, [11])
+    damaged.stream = damaged.stream[:600]
+    assert archive_run(damaged, Node("sw1", 10, [11])) == ([("galera-sw1", (11, 11))], [])
+    with raises(Code.BACKUP_FAILED, "sw3"):
+        archive_run(damaged)
+
+
+def test_a_member_that_ran_without_a_binary_log_does_not_hide_the_gap() -> None:
+    assert archive_run(Node("sw3", 10, [40], unlogged=int(at(60).timestamp()))) == ([("", None)], [(11, 40)])
