@@ -100,3 +100,25 @@ def test_answers_are_delayed_only_while_the_report_is_fresh_and_unchanged(monkey
     assert not one._may_hold("/writer")
     assert report(0, asked="galera-b")
     assert one.answer("/wake")[0] == 200 and not one._may_hold("/writer")
+
+
+def statements_of(agent: Agent, monkeypatch: pytest.MonkeyPatch, rows: list[list[str]]) -> list[str]:
+    """Answer every query with these rows; return the list of the statements that the agent sends."""
+    sent: list[str] = []
+    monkeypatch.setattr(agent._server, "ask", lambda *statements, **_: sent.extend(statements) or rows)
+    return sent
+
+
+def test_a_causal_read_turns_dirty_reads_off(monkeypatch: pytest.MonkeyPatch) -> None:
+    agent = Agent("galera", A.name)
+    sent = statements_of(agent, monkeypatch, [])
+    agent._look(causal=True)
+    assert sent[0] == "SET SESSION wsrep_sync_wait = 1, wsrep_dirty_reads = OFF;" and "swarmbook.writer" in sent[1]
+
+
+@pytest.mark.parametrize(("status", "fenced"), [("non-Primary", True), ("Disconnected", False)])
+def test_an_evicted_server_is_not_fenced(monkeypatch: pytest.MonkeyPatch, status: str, fenced: bool) -> None:
+    agent = Agent("galera", A.name)
+    sent = statements_of(agent, monkeypatch, [["wsrep_cluster_status", status], ["read_only", "0"]])
+    agent._once()
+    assert ("SET GLOBAL read_only = 1;" in sent) is fenced

@@ -62,7 +62,8 @@ def test_modes_and_times_do_not_count(monkeypatch: pytest.MonkeyPatch, tmp_path:
     for file in (tmp_path / "images" / "galera").iterdir():
         file.chmod(0o600)
         file.touch()
-    monkeypatch.setattr(images, "files", lambda package: tmp_path / "images")
+    shutil.copytree(root / "swarmbook" / "agent", tmp_path / "agent")
+    monkeypatch.setattr(images, "files", lambda package: tmp_path / package.rpartition(".")[2])
     assert Recipe("galera", "a").tag == before
 
 
