@@ -76,11 +76,12 @@ def status() -> None:
     next half second for which flow control blocked writes.
     """
     facts: dict[str, object] = {}
+    timeout_s = max(5, int(os.environ.get("GALERA_JOIN_TIMEOUT") or 0) // 30)  # longer where wait_timeout is long
     with contextlib.suppress(OSError):
         if (report := json.loads(REPORT.read_text("utf-8")))["waits_for"]:
             facts["waiting"] = report["why"]
     try:
-        seen = _variables(5)
+        seen = _variables(timeout_s)
         facts |= {key: seen.get(name, "") for key, name in _TEXTS.items()}
         for key, name in _NUMBERS.items():
             value = seen.get(name, "")
@@ -89,7 +90,7 @@ def status() -> None:
         began, paused = time.monotonic_ns(), None
         if "--flow" in sys.argv and facts["ready"]:
             time.sleep(0.5)
-            paused_ns = int(_variables(5).get(_PAUSED, 0)) - int(seen.get(_PAUSED, 0))
+            paused_ns = int(_variables(timeout_s).get(_PAUSED, 0)) - int(seen.get(_PAUSED, 0))
             paused = round(paused_ns / (time.monotonic_ns() - began), 3)
         facts |= {"writer": _is_writer(), "paused": paused}
     except _NoAnswer as error:
