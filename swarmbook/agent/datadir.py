@@ -89,7 +89,7 @@ def holds_data() -> bool:
 def saved_state() -> Position:
     """Return the position in grastate.dat. Its seqno is -1 unless the server stopped cleanly."""
     with as_mysql():
-        found = re.search(rf"^uuid:\s*({UUID})\nseqno:\s*(-?[0-9]+)$", read(_GRASTATE), re.MULTILINE)
+        found = re.search(rf"^uuid:\s*({UUID})\nseqno:\s*(-?[0-9]+)\n", read(_GRASTATE), re.MULTILINE)
     return Position(found[1], int(found[2])) if found else NOTHING
 
 

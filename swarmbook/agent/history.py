@@ -110,7 +110,7 @@ def choose(members: Mapping[str, Data | None]) -> Choice:
     obstacles = [f"no report from {', '.join(missing)}"] if missing else []
     reported = {name: data for name, data in members.items() if data is not None}
     if unknown := [name for name, data in reported.items() if data.position is None]:
-        obstacles.append(f"the position of {', '.join(unknown)} is unknown")
+        obstacles.append(f"no position is known for {', '.join(unknown)}")
     held = {name: data.position for name, data in reported.items() if data.position and data.position != NOTHING}
     sound = [name for name in held if reported[name].condition is Condition.SOUND]
     # An operator has already given up what these histories hold beyond their fork.

@@ -49,7 +49,7 @@ class Supervisor:
         create = founding.is_ordered(settings)
         if create and (there := [peer.name for peer in self._peers() if peer.state is not State.UNKNOWN]):
             raise Failure(
-                f"{', '.join(there)} is already running, so no second cluster is bootstrapped. Run phase 07 again"
+                f"the cluster already has running members ({', '.join(there)}), so no second cluster is bootstrapped. Run phase 07 again"
             )
         self._upgrade = datadir.needs_upgrade()
         self._start_services()

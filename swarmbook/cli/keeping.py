@@ -129,7 +129,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
             "--since is not a time" if text.strip() else "the text to find is empty",
             where="the command line",
             wanted="a part of a statement, and optionally a time such as 2026-11-28 14:03:07",
-            next="swarmbook find-statement PARAMS 'DROP TABLE' --since '2026-11-28 14:03:07'",
+            next="swarmbook find-statement PARAMS TEXT --since 2026-11-28T14:03:07Z",
         )
     known_secrets(params)
     book, owner = Book("27", params), owner or params.restore_cluster

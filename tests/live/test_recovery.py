@@ -416,7 +416,7 @@ def test_a_member_whose_data_does_not_open_says_why_and_gets_a_copy(lab: Lab) ->
         pause=0.5,
         why="its log does not name the cause",
     )
-    lab.book("recover").refused(3, "the position of r3 is unknown", "its log gives the reason", "--member NODE")
+    lab.book("recover").refused(3, "no position is known for r3", "its log gives the reason", "--member NODE")
     choose(lab, "r1", "LOSE UNKNOWN typed on a terminal")
     all_serve(lab)
     assert rows(lab) == before

@@ -97,6 +97,8 @@ def test_one_function_writes_to_the_terminal(root: Path) -> None:
     for file in sorted((root / "swarmbook").rglob("*.py")):
         if file in (root / "swarmbook" / "cli" / "terminal.py", root / "swarmbook" / "__main__.py"):
             continue  # the latter says why nothing can be imported, `say` neither
+        if file.parent.name == "agent":  # it runs in a member's container, where there is no command line
+            continue
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
             called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""
             if called in ("click.echo", "click.secho", "print", "sys.stdout.write", "sys.stderr.write"):
