@@ -419,13 +419,13 @@ def test_there_is_no_writer_to_hand_over(lab: Lab) -> None:
     lab.need()
     first = writer(lab)
     other = next(node for node in NODES if node != first)
-    stop = "bash -c 'kill -STOP $(pgrep -f [i]mages.galera.agent)'"
+    stop = "bash -c 'kill -STOP $(pgrep -f [g]alera-agent)'"
     try:
         inside(lab, first, stop)
         until(lambda: not word(lab, first), why="the agent still answers")
         lab.book("switch-writer", other).refused(3, "no writer", "swarmbook explain no-writer")
     finally:
-        inside(lab, first, "bash -c 'kill -CONT $(pgrep -f [i]mages.galera.agent)'")
+        inside(lab, first, "bash -c 'kill -CONT $(pgrep -f [g]alera-agent)'")
     assert writer(lab) == first
 
 

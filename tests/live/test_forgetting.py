@@ -145,7 +145,7 @@ def test_with_less_than_that_the_loss_is_found(lab: Lab) -> None:
     works(lab, running, 100)
     renew_the_view(lab)
     # An agent would set it back. The writer comes last: the endpoint drops it two checks after its agent has stopped.
-    careless = 'kill -STOP $(pgrep -f [i]mages.galera.agent); mariadb -e "SET GLOBAL innodb_flush_log_at_timeout = 60, GLOBAL innodb_flush_log_at_trx_commit = 0"'
+    careless = 'kill -STOP $(pgrep -f [g]alera-agent); mariadb -e "SET GLOBAL innodb_flush_log_at_timeout = 60, GLOBAL innodb_flush_log_at_trx_commit = 0"'
     last = until(lambda: writer(lab))
     for node in sorted(NODES, key=lambda node: node == last):
         lab.machine(node).sh(f"docker exec $(docker ps -q --filter name=galera_) bash -ec '{careless}'")

@@ -255,8 +255,8 @@ def test_no_writer(lab: Lab) -> None:
     first = writer(lab)
     inside = f"docker exec {container(lab, first, f'galera_{first}')} bash -c"
     with fires(lab, "WriterMissing"):
-        lab.machine(first).sh(f"{inside} 'kill -STOP $(pgrep -f [i]mages.galera.agent)'")
-    lab.machine(first).sh(f"{inside} 'kill -CONT $(pgrep -f [i]mages.galera.agent)'")
+        lab.machine(first).sh(f"{inside} 'kill -STOP $(pgrep -f [g]alera-agent)'")
+    lab.machine(first).sh(f"{inside} 'kill -CONT $(pgrep -f [g]alera-agent)'")
     goes_out(lab, "WriterMissing", "TargetDown")
 
 
@@ -266,9 +266,9 @@ def test_two_that_take_writes(lab: Lab) -> None:
     other = next(each for each in NODES if each != writer(lab))
     inside = f"docker exec {container(lab, other, f'galera_{other}')} bash -c"
     with fires(lab, "WriterDoubled"):
-        lab.machine(other).sh(f"{inside} 'kill -STOP $(pgrep -f [i]mages.galera.agent)'")
+        lab.machine(other).sh(f"{inside} 'kill -STOP $(pgrep -f [g]alera-agent)'")
         sql(lab, other, "SET GLOBAL read_only = 0")
-    lab.machine(other).sh(f"{inside} 'kill -CONT $(pgrep -f [i]mages.galera.agent)'")
+    lab.machine(other).sh(f"{inside} 'kill -CONT $(pgrep -f [g]alera-agent)'")
     goes_out(lab, "WriterDoubled", "TargetDown")
 
 

@@ -87,7 +87,6 @@ class Recover(Step[Outage, Verdict]):
         return len(book.params.members())
 
     def observe(self, book: Book) -> Outage:
-        require_swarm(book)
         return Outage(look_around(book), known_positions(book))
 
     def want(self, book: Book, seen: Outage) -> Verdict:

@@ -96,7 +96,7 @@ class Verdict:
         why: The reason for the choice, or why none is needed.
         refused: The reasons why no member can be chosen.
         behind: How many transactions each other member lacks; None if it needs a full state transfer.
-        stuck: The other members whose servers are running outside a primary component.
+        stuck: The other members of release 0.1.0 whose servers are running outside a primary component.
         loss: What may be lost. None unless an operator has overruled; the cluster then starts a new history.
     """
 
@@ -201,6 +201,5 @@ def _continues(members: Mapping[str, Standing], chosen: str, why: str, loss: Los
         for name, member in members.items()
         if name != chosen and member.reached
     }  # fmt: skip
-    living = members[chosen].survives and not members[chosen].supervised
-    stuck = tuple(name for name, member in members.items() if member.survives and name != chosen)
-    return Verdict(chosen, living, why, (), behind, stuck, loss)
+    running = [name for name, member in members.items() if member.survives and not member.supervised]
+    return Verdict(chosen, chosen in running, why, (), behind, tuple(name for name in running if name != chosen), loss)
