@@ -173,12 +173,15 @@ def says(lab: Lab, words: str, *nodes: str) -> None:
     )
 
 
-def r1_fails_before_the_others(lab: Lab) -> None:
+def r1_fails_first_and_the_others_return(lab: Lab) -> None:
     """Cut the power of r1, and that of the others once they have formed a primary component without it."""
     power_cut(lab, ["r1"])
     view = f"grep -c ^member: {DATA}/gvwstate.dat"
     until(lambda: all(lab.machine(node).sh(view) == "2" for node in ("r2", "r3")))
     power_cut(lab, ["r2", "r3"])
+    start(lab, "r2", "r3")
+    for node in ("r2", "r3"):
+        says(lab, "waiting for galera-r1.", node)
 
 
 def start(lab: Lab, *nodes: str) -> None:
@@ -229,10 +232,7 @@ def test_a_staggered_outage_loses_nothing(lab: Lab) -> None:
     lab.need()
     before = history(lab, "r1")
     only_r1_applies(lab, range(10))
-    r1_fails_before_the_others(lab)
-    start(lab, "r2", "r3")
-    for node in ("r2", "r3"):
-        says(lab, "waiting for galera-r1.", node)
+    r1_fails_first_and_the_others_return(lab)
     status = lab.book("status")
     assert "r2: waiting for galera-r1" in status.said and "swarmbook recover" in status.said, status
     metrics = lab.machine("r2").sh(f"docker exec {MEMBER} curl -s 127.0.0.1:9200/metrics")
@@ -249,8 +249,7 @@ def test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside(lab: La
     lab.need()
     before = history(lab, "r1")
     only_r1_applies(lab, range(10))
-    r1_fails_before_the_others(lab)
-    start(lab, "r2", "r3")
+    r1_fails_first_and_the_others_return(lab)
     lab.book("recover").refused(
         3, "no report from r1", "r2 would lose an unknown number", "swarmbook explain recovery-undecided"
     )
@@ -271,8 +270,7 @@ def test_an_operators_choice_outlasts_a_second_outage(lab: Lab) -> None:
     """r1 returns with a higher seqno while the others are down again. Its history has been replaced."""
     lab.need()
     only_r1_applies(lab, range(15))
-    r1_fails_before_the_others(lab)
-    start(lab, "r2", "r3")
+    r1_fails_first_and_the_others_return(lab)
     choose(lab, "r2")
     insert(lab, "r2", range(100, 102))
     power_cut(lab, ["r2", "r3"])
