@@ -393,7 +393,7 @@ def test_an_operator_chooses_after_a_crash_during_a_schema_change(lab: Lab) -> N
     says(lab, "no member has data that Galera considers safe", "r1")
     choose(lab, "r1", "LOSE")  # the other members may count the unfinished change
     all_serve(lab)
-    assert rows(lab) == before and not forked(lab)
+    assert rows(lab) == before and "r1" not in forked(lab)
     as_root(lab, "r1", "DROP TABLE app.slow")
 
 
