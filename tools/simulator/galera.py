@@ -116,7 +116,7 @@ class Galera:
         if during_ddl and member.state is State.PRIMARY:
             member.condition = Condition.UNSAFE
         del member.log[member.synced :]
-        member.state, member.group, member.queue, member.transfer = None, None, [], ""
+        member.state, member.group, member.queue, member.transfer, member.seen = None, None, [], "", []
         member.read_only, member.memory, member.view, member.history = True, Memory(), (), ""
 
     def stop(self, member: Member) -> None:
