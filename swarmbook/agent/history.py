@@ -120,7 +120,8 @@ def choose(members: Mapping[str, Data | None]) -> Choice:
     if len(uuids := sorted({at.uuid for at in current.values()})) > 1:
         obstacles.append(f"there are {len(uuids)} histories: {', '.join(uuids)}")
     elif not best:
-        obstacles.append("no member has data that Galera considers safe")
+        if held or not obstacles:
+            obstacles.append("no member has data that Galera considers safe")
     else:
         for one, other in combinations(current, 2):
             if (seqno := parted(reported[one], reported[other])) is not None:

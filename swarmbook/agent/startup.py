@@ -206,7 +206,8 @@ def _after_outage(me: Report, others: Mapping[str, Report | None], orders: Order
     if orders.founder and usable:
         return Decision(Action.BOOTSTRAP, f"the database is new, and {choice.obstacles[0]}", _PATIENT_S)
     if choice.missing:
-        return _wait_for(choice.missing)
+        # A member whose server is still running stops it only once the absent members are back.
+        return _wait_for(tuple(name for name in choice.missing if others[name] is None) or choice.missing)
     return Decision(why="; ".join(choice.obstacles), waits_for=(OPERATOR,))
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from .conftest import program, until
-from .test_recovery import MEMBER, NODES, all_serve, as_root, forked, history
+from .test_recovery import MEMBER, NODES, all_serve, as_root, forked, history, states
 from .writer import SQL
 
 pytestmark = pytest.mark.long
@@ -51,6 +51,7 @@ def test_members_that_still_run_the_released_image_are_verified_and_recovered(re
         lab.machine(node).stop()
     for node in NODES:
         lab.machine(node).start()
+    until(lambda: set(states(lab).values()) == {"starting"}, pause=1)
     lab.book("recover").expect(0)
     all_serve(lab)
     assert rows(lab) == {"1,2,3"}

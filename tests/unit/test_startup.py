@@ -25,6 +25,10 @@ def test_a_member_that_only_another_member_lists_is_waited_for():
     assert (decision.action, decision.waits_for) == (Action.WAIT, ("c",))
 
 
+def test_the_absent_member_is_named_instead_of_the_one_that_still_runs():
+    assert decide(waiting("a"), [waiting("b", state=State.NON_PRIMARY)], Orders()).waits_for == ("c",)
+
+
 def test_a_member_that_no_one_lists_is_left_out():
     decision = decide(waiting("a", members="ab"), [waiting("b", members="ab"), waiting("c", 9)], Orders())
     assert decision.view == (("a", "ticket-a"), ("b", "ticket-b"))
