@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
+from itertools import takewhile
 
 from swarmbook.agent.history import Condition, Data, Fork, Position, choose, diverged
 
@@ -117,7 +118,7 @@ class Decision:
         peers: The members to connect to.
         view: The view to resume.
         history: The UUID of the cluster to join or resume; empty if unknown.
-        forks: The forks of that cluster, which replace the member's own.
+        forks: The forks of that cluster, or those from which a new history descends. They replace the member's own.
         set_aside: Move the datadir aside first, because it may hold transactions that the cluster lacks.
         new_history: Bootstrap with a new UUID, so that Galera never takes another member's data for part of this history.
     """
@@ -184,8 +185,11 @@ def _join(me: Report, serving: tuple[Report, ...]) -> Decision:
 
 def _after_outage(me: Report, others: Mapping[str, Report | None], orders: Orders) -> Decision:
     usable, unsafe = me.data.condition is not Condition.NONE, me.data.condition is Condition.UNSAFE
-    if usable and orders.chosen is not None and orders.chosen == me.data.position:
-        return Decision(Action.BOOTSTRAP, "swarmbook chose this member", new_history=orders.new_history or unsafe)
+    if usable and (at := orders.chosen) is not None and at == me.data.position:
+        # A member that began to join has taken over forks that its own data never reached.
+        forks = tuple(takewhile(lambda fork: fork[0].uuid != at.uuid or fork[0].seqno < at.seqno, me.data.forks))
+        new_history = orders.new_history or unsafe
+        return Decision(Action.BOOTSTRAP, "swarmbook chose this member", forks=forks, new_history=new_history)
     if orders.hold:
         return Decision(why=HELD, waits_for=(OPERATOR,))
     if me.name not in me.members:

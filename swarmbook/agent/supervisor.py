@@ -211,7 +211,7 @@ class Supervisor:
         position, forks = self._me.data.position, self._me.data.forks
         assert position is not None
         if decision.new_history:
-            forks = (*forks, (position, str(time.time_ns())))
+            forks = (*decision.forks, (position, str(time.time_ns())))
             datadir.keep_forks(forks)
             datadir.remove(DATA / "galera.cache")
             position = Position(_new_uuid(), 0)

@@ -101,6 +101,12 @@ def test_diverged_data_is_recognized(seqno, own, uuid, theirs, expected):
     assert diverged(Data(Condition.SOUND, Position(UUID, seqno), own), uuid, theirs) is expected
 
 
+def test_a_new_history_does_not_claim_forks_that_its_data_never_reached():
+    earlier = (Position(UUID, 2), "0")
+    data = Data(Condition.UNSAFE, Position(UUID, 5), (earlier, FORK, (Position(OTHER, 9), "2")))
+    assert decide(waiting("a", data=data), [], Orders(chosen=data.position)).forks == (earlier,)
+
+
 def test_a_torn_line_in_the_list_of_forks_is_skipped():
     assert read_forks([f"{UUID}:23:1", f"{UUID}:2"]) == (FORK,)
 

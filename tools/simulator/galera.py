@@ -212,7 +212,8 @@ class Galera:
             if stage == "running" and cached:
                 member.transfer, member.queue = "ist", group.log[len(member.log) :]
                 return
-            member.condition, member.transfer = Condition.UNSAFE, "ist requested" if cached else "sst requested"
+            member.condition = Condition.NONE if member.condition is Condition.NONE else Condition.UNSAFE
+            member.transfer = "ist requested" if cached else "sst requested"
             if stage == "running":  # a running server cannot receive a full state transfer
                 self.crash(member)
             return

@@ -197,7 +197,7 @@ class Schedule:
             assert position is not None
             if decision.new_history:
                 tag = str(next(self.galera.ids))
-                member.forks, member.uuid = (*member.forks, (position, tag)), f"history-{tag}"
+                member.forks, member.uuid = (*decision.forks, (position, tag)), f"history-{tag}"
             member.condition, member.data = Condition.SOUND, replace(member.data, forks=member.forks)
             return self.galera.bootstrap(member)
         if decision.set_aside:
