@@ -57,7 +57,7 @@ PYTEST := SWARMBOOK_NO_SKIPS=1 $(BIN)/pytest
 .PHONY: test
 test: $(DEV) ## run the unit tests, and build a temporary lab cluster
 	@tools/needs.sh restic ssh sshd fish tcsh zsh ps gpg gpgv curl unzip systemd-analyze promtool
-	@$(PYTEST) -n $(WORKERS) --dist loadgroup -m 'not long' tests/live/test_main_job.py tests/runbook tests/unit
+	@$(PYTEST) -n $(WORKERS) --dist loadfile --no-loadscope-reorder -m 'not long' tests/live/test_main_job.py tests/runbook tests/unit
 
 .PHONY: test-live
 test-live: $(DEV) ## run the live tests of the safety-critical paths (requires root)
@@ -67,7 +67,7 @@ test-live: $(DEV) ## run the live tests of the safety-critical paths (requires r
 .PHONY: test-long
 test-long: $(DEV) $(BOOK) ## run the slow unit tests and the remaining live tests (over 2 hours; requires root)
 	@tools/needs.sh root restic ssh sshd ps docker mmdebstrap linux.uml mkfs.ext4 cc chromium mariadb sysbench mydumper pt-table-checksum npm rclone
-	@$(PYTEST) -n $(WORKERS) --dist loadgroup -m long tests/runbook tests/unit
+	@$(PYTEST) -n $(WORKERS) -m long tests/runbook tests/unit
 	@$(PYTEST) -n $(AT_ONCE) --dist loadfile -m long tests/live --ignore=tests/live/test_standby.py --durations=20
 	@# Alone: its two clusters beside a third bring two cores to load 100, and no writer answers in time.
 	@$(PYTEST) tests/live/test_standby.py

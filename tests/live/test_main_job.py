@@ -11,8 +11,6 @@ from swarmbook.base.calls import FILE, Kind, read_calls
 
 from .conftest import ROOT, Done, Lab
 
-#: `make test` runs these tests in order, in one process, beside the unit tests.
-pytestmark = pytest.mark.xdist_group("main job")
 NODES = ["sw1", "sw2", "sw3"]
 #: Runs, and who signed them: CI has `make docs` show them.
 SHOWN = ROOT / "test-results" / "shown"
