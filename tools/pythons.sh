@@ -31,7 +31,7 @@ for version in ${*:-3.10 3.11 3.12 3.13 3.14}; do
         touch "$environment/.ready"
     fi
     echo "Python $version: $("$environment/bin/python" --version 2>&1)"
-    SWARMBOOK_NO_SKIPS=1 "$environment/bin/python" -m pytest -q -n logical --dist loadgroup -m 'not long' -p no:cacheprovider tests/unit tests/runbook || failed="$failed $version"
+    SWARMBOOK_NO_SKIPS=1 "$environment/bin/python" -m pytest -q -n logical -m 'not long' -p no:cacheprovider tests/unit tests/runbook || failed="$failed $version"
 done
 [ -n "$found" ] || { echo "no supported Python with venv was found" >&2; exit 2; }
 [ -z "$failed" ] || { echo "failed on Python$failed" >&2; exit 1; }
