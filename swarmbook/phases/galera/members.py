@@ -11,6 +11,7 @@ from typing import Any
 
 from swarmbook.access.commands import sh
 from swarmbook.access.probe import Facts, Probe, container_id, line, number, word
+from swarmbook.agent.history import Position
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.model.health import Component, GaleraState
@@ -27,17 +28,6 @@ _MILESTONES = "galera: (bootstrapping|joining|copied the data|resuming|continuin
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 #: More containers of one service than this are no answer.
 _MOST_CONTAINERS = 200
-
-
-@dataclass(frozen=True)
-class Position:
-    """Where a member's data stands, from grastate.dat; a seqno of -1 was not written: the server did not stop cleanly."""
-
-    uuid: str
-    seqno: int
-
-    def __str__(self) -> str:
-        return f"{self.uuid}:{self.seqno}"
 
 
 @dataclass(frozen=True)
@@ -85,7 +75,7 @@ class Member:
         restored: The snapshot from which a restore has put its data in place, until a member has started on it.
         listed: The configured members, as its data folder lists them.
         waiting: Why it cannot continue by itself after an outage; usually empty.
-        position: From grastate.dat; None where there is none.
+        position: From grastate.dat, with the seqno -1 unless the server stopped cleanly; None if there is no such file.
         spec: Hash on its service, or nothing when there is no service.
         running: Whether its container runs.
         healthy: Whether its healthcheck says so; names resolve only to healthy members.
