@@ -25,6 +25,8 @@ package() {
         systemd-analyze) echo systemd ;;         # reads the units that are written; runs nothing
         sysbench | mydumper) echo "$1" ;;        # third-party clients of the endpoint
         npm) echo npm ;;                         # installs a third-party client, and the terminal player of the site
+        php) echo php-cli php-mysql php-gd php-intl php-mbstring php-xml ;;  # runs WordPress and MediaWiki
+        javac) echo default-jdk-headless ;;      # runs a JDBC client
         mariadb) echo mariadb-client-core ;;
         pt-table-checksum) echo percona-toolkit ;;
         stress-ng) echo stress-ng ;;             # keeps a computer busy

@@ -2,6 +2,7 @@
 
     GET /writer   200 this member is the writer, and open; 404 it is about to hand over: no new client; 503 neither
     GET /reader   200 it is Synced; 503 it is not
+                  With X-Galera-Cluster: 200 it takes readers; 404 it keeps its sessions, but takes no new ones; 503 neither
     GET /         200 all of that as JSON
     GET /wake     200 look at the server often for a while: the writer is about to hand over
     GET /metrics  200 the same for Prometheus, and when the member's certificates end
@@ -11,7 +12,7 @@ HAProxy sends no one there then, and leaves those who are there alone. One that 
 address was that of a member there.
 The server is asked by MariaDB's own client, which stays connected, through the unix socket.
 
-Environment: GALERA_CLUSTER, GALERA_MEMBER. SIGTERM: hand over, where there is something to hand over, and end.
+Environment: GALERA_CLUSTER, GALERA_MEMBER, GALERA_EVENTS. SIGTERM: hand over, where there is something to hand over, and end.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ from datetime import datetime, timezone
 from swarmbook.agent import commit_index, durability
 from swarmbook.agent.client import ANSWER_S, LOCK_S, Client, NoServer, Trouble
 from swarmbook.agent.election import Action, Decision, Memory, Place, Row, Seen, decide
+from swarmbook.agent.events import Events
 from swarmbook.agent.links import Links
 from swarmbook.agent.listener import Heard, Server
 from swarmbook.agent.outcast import Outcast, end
@@ -53,7 +55,9 @@ _STATUS = (
     "wsrep_gcomm_uuid",
     "wsrep_cluster_conf_id",
     "wsrep_evs_state",
+    "Threads_connected",
 )
+_VARIABLES = ("read_only", "event_scheduler", "max_connections", durability.VARIABLE)
 _ROW = "SELECT 'row', term, uuid, name, asked FROM swarmbook.writer WHERE id = 1;"
 #: Sessions that a fence is for, those that are just logging in among them: not the server's own, and no one's who may write all the same.
 _CLIENTS = (
@@ -67,6 +71,8 @@ _CLIENTS = (
 _STOPPED = f"{_CLIENTS} AND STATE = 'Waiting for backup lock' AND INFO NOT LIKE 'COMMIT%'"
 #: Seconds for which the fence waits before it sends them away, again and again until it stands.
 HELD_UP_S = 0.1
+#: Seconds between two rounds of the writer's background work.
+_DUTIES_S = 0.5
 
 
 def log(text: str) -> None:
@@ -91,7 +97,9 @@ class Agent:
         self._leaving = False
         self._looked = 0.0
         self._said = self._state = self._status = self._history = ""
-        self._changing = False
+        self._changing = self._full = self._scheduler = False
+        self._elected = threading.Event()  # set while this member is the open writer
+        self._others_read = False  # while it is the writer: another member can take the readers
         self._addresses: dict[str, str] = {}
         self._peers: list[str] = []
         self._word = Word()
@@ -187,6 +195,8 @@ class Agent:
             seen = self._look(causal=False)
         self._follower.look(seen.following, seen.serves, mine and not self._memory.stopping, time.monotonic())
         self._speak(seen)
+        if self._scheduler and seen.row is not None and not self._elected.is_set():
+            self._server.ask("SET GLOBAL event_scheduler = OFF;")
         self._be_patient(seen)
         return seen.row is None or seen.row.writer.uuid != seen.me.uuid or not seen.primary
 
@@ -202,8 +212,7 @@ class Agent:
             *row,
             _FOLLOWING,
             f"SHOW GLOBAL STATUS WHERE Variable_name IN ({names});",
-            "SELECT 'read_only', @@GLOBAL.read_only;",
-            f"SELECT '{durability.VARIABLE}', @@GLOBAL.{durability.VARIABLE};",
+            " UNION ALL ".join(f"SELECT '{name}', @@GLOBAL.{name}" for name in _VARIABLES) + ";",
             "SELECT 'member', node_uuid, node_name, node_incoming_address FROM mysql.wsrep_cluster_members;",
         )
         facts = {each[0]: each[1] for each in rows if len(each) == 2}
@@ -234,6 +243,8 @@ class Agent:
         self._state, self._status = state, status["wsrep_cluster_status"]
         self._history = status["wsrep_cluster_state_uuid"]
         self._changing = status["wsrep_evs_state"] != "OPERATIONAL"
+        self._scheduler = facts.get("event_scheduler") == "ON"
+        self._full = int(status["Threads_connected"] or 0) >= int(facts.get("max_connections", 1))
         return seen
 
     def _be_durable(self, state: str, now: str) -> None:
@@ -316,9 +327,30 @@ class Agent:
         self._patience.is_set(timeouts)
         log(f"not set: {failed[0]}" if failed else f"silent members are suspected after {timeouts.suspect_s:g} s")
 
+    def serve_as_writer(self) -> None:
+        """Do the writer's work that may block, in a thread of its own: find other members for the readers, and run the events."""
+        events, term, logged = Events(log), 0, ""
+        while self._elected.wait():
+            self._others_read = any(map(_is_able, self._peers))
+            if term != self.word.term:
+                term = self.word.term
+                events.resign()
+            try:
+                events.keep()
+                if not self._scheduler and os.environ.get("GALERA_EVENTS") != "OFF":
+                    events.start_scheduler()
+            except Trouble as error:
+                if logged != str(error):
+                    logged = str(error)
+                    log(f"scheduled events: {error}")
+            time.sleep(_DUTIES_S)
+            if not self._elected.is_set():
+                events.resign()
+
     def _hand_over(self, row: Row, decision: Decision) -> None:
         self.word = replace(self.word, writer=404, at=time.monotonic())
         self._leaving = True
+        self._elected.clear()
         if decision.to is not None:
             _status_of(self._addresses.get(decision.to.name, ""), "/wake")
         self.heard.wait(NOTICE_S)
@@ -346,9 +378,12 @@ class Agent:
     def _speak(self, seen: Seen) -> None:
         mine = seen.row is not None and seen.row.writer.uuid == seen.me.uuid
         open_ = seen.serves and not seen.read_only and seen.current
+        (self._elected.set if mine and open_ else self._elected.clear)()
         self.word = Word(
             writer=200 if mine and open_ else 503,
             reader=200 if seen.primary and seen.synced else 503,
+            reads=503 if not seen.primary or (mine and open_ and self._others_read) else 200 if seen.synced else 404,
+            full=self._full,
             at=time.monotonic(),
             state=self._state,
             who=seen.row.writer.name if seen.row else "",
@@ -378,13 +413,13 @@ class Agent:
             return 503, f"of {self._cluster}"
         word = self.word
         fresh = self._leaving or time.monotonic() - word.at <= FRESH_S
-        writer, reader = (word.writer, word.reader) if fresh else (504, 504)
+        writer, reader, reads = (word.writer, word.reader, word.reads) if fresh else (504, 504, 504)
         if path == "/":
             report = own_report()
             said = {
                 "member": self._name, "writer": writer == 200, "reader": reader == 200, "leaving": writer == 404, "read_only": word.read_only,
                 "state": word.state, "primary": word.primary, "members": word.members, "term": word.term, "writer_is": word.who, "asked": word.asked, "fresh": fresh, "why": word.why,
-                "changing": word.changing, "standby": word.standby() if word.follows else None,
+                "reads": reads == 200, "full": word.full, "changing": word.changing, "standby": word.standby() if word.follows else None,
                 "component": word.component, "history": word.history, "forks": report.pop("forks", []), "startup": report,
                 "view": None,  # members of release 0.1.0 ignore the forks in an answer without this key
             }  # fmt: skip
@@ -394,7 +429,7 @@ class Agent:
             return 200, word.state
         if path == "/metrics":
             return 200, metrics(word, writer == 200, reader == 200, fresh, own_report().get("waits_for", ()))
-        code = {"/writer": writer, "/reader": reader}.get(path, 400)
+        code = {"/writer": writer, "/reader": reads if cluster else reader}.get(path, 400)
         return code, word.state
 
 
@@ -452,6 +487,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda *_: agent.stop.set())
     listener = socket.create_server(("", PORT), backlog=64)
     commit_index.start()
+    threading.Thread(target=agent.serve_as_writer, daemon=True).start()
     threading.Thread(target=agent.http.serve, args=(listener,), daemon=True).start()
     agent.run()
 

@@ -84,7 +84,8 @@ def checks(said: Mapping[str, Any], before: Mapping[str, Any], starting: str) ->
             status = "warning"
     found = [Check("", status, note)]
     if said.get("term"):  # before there is an election there is no writer, and no name for one
-        found += [Check(role, "passing" if said[role] else "critical") for role in ("writer", "reader")]
+        roles = {"writer": said["writer"], "reader": said["reads"]}
+        found += [Check(role, "passing" if holds else "critical") for role, holds in roles.items()]
     return found
 
 

@@ -9,7 +9,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from swarmbook.agent import datadir
+from swarmbook.agent import datadir, time_zones
 from swarmbook.agent.datadir import TOGETHER
 from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SCRIPT, SOCKET, VISIBLE
 from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, log, show_errors
@@ -65,6 +65,7 @@ def create(settings: Settings, processes: Processes) -> None:
     install = [
         "mariadb-install-db", f"--defaults-file={CONFIG}", "--user=mysql", f"--datadir={DATA}", "--skip-test-db", "--skip-name-resolve",
         "--force", "--debug-no-sync", "--auth-root-authentication-method=socket", "--wsrep-on=OFF", "--skip-log-bin",
+        "--default-time-zone=SYSTEM", f"--extra-file={time_zones.SCRIPT}",
     ]  # fmt: skip
     if processes.run(install, RUN / "install.log"):
         show_errors(RUN / "install.log")

@@ -46,6 +46,7 @@ pid_file = /run/mysqld/mysqld.pid
 tmpdir = {root}/tmp
 local_infile = OFF
 plugin_load_add = auth_ed25519
+plugin_load_add = prefer_innodb
 bind_address = 0.0.0.0
 port = 3306
 skip_name_resolve = ON

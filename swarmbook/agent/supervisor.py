@@ -9,7 +9,7 @@ import sys
 import time
 from dataclasses import replace
 
-from swarmbook.agent import certificates, datadir, founding, peers
+from swarmbook.agent import certificates, datadir, founding, peers, time_zones
 from swarmbook.agent.history import NOTHING, Condition, Data, Position
 from swarmbook.agent.paths import DATA, READY, REPORT, RUN, SOCKET, STARTING, VISIBLE
 from swarmbook.agent.patience import MOST
@@ -41,6 +41,7 @@ class Supervisor:
         self._view_id = ""
         self._began = time.monotonic()
         self._upgrade = False
+        self._has_time_zones = False
         self._giver: subprocess.Popen[bytes] | None = None
 
     def run(self) -> None:
@@ -84,7 +85,9 @@ class Supervisor:
         own = settings.own_value("wsrep_provider_options") or ""
         # The agent leaves timeouts alone that the operator has set.
         network = "own" if "evs.suspect_timeout" in own or "evs.inactive_timeout" in own else settings.network
-        self._processes.keep_running("agent", [*AS_MYSQL, "galera-agent"], {"GALERA_NETWORK": network})
+        events = "OFF" if (settings.own_value("event_scheduler") or "").upper() in ("OFF", "0", "DISABLED") else "ON"
+        environment = {"GALERA_NETWORK": network, "GALERA_EVENTS": events}
+        self._processes.keep_running("agent", [*AS_MYSQL, "galera-agent"], environment)
         if os.environ.get("CONSUL_ADDR"):
             address = {"CONSUL_SERVICE_ADDRESS": settings.address, "CONSUL_SERVICE_PORT": "3306"}
             self._processes.keep_running("announcer", ["galera-announcer"], {**address, **os.environ})
@@ -117,7 +120,7 @@ class Supervisor:
         """Read the position of the stopped server's data, and report it with a new ticket."""
         self._settings.configure("")
         data, self._recovered = datadir.examine(self._processes)
-        self._began = time.monotonic()
+        self._began, self._has_time_zones = time.monotonic(), False
         self._me = Report(self._me.name, State.WAITING, _new_uuid(), datadir.members(self._me.name), data)
         self._publish()
         log(f"data: {data.condition.value}, position {data.position or 'unknown'}")
@@ -258,6 +261,7 @@ class Supervisor:
             datadir.keep_series()
             STARTING.unlink()
             self._upgrade = False
+        self._has_time_zones = self._has_time_zones or time_zones.update(self._processes)
 
 
 def main() -> None:

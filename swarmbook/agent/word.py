@@ -35,6 +35,8 @@ class Word:
     why: str = ""
     follows: str = ""
     replica: Replica | None = None
+    reads: int = 503  # the answer to the reader endpoint
+    full: bool = False  # max_connections is reached
 
     def standby(self) -> dict[str, object]:
         """Say which cluster is followed; and how, where this is the member that does so."""
@@ -48,7 +50,7 @@ def metrics(word: Word, writer: bool, reader: bool, fresh: bool, waits_for: Sequ
     """Say it as Prometheus reads it; of a look that is too old, that the member is neither, and in no primary component."""
     found = {
         "writer": writer, "synced": reader, "primary": fresh and word.primary, "open": fresh and not word.read_only, "term": word.term, "fresh": fresh,
-        "diverged_datadirs": len(list(ROOT.glob("forked-*"))),
+        "diverged_datadirs": len(list(ROOT.glob("forked-*"))), "connections_exhausted": fresh and word.full,
     }  # fmt: skip
     if fresh and word.follows:
         found["follows"] = True

@@ -154,6 +154,8 @@ class Code(str, Enum):
     MEMBER_DOWN = "member-down"
     MEMBER_PORT_TAKEN = "member-port-taken"
     MEMBERS_DIFFER = "members-differ"
+    TABLES_NOT_REPLICATED = "tables-not-replicated"
+    EVENTS_NOT_RUNNING = "events-not-running"
     NO_WRITER = "no-writer"
     BACKUP_FAILED = "backup-failed"
     MOMENT_BEHIND_GAP = "moment-behind-gap"

@@ -77,7 +77,7 @@ settings-refused:
   codes: [settings-refused]
   means: MariaDB does not accept a setting in `mariadb_settings`, or the setting would weaken clustering, durability or access control. Settings are tested first, so no member was changed.
   fix: |
-    Correct or remove the listed settings. Set the buffer pool size with `mariadb_buffer_pool` and the port with `mariadb_port`.
+    Correct or remove the listed settings. Set the port with `mariadb_port`.
   test: tests/live/test_book.py::test_settings_of_ones_own
 
 change-put-back:
@@ -574,6 +574,33 @@ diverged-data:
 
     Then move the directory out of the member's data folder with `swarmbook ssh NODE mv PATH /var/tmp/`, or delete it with `swarmbook ssh NODE rm -r PATH`.
   test: tests/live/test_divergence.py::test_a_diverged_data_directory_fails_verify_until_it_is_moved
+
+tables-not-replicated:
+  title: A table is not replicated, or has no primary key
+  codes: [tables-not-replicated]
+  means: Galera replicates only InnoDB tables, so each member has its own rows in any other table. A table without a primary key is safe only if one member accepts all writes.
+  fix: |
+    To convert MyISAM and Aria tables, set `mariadb_convert_tables: true`. Preview the conversion with `swarmbook plan PARAMS --only 07`, and apply it with `swarmbook run PARAMS --only 07`.
+
+    For tables without a primary key, add a key, or deploy the endpoint with `swarmbook run PARAMS --only 20`. To accept a table as it is, list it in `mariadb_unreplicated`.
+  test: tests/live/test_schema_objects.py::test_existing_tables_are_converted_with_the_writers_rows
+
+events-not-running:
+  title: A scheduled event runs on no member, or on several
+  codes: [events-not-running]
+  means: The writer cannot tell whether the event should be enabled. The event was created under version 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before the previous writer failed. Without the endpoint, a state transfer can also enable an event on a second member.
+  fix: |
+    Deploy the endpoint if you have not done so: `swarmbook run PARAMS --only 20`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
+  test: tests/live/test_schema_objects.py::test_an_event_with_an_unknown_status_fails_verify
+
+too-many-connections:
+  title: A member has reached max_connections
+  means: The member is healthy, but refuses new clients with error 1040. swarmbook does not change the writer for this, because the same clients would fill the next one.
+  fix: |
+    Find the clients with `swarmbook ssh NODE 'docker exec $(docker ps -qf name=galera_) mariadb -e "SHOW PROCESSLIST"'`, and reduce the size of their connection pools.
+
+    Or raise `max_connections` in `mariadb_settings`, and run `swarmbook run PARAMS --only 07`.
+  test: tests/live/test_schema_objects.py::test_a_writer_without_free_connections_shows_in_status
 
 writer-not-synced:
   title: The new writer is not Synced

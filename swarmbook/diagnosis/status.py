@@ -41,6 +41,7 @@ class Row:
         part: What its member is in the election of a writer: ``writer``, ``fenced`` or ``open``; without one ``fenced``
             while it takes no writes yet, and empty from then on.
         waiting: Why its member cannot continue by itself after an outage; usually empty.
+        full: Its member refuses clients because it has reached ``max_connections``.
     """
 
     node: str
@@ -54,6 +55,7 @@ class Row:
     component: Component | None = None
     part: str = ""
     waiting: str = ""
+    full: bool = False
 
     @property
     def reachable(self) -> bool:
@@ -67,12 +69,13 @@ class Row:
 
     @property
     def fine(self) -> bool:
-        return self.reachable and self.serves and self.consul is ContainerState.RUNNING
+        return self.reachable and self.serves and not self.full and self.consul is ContainerState.RUNNING
 
     @property
     def member(self) -> str:
         """Its member, in words."""
-        return ", ".join(filter(None, [_words(self.galera, self.component, ", "), self.part]))
+        full = "max_connections reached" if self.full else ""
+        return ", ".join(filter(None, [_words(self.galera, self.component, ", "), full, self.part]))
 
     def cells(self) -> list[str]:
         """Return the row in words, for a table; of a node that does not answer, only why."""
@@ -155,7 +158,8 @@ def status(book: Book) -> list[Row]:
             if host.name not in members:
                 return replace(row, galera=GaleraState.NOT_WANTED)
             row = _with_member(row, host.ask(found_on(book.params, host.name), quiet=True))
-            return replace(row, part=role_of(host.ask(agents_of(book.params, host.name), quiet=True)))
+            says = host.ask(agents_of(book.params, host.name), quiet=True)
+            return replace(row, part=role_of(says), full=says is not None and says.full)
         except SwarmbookError as error:
             return Row(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
 

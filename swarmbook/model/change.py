@@ -105,6 +105,7 @@ class Action(str, Enum):
     UPDATE_MEMBER = "update-member"
     LOGIN = "login"  # user, what lets it in
     REMOVE_LOGIN = "remove-login"  # user
+    CONVERT_TABLE = "convert-table"  # DATABASE.TABLE
     # 20: the endpoint
     ELECT = "elect"  # the first writer
     AWAIT_ENDPOINT = "await-endpoint"  # service

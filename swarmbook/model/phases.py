@@ -97,7 +97,7 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         Phase("04", "deploy_consul", Kind.BUILD, ("consul:deploy", "consul:prove"), _CONSUL, builds="consul"),
         Phase("05", "verify_swarm", Kind.BUILD, ("swarm:nodes_table", "dns:from_containers", "walls:from_outside", "certificates:left"), _CONSUL, verifies=True),
         Phase("06", "create_overlay", Kind.BUILD, ("overlay:create", "overlay:anchor", "overlay:reach"), ("node", "swarm", "engine", "kernel", "disk")),
-        Phase("07", "bootstrap_galera", Kind.BUILD, ("galera:bootstrap", "galera:accounts"), _GALERA, builds="galera", serves=True),
+        Phase("07", "bootstrap_galera", Kind.BUILD, ("galera:bootstrap", "galera:accounts", "galera:convert"), _GALERA, builds="galera", serves=True),
         Phase("08", "verify_galera", Kind.BUILD, ("galera:state", "galera:replication", "certificates:of_members", "history:course"), _GALERA, serves=True, verifies=True),
         Phase("09", "use_it", Kind.CARE, ("use:reach", "use:work", "use:prove"), _GALERA),
         Phase("20", "endpoint", Kind.CARE, ("endpoint:elect", "endpoint:deploy", "endpoint:prove"), _GALERA, serves=True),

@@ -299,7 +299,7 @@ def _check_settings(p: Params, bad: set[str]) -> Iterator[Mistake]:
     """Refuse settings that would break the cluster; those in a file are refused by 07, before it changes anything."""
     if "mariadb_settings" in bad:
         return
-    names = [entry.partition("=")[0] for entry in p.mariadb_settings if not entry.startswith("file:")]
+    names = [entry for entry in p.mariadb_settings if not entry.startswith("file:")]
     for refused in refusals(names):
         yield Mistake(0, "mariadb_settings", refused, "remove it")
 

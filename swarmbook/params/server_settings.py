@@ -8,10 +8,34 @@ from typing import Any
 
 __all__ = ["as_entries", "normal", "refusals"]
 
+_ON = "|on|true|1"
+#: The settings that swarmbook manages but accepts with some values, as regular expressions, and how to say that.
+_VALUES = {
+    "wsrep_on": (_ON, "ON"),
+    "binlog_format": ("row", "ROW"),
+    "default_storage_engine": ("innodb", "InnoDB"),
+    "innodb_autoinc_lock_mode": ("2", "2"),
+    "innodb_flush_log_at_trx_commit": ("1", "1"),
+    "innodb_doublewrite": (_ON, "ON"),
+    "sync_binlog": ("1", "1"),
+    "log_slave_updates": (_ON, "ON"),
+    "log_bin_trust_function_creators": (_ON, "ON"),
+    "skip_name_resolve": (_ON, "ON"),
+    "require_secure_transport": (_ON, "ON"),
+    "autocommit": (_ON, "ON"),
+    "tls_version": (r"(tlsv1\.2, ?)?tlsv1\.3", "TLSv1.3 or TLSv1.2,TLSv1.3"),
+    "wsrep_osu_method": ("toi", "TOI"),
+    "wsrep_sst_method": ("mariabackup", "mariabackup"),
+    "wsrep_provider_options": (
+        r"(\s*(evs\.\w+|gcs\.(?!sync_donor)\w+|cert\.\w+|gcache\.(size|page_size|keep_pages_size)|gmcast\.(segment|peer_timeout|time_wait)"
+        r"|repl\.(causal_read_timeout|max_ws_size))\s*=[\w. ]+(;|$))*",
+        "tuning options, such as evs.*, gcs.*, cert.* and gcache.size",
+    ),
+}
 #: The settings that swarmbook manages, as regular expressions for their whole names, each with the reason.
 _MANAGED = (
     (r"wsrep_(on|provider(_.*)?|cluster_(name|address)|node_.*|sst_(method|auth|donor|receive_address)|new_cluster|recover|start_position"
-     r"|data_home_dir|allowlist|notify_cmd)",
+     r"|data_home_dir|allowlist)",
      "swarmbook sets it to connect the member to its cluster"),
     (r"wsrep_(ignore_apply_errors|osu_method|forced_binlog_format|slave_fk_checks|slave_run_triggers|restart_slave)|binlog_format"
      r"|innodb_autoinc_lock_mode|default_storage_engine",
@@ -20,13 +44,13 @@ _MANAGED = (
     (r"datadir|tmpdir|socket|port|bind_address|pid_file|user|basedir|plugin_dir|lc_messages_dir|character_sets_dir|chroot|log_error|init_file"
      r"|innodb_(data_home_dir|log_group_home_dir|undo_directory|temp_data_file_path|data_file_path)|relay_log(_index|_info_file)?",
      "the container determines the server's files, addresses and user"),
-    (r"ssl(_ca|_capath|_cert|_key)?|tls_version|require_secure_transport|plugin_load|skip_(grant_tables|networking|name_resolve)|local_infile",
+    (r"ssl(_ca|_capath|_cert|_key)?|tls_version|require_secure_transport|plugin_load|skip_(grant_tables|networking|name_resolve)",
      "swarmbook sets it to control access to the database"),
     (r"read_only|super_read_only|innodb_force_recovery|innodb_read_only|skip_slave_start|bootstrap|initialize|transaction_read_only|autocommit"
      r"|wsrep_(desync|reject_queries|dirty_reads)",
      "swarmbook controls when a member serves clients and accepts writes"),
-    (r"innodb_buffer_pool_size", "use the parameter mariadb_buffer_pool"),
-    (r"log_bin(_index|_compress)?|log_slave_updates|sync_binlog|max_binlog_(size|total_size)|expire_logs_days|encrypt_binlog|server_id"
+    (r"log_bin_trust_function_creators", "without it, creating a trigger or function evicts the writer"),
+    (r"log_bin(_index|_compress)?|log_slave_updates|sync_binlog|max_binlog_total_size|expire_logs_days|encrypt_binlog|server_id"
      r"|binlog_(do_db|ignore_db|checksum|space_limit|expire_logs_seconds)|slave_connections_needed_for_purge"
      r"|gtid_(domain_id|strict_mode|ignore_duplicates|pos_auto_engines)|wsrep_gtid_(mode|domain_id)",
      "the archive and standbys depend on it; use the parameter mariadb_binlog_days"),
@@ -52,15 +76,19 @@ def refusals(names: Iterable[str]) -> list[str]:
     """Say of each setting that may not be given why not; also of one that is given twice.
 
     Args:
-        names: As they are written.
+        names: As they are written, each as ``NAME`` or ``NAME=VALUE``.
     """
     found, seen = [], set[str]()
-    for name in names:
+    for entry in names:
+        name, _, value = (part.strip() for part in entry.partition("="))
         plain = normal(name)
         bare = plain.removeprefix("skip_")
         why = next(
             (why for pattern, why in _MANAGED if re.fullmatch(pattern, plain) or re.fullmatch(pattern, bare)), ""
         )
+        if plain in _VALUES and not name.lower().removeprefix("loose").lstrip("-_").startswith("disable"):
+            pattern, words = _VALUES[plain]
+            why = "" if re.fullmatch(pattern, value.strip("\"'").lower()) else f"{why}; it accepts only {words}"
         if plain in seen:
             why = "it is given twice"
         seen.add(plain)

@@ -210,6 +210,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.UPDATE_MEMBER: _with("member restarted with its new settings"),
     Action.LOGIN: lambda change: "login {}, let in by {}".format(*change.things),
     Action.REMOVE_LOGIN: _with("login {}, over the network, removed"),
+    Action.CONVERT_TABLE: _with("table {} converted to InnoDB with this member's rows, and unavailable meanwhile"),
     Action.DEMOTE: _with("demoted to worker"),
     Action.REMOVE_MEMBER: _with("member leaves: service {} removed"),
     Action.LEAVE_CONSUL: _with("Consul's {} leaves"),

@@ -690,8 +690,9 @@ def test_second_cluster_with_init_scripts(lab: Lab) -> None:
     lab.book("run", "--from", "07", **other).refused(2, "README: no script", "swarmbook explain init-scripts-refused")
     assert containers(lab, NODES) == before, "nothing was founded"
     (scripts / "README").unlink()
-    lab.book("run", "--from", "07", **other).refused(1, "app.cache (MyISAM)")
     other |= {"mariadb_unreplicated": ["app.cache"]}
+    lab.book("run", "--from", "07", **other).expect(0)
+    lab.book("run", "--only", "08", **other | {"mariadb_unreplicated": []}).refused(1, "app.cache (MyISAM)")
     lab.book("run", "--from", "07", **other).expect(0)
     assert [chapter["number"] for chapter in lab.summary()["chapters"]] == ["07", "08"]
     assert {key: value for key, value in containers(lab, NODES).items() if " other_" not in key} == before

@@ -280,9 +280,25 @@ def test_the_others_are_fenced(lab: Lab) -> None:
         found = [
             inside(lab, first, f"getent ahostsv4 {name} | cut -d' ' -f1 | sort -u").split() for name in names.split()
         ]
-        return len(found[0]) == 1 and found[0][0] in own[first] and len(found[1]) == len(NODES)
+        return len(found[0]) == 1 and found[0][0] in own[first] and len(found[1]) == len(NODES) - 1
 
-    until(in_consul, why="Consul does not name the writer alone, and all readers")
+    until(in_consul, why="Consul does not name the writer alone, and the other members as readers")
+
+
+def test_a_myisam_table_is_replicated_and_the_reader_rejects_writes(lab):
+    lab.need()
+    with contextlib.closing(connect(lab, NODES[0], WRITER)) as connection, connection.cursor() as cursor:
+        cursor.execute("CREATE TABLE noon (utc DATETIME PRIMARY KEY) ENGINE=MyISAM")
+        cursor.execute("INSERT INTO noon VALUES ('2026-07-01 12:00')")
+        connection.commit()
+    with contextlib.ExitStack() as stack:
+        for _ in NODES:  # sessions that stay open are spread over the members
+            cursor = stack.enter_context(contextlib.closing(connect(lab, NODES[0], READER))).cursor()
+            cursor.execute("SET wsrep_sync_wait = 1")
+            cursor.execute("SELECT HOUR(CONVERT_TZ(utc, 'UTC', 'Europe/Berlin')) FROM noon")
+            assert cursor.fetchall() == ((14,),)
+            with pytest.raises(pymysql.OperationalError, match="1290"):
+                cursor.execute("DELETE FROM noon")
 
 
 def test_a_member_that_is_not_synced_does_not_become_the_writer(lab: Lab) -> None:

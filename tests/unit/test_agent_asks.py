@@ -122,3 +122,15 @@ def test_an_evicted_server_is_not_fenced(monkeypatch: pytest.MonkeyPatch, status
     sent = statements_of(agent, monkeypatch, [["wsrep_cluster_status", status], ["read_only", "0"]])
     agent._once()
     assert ("SET GLOBAL read_only = 1;" in sent) is fenced
+
+
+@pytest.mark.parametrize(
+    ("writer", "synced", "others_read", "code"),
+    [(B, True, False, 200), (B, False, False, 404), (A, True, True, 503), (A, True, False, 200)],
+)
+def test_readers_avoid_the_writer_and_stay_on_a_donor(writer, synced, others_read, code):
+    one = agent()
+    one._others_read = others_read
+    one._speak(Seen(A, True, synced, not synced, writer != A, (A, B), Row(1, writer), True))
+    assert one.answer("/reader", "galera")[0] == code
+    assert one.answer("/reader")[0] == (200 if synced else 503), "other agents ask whether it is Synced"

@@ -66,18 +66,18 @@ def test_a_file_gives_what_a_server_would_read_of_it(tmp_path: Path) -> None:
     [
         "wsrep_on", "wsrep-cluster-address", "loose_wsrep_provider_options", "binlog-format", "innodb_autoinc_lock_mode", "datadir", "port",
         "bind-address", "ssl_ca", "require_secure_transport", "plugin_load", "skip-grant-tables", "read_only", "innodb_force_recovery", "sync_binlog", "gtid-strict-mode", "binlog_ignore_db", "encrypt_binlog",
-        "innodb_buffer_pool_size", "local-infile", "enable-local-infile", "init_file", "log_bin", "server-id", "skip-networking",
+        "log_bin_trust_function_creators", "disable-autocommit", "tls_version", "init_file", "log_bin", "server-id", "skip-networking",
         "innodb_flush_log_at_trx_commit", "wsrep_ignore_apply_errors", "wsrep_OSU_method", "skip-log-bin", "wsrep_provider_gcache_size",
     ],
 )  # fmt: skip
 def test_what_would_break_the_cluster_is_refused(name: str, tmp_path: Path) -> None:
-    assert len(refusals([name])) == 1
+    assert len(refusals([f"{name}=0"])) == 1
     file = tmp_path / "lab.yaml"
-    file.write_text(f"cluster: lab\nmariadb_settings:\n  {name}: 1\n")
+    file.write_text(f"cluster: lab\nmariadb_settings:\n  {name}: 0\n")
     with pytest.raises(ParameterError, match="mariadb_settings") as caught:
         load_params(file)
     assert name in str(caught.value)
-    (tmp_path / "my.cnf").write_text(f"[mysqld]\nmax_connections=5\n{name} = 1\n")
+    (tmp_path / "my.cnf").write_text(f"[mysqld]\nmax_connections=5\n{name} = 0\n")
     with raises(Code.SETTINGS_REFUSED, "my.cnf, line 3", name):
         settings_of(Params(mariadb_settings=[f"file:{tmp_path}/my.cnf"]))
 
@@ -85,13 +85,26 @@ def test_what_would_break_the_cluster_is_refused(name: str, tmp_path: Path) -> N
 @pytest.mark.parametrize(
     "name",
     [
-        "wsrep_slave_threads", "wsrep_sync_wait", "max_connections", "innodb_io_capacity", "sql_mode", "log_bin_trust_function_creators",
+        "wsrep_slave_threads", "wsrep_sync_wait", "max_connections", "innodb_io_capacity", "sql_mode", "log_bin_trust_function_creators=1",
         "wsrep_max_ws_size", "wsrep_auto_increment_control", "ssl_cipher", "plugin_load_add", "relay_log_space_limit", "slow_query_log_file",
-        "secure_file_priv", "gtid_cleanup_batch_size",
+        "secure_file_priv", "gtid_cleanup_batch_size", "local-infile", "innodb_buffer_pool_size=1G", "max_binlog_size=1G", "binlog-format=ROW",
+        "default_storage_engine='InnoDB'", "innodb_flush_log_at_trx_commit=1", "skip-name-resolve", "tls_version=TLSv1.3",
+        'wsrep_provider_options="gcs.fc_limit=128; gcache.size=1G"',
     ],
 )  # fmt: skip
 def test_what_a_member_may_be_set_to(name: str) -> None:
     assert refusals([name]) == []
+
+
+@pytest.mark.parametrize("option", ["pc.ignore_sb=true", "gcs.fc_limit=1;socket.ssl=no", "gcache.recover=no"])
+def test_unsafe_provider_options_are_refused(option):
+    (refused,) = refusals([f"wsrep_provider_options={option}"])
+    assert "accepts only tuning options" in refused
+
+
+def test_utf8mb4_is_the_default_unless_the_operator_chooses_a_character_set():
+    assert "character_set_server=utf8mb4" in settings_of(Params(), utf8mb4=True)
+    assert "utf8mb4" not in settings_of(Params(mariadb_settings=["collation-server=latin1_bin"]), utf8mb4=True)
 
 
 def test_of_a_file_and_the_list_the_later_wins_however_it_is_written(tmp_path: Path) -> None:

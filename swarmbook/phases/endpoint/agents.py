@@ -51,6 +51,7 @@ class Says:
         asked: Name of the member that is to be the next one; None where the agent is of a version that does not say.
         follows: The cluster that is followed, so that no member is open; empty where none is.
         replica: How it is followed, where this member does so.
+        full: Its server has reached ``max_connections``.
     """
 
     container: str
@@ -63,6 +64,7 @@ class Says:
     asked: str | None = None
     follows: str = ""
     replica: Replica | None = None
+    full: bool = False
 
     @property
     def role(self) -> str:
@@ -110,6 +112,7 @@ def read_says(facts: Facts) -> Says | None:
         None if asked is None else name(str(asked)) if asked else "",
         line(str(standby["of"])) if standby else "",
         _replica(standby) if standby and "state" in standby else None,
+        data.get("full") is True,
     )
 
 

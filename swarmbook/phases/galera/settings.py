@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator
-from pathlib import Path
-
 from swarmbook.access.commands import sh
 from swarmbook.access.hosts import Host
-from swarmbook.base.border import border
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.params import Params
-from swarmbook.params.server_settings import normal, refusals
 from swarmbook.phases.galera.words import LAST_WORDS
+from swarmbook.phases.support.own_settings import own_settings, server
 from swarmbook.phases.support.source import gtid_number
 from swarmbook.phases.support.sql import VERIFY_SCHEMA
 
@@ -29,35 +24,31 @@ _STANDBY = (
     "relay_log=relay",
     *(f"replicate_wild_ignore_table={each}.%" for each in ("swarmbook", VERIFY_SCHEMA)),
 )
-_FILE = "file:"
-#: Groups of an option file that a MariaDB server reads.
-_GROUPS = re.compile(r"mariadbd|mysqld|server|mariadb|galera|(mariadbd|mysqld|mariadb)-\d+\.\d+")
-_MOST = 64 << 10
 
 
-def try_settings(host: Host, image: str, settings: str) -> None:
+def try_settings(host: Host, image: str, params: Params) -> None:
     """Have a server read its settings, before a member is started with them.
 
     Args:
         host: Where that is tried.
         image: The members'.
-        settings: The option file.
+        params: The parameters.
 
     Raises:
         UsageError: It does not know one, or not its value.
     """
     tried = host.run(
         sh(
-            "docker run --rm --network none --entrypoint mariadbd @{image} --no-defaults @{options} --verbose --help 2>&1 >/dev/null",
+            "docker run --rm --network none --entrypoint sh @{image} -c @{server} 2>&1 >/dev/null",
             image=image,
-            options=[f"--{line}" for line in settings.splitlines()[1:]],
+            server=server(params, [f"--innodb-buffer-pool-size={params.mariadb_buffer_pool}", "--verbose", "--help"]),
         ),
         check=False,
     )
     wrong = [each for each in tried.stdout.splitlines() if "[ERROR]" in each or "[Warning] option" in each]
     if not tried.ok or wrong:
         raise UsageError(
-            "the server does not take these settings; no member was changed",
+            "the server rejects these settings; no member was changed",
             where=host.name,
             wanted="settings and values that MariaDB has",
             seen="\n".join(wrong) or tried.stdout.strip()[-LAST_WORDS:] or f"exit {tried.exit}",
@@ -66,29 +57,21 @@ def try_settings(host: Host, image: str, settings: str) -> None:
         )
 
 
-def settings_of(params: Params) -> str:
+def settings_of(params: Params, *, utf8mb4: bool = False) -> str:
     """Return the option file that each server reads beside its own.
 
     Args:
         params: The parameters.
+        utf8mb4: Whether to default to utf8mb4, which MariaDB 10.11 does not do by itself.
 
     Raises:
         UsageError: A file that is named cannot be read, or a setting in it may not be given; names it with its line.
     """
     lines = [f"innodb_buffer_pool_size={params.mariadb_buffer_pool}", *binlog_settings(params)]
-    # A later one wins, however its name is written.
-    given: dict[str, tuple[str, str]] = {}
-    for entry in params.mariadb_settings:
-        if entry.startswith(_FILE):
-            found = _read(Path(entry[len(_FILE) :]).expanduser())
-        else:
-            name, _, value = entry.partition("=")
-            found = {name.strip(): value.strip()}
-            if refused := refusals(found):
-                raise _refused("mariadb_settings", refused)
-        given |= {normal(name): (name, value) for name, value in found.items()}
-    # Of a setting without a value, its name alone: so the file had it.
-    lines += [f"{name}={value}" if value else name for name, value in given.values()]
+    own = own_settings(params)
+    if utf8mb4 and not own.keys() & {"character_set_server", "collation_server"}:
+        lines.append("character_set_server=utf8mb4")
+    lines += own.values()
     return "[mariadbd]\n" + "".join(f"{line}\n" for line in lines)
 
 
@@ -115,41 +98,3 @@ def binlog_settings(params: Params) -> list[str]:
         f"server_id={number}",
         *(_STANDBY if params.standby_of else ()),
     ]
-
-
-def _read(file: Path) -> dict[str, str]:
-    with border("the file of server settings cannot be read", next="correct mariadb_settings in the parameters"):
-        text = file.read_bytes()[:_MOST].decode("utf-8")
-    found = {}
-    for number, name, value in _options(text):
-        if refused := refusals([name]):
-            raise _refused(f"{file}, line {number}", refused)
-        found[name] = value
-    return found
-
-
-def _options(text: str) -> Iterator[tuple[int, str, str]]:
-    """Give the options of the server's groups: line, name and value."""
-    server = False
-    for number, line in enumerate(text.splitlines(), 1):
-        line = line.strip()
-        if not line or line[0] in "#;":
-            continue
-        if line.startswith("["):
-            server = bool(_GROUPS.fullmatch(line.strip("[] \t").lower()))
-        elif line.startswith("!"):
-            yield number, line[1:].partition(" ")[0], ""
-        elif server:
-            name, _, value = re.sub(r"\s+#.*$", "", line).partition("=")
-            yield number, name.strip(), value.strip()
-
-
-def _refused(where: str, refused: list[str]) -> UsageError:
-    return UsageError(
-        "these settings may not be given to the servers",
-        where=where,
-        wanted="settings that leave the member in its cluster",
-        seen="\n".join(refused),
-        next="remove them; nothing was changed",
-        code=Code.SETTINGS_REFUSED,
-    )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from ipaddress import ip_address
@@ -98,13 +99,14 @@ def own_secrets(params: Params, node: str) -> frozenset[str]:
     return frozenset(_base(member_name(params, node), target) for target in _OWN)
 
 
-def parts(book: Book, founder: str | None = None) -> Parts:
+def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -> Parts:
     """Build everything that members need, for every member of the parameters.
 
     Args:
         book: The open book.
         founder: The node of the member that founded the cluster, or is to; the first by default; nothing
             where no one is.
+        configs: The names of the swarm's configs.
     """
     params, cluster = book.params, book.params.mariadb_cluster_name
     image = image_of(book, "galera")
@@ -115,8 +117,10 @@ def parts(book: Book, founder: str | None = None) -> Parts:
         "consul_token": book.cluster.secret(f"{cluster}-consul-token", make=secrets.token).reveal().encode(),
         **source_secrets(book),
     }
-    settings = settings_of(params)
-    settings_name = f"{cluster}-settings-{hashlib.sha256(settings.encode()).hexdigest()[:10]}"
+    # A database that version 0.1.0 created keeps its default character set. Its configs have shorter names.
+    old = any(re.fullmatch(f"{cluster}-settings-[0-9a-f]{{10}}", name) for name in configs)
+    settings = settings_of(params, utf8mb4=not old)
+    settings_name = f"{cluster}-settings-{hashlib.sha256(settings.encode()).hexdigest()[: 10 if old else 12]}"
     contents: dict[str, bytes] = {}
     services, externals = {}, {}
     nodes = {node.name: node for node in book.nodes}
@@ -164,6 +168,7 @@ def _service(
         "GALERA_PEERS": cluster,
         "GALERA_DATABASE": params.mariadb_database,
         "GALERA_USER": params.mariadb_user,
+        "GALERA_UNREPLICATED": f",{','.join(params.mariadb_unreplicated)}," if params.mariadb_unreplicated else "",
         "GALERA_NETWORK": params.galera_network,
         "GALERA_GCACHE_MB": str(params.galera_gcache_mb),
         "GALERA_FOUNDING": founding,

@@ -18,7 +18,7 @@ from swarmbook.params import Params
 from swarmbook.phases.galera.members import Galera, Member, Wsrep, found_on
 from swarmbook.phases.galera.plan import plan_galera, retired_secrets, token_name
 from swarmbook.phases.galera.scripts import initial_scripts
-from swarmbook.phases.galera.settings import settings_of, try_settings
+from swarmbook.phases.galera.settings import try_settings
 from swarmbook.phases.galera.stack import Parts, document, parts
 from swarmbook.phases.galera.states import states_shown
 from swarmbook.phases.galera.work import Work
@@ -83,7 +83,7 @@ class Bootstrap(Step[Galera, Parts]):
         )
 
     def want(self, book: Book, seen: Galera) -> Parts:
-        made = parts(book, seen.founder)
+        made = parts(book, seen.founder, seen.configs)
         if all(change.action is not Action.BOOTSTRAP for change in plan_galera(made, seen)):
             return made
         return replace(made, scripts=initial_scripts(book.params.mariadb_init_scripts))
@@ -98,9 +98,9 @@ class Bootstrap(Step[Galera, Parts]):
                 ensure_images(book, images)
                 wanted = self.want(book, seen)  # one that was built just now has its whole name only now
             work = Work(book, wanted, seen)
-            if Action.CONFIG in todo and wanted.settings[1] != settings_of(Params()):
+            if Action.CONFIG in todo and (wanted.params.mariadb_settings or wanted.params.mariadb_buffer_pool != Params().mariadb_buffer_pool):
                 name, service = next(iter(wanted.services.items()))
-                try_settings(book.fleet[name], str(service["image"]), wanted.settings[1])
+                try_settings(book.fleet[name], str(service["image"]), wanted.params)
             new_token = Action.TOKEN in todo
             self._give_the_swarm(book, wanted, todo)
             work.make_folders({c.host: c.things[0] for c in todo.take(Action.MAKE_FOLDER)})

@@ -20,6 +20,7 @@ from swarmbook.book.step import look
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.material import Kind, found
 from swarmbook.phases.galera.comparison import same_contents, same_schemas
+from swarmbook.phases.galera.events import events_of, run_once
 from swarmbook.phases.galera.forked import forked_in, forked_rows
 from swarmbook.phases.galera.tables import replicated, tables_of
 from swarmbook.phases.support.member_data import data_folder
@@ -54,6 +55,7 @@ class _Answer:
     flush: str
     plaintext: str
     version: str
+    writable: bool
 
 
 def _members(book: Book) -> int:
@@ -71,14 +73,14 @@ def state(book: Book) -> CheckTable:
             names = ", ".join(f"'{name}'" for name in (*_STATUS, "Ssl_version"))
             cursor.execute(f"SHOW STATUS WHERE Variable_name IN ({names})")
             status = {str(key): line(str(value)) for key, value in cursor.fetchall()}
-            cursor.execute("SELECT @@innodb_flush_log_at_trx_commit, VERSION()")
-            flush, version = (line(str(value)) for value in cursor.fetchone())
+            cursor.execute("SELECT @@innodb_flush_log_at_trx_commit, VERSION(), @@read_only")
+            flush, version, read_only = (line(str(value)) for value in cursor.fetchone())
         try:
             with connect(book, host.name, tls=False, at=at):
                 plaintext = "accepted"
         except WorldError:
             plaintext = "refused"
-        return _Answer(status, status.get("Ssl_version", ""), flush, plaintext, version)
+        return _Answer(status, status.get("Ssl_version", ""), flush, plaintext, version, read_only == "0")
 
     seen = book.fleet.each(one, members)
     # Debian's says "11.8.6-MariaDB-0+deb13u1 from Debian".
@@ -118,7 +120,9 @@ def state(book: Book) -> CheckTable:
         if book.params.verify_deep:
             rows += same_contents(book)
     tables = book.fleet[members[0]].ask(tables_of(service_name(book.params, members[0])))
-    rows.append(replicated(tables, book.params.mariadb_unreplicated))
+    writers = [name for name, answer in seen.items() if answer.writable]
+    rows.append(replicated(tables, book.params.mariadb_unreplicated, one_writer=len(writers) <= 1))
+    rows += run_once(book.fleet.each(lambda host: host.ask(events_of(service_name(book.params, host.name))), writers))
     folder = data_folder(book.params)
     rows += forked_rows(folder, book.fleet.each(lambda host: host.ask(forked_in(folder)), members))
     show_picture(

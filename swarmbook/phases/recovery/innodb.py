@@ -36,7 +36,7 @@ def position_in(params: Params, node: str, image: str) -> Probe[Position | None]
         folder=folder,
         running=of_service(service_name(params, node)),
         image=image,
-        asked=last_transaction(f"swarmbook-ask-{service_name(params, node)}", f"{folder}/data", image),
+        asked=last_transaction(params, f"swarmbook-ask-{service_name(params, node)}", f"{folder}/data", image),
     )
     return Probe(script, _read)
 

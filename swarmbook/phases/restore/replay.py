@@ -21,9 +21,10 @@ from swarmbook.book.book import Book
 from swarmbook.model.archive import number_of
 from swarmbook.model.gtids import ahead_of, number_in
 from swarmbook.model.moments import Part, Way, Why, shown
+from swarmbook.params import Params
 from swarmbook.phases.support.last_transaction import last_transaction
 from swarmbook.phases.support.throwaway import LOGIN, started
-from swarmbook.phases.support.unpacking import AT, MYSQL, container, removed, segment
+from swarmbook.phases.support.unpacking import AT, BACKUP_SETTINGS, MYSQL, container, removed, segment
 
 __all__ = ["APPROXIMATE", "LOGS_FOLDER", "Reached", "replay"]
 
@@ -79,7 +80,7 @@ def replay(book: Book, restic: Restic, node: str, way: Way, image: str, name: st
     """
     host, cleared = book.fleet[node], removed(name, folder)
     try:
-        used = _require_base(host, way, image, name, folder)
+        used = _require_base(book.params, host, way, image, name, folder)
         fetched, reached = _fetch(book, restic, host, way, used, image, name, folder)
         if fetched:
             _apply(book, host, way, fetched, image, name, folder)
@@ -94,15 +95,16 @@ def replay(book: Book, restic: Restic, node: str, way: Way, image: str, name: st
     return reached
 
 
-def recovered(name: str, folder: str, image: str) -> Probe[str]:
+def recovered(params: Params, name: str, folder: str, image: str) -> Probe[str]:
     """Ask the storage engine of restored data for the last transaction in it: ``UUID:SEQNO,GTID``; nothing where it does not say.
 
     Args:
+        params: The parameters.
         name: Of the container that asks.
         folder: The data, on the node.
         image: The members' image.
     """
-    asked = last_transaction(name, folder, image, f"--defaults-file={AT}/backup-my.cnf")
+    asked = last_transaction(params, name, folder, image, BACKUP_SETTINGS)
 
     def read(facts: Facts) -> str:
         said = "".join(facts["position"]).strip()
@@ -113,13 +115,13 @@ def recovered(name: str, folder: str, image: str) -> Probe[str]:
     return Probe(sh("@!{asked} | as position", asked=asked), read)
 
 
-def _require_base(host: Host, way: Way, image: str, name: str, folder: str) -> int:
+def _require_base(params: Params, host: Host, way: Way, image: str, name: str, folder: str) -> int:
     """Confirm that the data is at the position in the backup's tags, and return the last number that it had used.
 
     That number is above the backup's GTID if the last statements before the backup logged nothing.
     """
     tagged = number_of(way.base, way.source) or 0
-    seen = host.ask(recovered(name, folder, image), timeout_s=_STOP_S)
+    seen = host.ask(recovered(params, name, folder, image), timeout_s=_STOP_S)
     position, _, gtid = seen.partition(",")
     used = number_in(gtid, int(way.source.partition("-")[0]))
     if position != way.base.position or used < tagged:
@@ -213,7 +215,7 @@ def _apply(book: Book, host: Host, way: Way, logs: list[_Fetched], image: str, n
     # It writes a log itself: in that its own numbers can be read. What is lost in a crash is done again from the beginning.
     options = [
         f"--tmpdir={work}/scratch", f"--log-error={work}/said.err", f"--log-bin={work}/done", "--log-slave-updates=ON", "--sync-binlog=0", "--max-allowed-packet=1G",
-        "--innodb-flush-log-at-trx-commit=0", "--skip-slave-start", "--character-set-server=utf8mb4",
+        "--innodb-flush-log-at-trx-commit=0", "--skip-slave-start",
     ]  # fmt: skip
     again = "swarmbook restore PARAMS --to MOMENT; the database was not touched"
     started(book, host, name, image, folder, options, again)

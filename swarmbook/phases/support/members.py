@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import json
+from collections.abc import Callable
+from typing import TypeVar
+
 from swarmbook.access.commands import Script, sh
-from swarmbook.access.probe import Probe, container_id
+from swarmbook.access.probe import Facts, Probe, container_id
 from swarmbook.params import Params
 
 __all__ = [
@@ -14,11 +18,14 @@ __all__ = [
     "endpoint_stack",
     "member_name",
     "of_service",
+    "rows_of",
     "running_of",
     "service_name",
     "watch_service",
     "watch_stack",
 ]
+
+Row = TypeVar("Row")
 
 #: What an application wants of the endpoint: the one member that takes writes, or any that is Synced.
 ROLES = ("writer", "reader")
@@ -94,3 +101,24 @@ def running_of(service: str) -> Probe[tuple[str, ...]]:
         sh("@!{running} -q | as running", running=of_service(service)),
         lambda facts: tuple(container_id(line) for line in facts["running"] if line),
     )
+
+
+_ROWS = """c=$(@!{running} -q | head -n 1)
+[ -n "$c" ] || exit 0
+docker exec "$c" mariadb --batch --raw --skip-column-names --default-character-set=utf8mb4 -e @{query} 2>/dev/null | as rows"""
+
+
+def rows_of(service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Row, ...] | None]:
+    """Run a query on a member as root. The answer is None if the member does not run or the query fails.
+
+    Args:
+        service: The member's service.
+        query: A SELECT statement whose only column is a JSON array.
+        row: Converts the elements of one array.
+    """
+
+    def read(facts: Facts) -> tuple[Row, ...] | None:
+        lines = [each for each in facts.get("rows", ()) if each]
+        return tuple(row(*json.loads(each)) for each in lines[:-1]) if lines[-1:] == ["whole"] else None
+
+    return Probe(sh(_ROWS, running=of_service(service), query=f"{query}; SELECT 'whole'"), read)

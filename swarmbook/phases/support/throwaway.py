@@ -10,7 +10,8 @@ from swarmbook.access.probe import Probe, line
 from swarmbook.base.codes import Code
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.phases.support.unpacking import AT, SMALL_ADDRESS_SPACE, container
+from swarmbook.phases.support.own_settings import server
+from swarmbook.phases.support.unpacking import AT, BACKUP_SETTINGS, SMALL_ADDRESS_SPACE, container
 
 __all__ = ["LOGIN", "started", "starts"]
 
@@ -48,12 +49,11 @@ def started(book: Book, host: Host, name: str, image: str, folder: str, options:
     Raises:
         WaitTimeout: It does not.
     """
-    # What the data was written with, mariadb-backup has put into this file.
     common = [
-        f"--defaults-file={AT}/backup-my.cnf", f"--datadir={AT}", f"--socket={_SOCKET}", "--pid-file=/tmp/trial.pid", "--skip-networking",
-        "--wsrep-on=OFF", "--plugin-load-add=auth_ed25519", "--innodb-buffer-pool-size=128M", "--event-scheduler=OFF", SMALL_ADDRESS_SPACE,
+        f"--datadir={AT}", f"--socket={_SOCKET}", "--pid-file=/tmp/trial.pid", "--skip-networking", "--wsrep-on=OFF",
+        "--innodb-buffer-pool-size=128M", "--event-scheduler=OFF", "--max-statement-time=0", SMALL_ADDRESS_SPACE,
     ]  # fmt: skip
-    run = container(name, folder, image, "mariadbd", [*common, *options], stays=True)
+    run = container(name, folder, image, "sh", ["-c", server(book.params, [*common, *options], BACKUP_SETTINGS)], stays=True)
     host.run(sh("@!{run} >/dev/null", run=run))
     wait_for(
         "a server starts on the restored data",

@@ -22,6 +22,7 @@ from swarmbook.phases.support.repository import FILE, LOGS
 
 __all__ = [
     "AT",
+    "BACKUP_SETTINGS",
     "MYSQL",
     "SMALL_ADDRESS_SPACE",
     "container",
@@ -37,6 +38,8 @@ __all__ = [
 
 #: Where a container has the folder.
 AT = "/restore"
+#: The settings that determine the format of a backup's data.
+BACKUP_SETTINGS = f"{AT}/backup-my.cnf"
 #: Bytes that a server needs beside its data: its log, and temporary files.
 _BESIDE = 256 << 20
 _LAST_WORDS = 2000

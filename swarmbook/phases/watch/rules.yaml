@@ -68,6 +68,15 @@ groups:
           what: "{{ $labels.member }} stands still {{ $value | humanizePercentage }} of the time: a member cannot keep up with the writes."
           next: "swarmbook status PARAMS; then: swarmbook logs PARAMS"
 
+      # A busy server drops below its limit whenever a client disconnects, so one sample at the limit counts for a minute.
+      - alert: GaleraConnectionsExhausted
+        expr: max_over_time(swarmbook_member_connections_exhausted[1m]) == 1
+        for: "@{for}"
+        labels: {severity: page}
+        annotations:
+          what: "{{ $labels.member }} has reached max_connections and refuses new clients."
+          next: "swarmbook explain too-many-connections"
+
       # Where there is an election (20), and no member says that it is the writer: applications wait at the endpoint and then fail.
       # A standby has none, and shall have none.
       - alert: WriterMissing

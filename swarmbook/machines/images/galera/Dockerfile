@@ -79,6 +79,31 @@ RUN set -eu; \
     bash -n "$script"; \
     grep -n 'sync -f' "$script" || { echo "the end of the joiner's move was not found in $script" >&2; exit 1; }
 
+# Build the plugin and the time zone script, and remove the tools that they need. See docs/decisions/applications.md.
+COPY prefer_innodb.c /usr/share/swarmbook/
+RUN set -eu; \
+    export DEBIAN_FRONTEND=noninteractive; \
+    cd /tmp; \
+    dpkg-query -W -f '${Package}\n' | sort > before; \
+    apt-get update -q; \
+    legacy="$(apt-cache pkgnames tzdata-legacy)"; \
+    apt-get install -q -y --no-install-recommends gcc libc6-dev tzdata $legacy; \
+    version="$(dpkg-query -W -f '${Version}' mariadb-server-core)"; \
+    apt-get download -q "libmariadbd-dev=$version" "mariadb-client=$version" "mariadb-server=$version"; \
+    dpkg-deb --fsys-tarfile libmariadbd-dev_*.deb | tar -x ./usr/include; \
+    for package in mariadb-*.deb; do dpkg-deb -x "$package" .; done; \
+    gcc -O2 -Wall -Werror -s -shared -fPIC -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server \
+        -o /usr/lib/mysql/plugin/prefer_innodb.so /usr/share/swarmbook/prefer_innodb.c; \
+    cp -rL /usr/share/zoneinfo zoneinfo; \
+    rm -rf zoneinfo/right zoneinfo/posix; \
+    usr/bin/mariadb-tzinfo-to-sql --skip-write-binlog zoneinfo > zones.sql; \
+    { echo 'USE mysql;'; cat zones.sql; \
+      echo "SET SESSION wsrep_on = OFF, sql_log_bin = OFF;"; \
+      echo "ALTER TABLE time_zone COMMENT 'tzdata $(dpkg-query -W -f '${Version}' tzdata)';"; } > /usr/share/swarmbook/time_zones.sql; \
+    dpkg-query -W -f '${Package}\n' | sort | comm -13 before - | xargs apt-get purge -q -y; \
+    apt-get clean; \
+    rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /var/lib/dpkg/*-old
+
 # What asks a member from within its container comes by the server's socket. Since 11.4 the client wants TLS there as well, and holds the
 # server's certificate to it: one that has ended would keep out root, the agent and the health check, by which the swarm would end the member.
 RUN printf '[client]\nloose_skip_ssl\n' > /etc/mysql/conf.d/swarmbook.cnf && mariadb --print-defaults | grep skip_ssl

@@ -1,0 +1,149 @@
+"""Runs the scheduled events on the writer.
+
+Galera stores an event's status only on the member that received the statement. The others store SLAVESIDE_DISABLED, for an
+enabled and for a disabled event alike. The writer therefore records each status in a replicated table, and the next writer
+restores it from there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from swarmbook.agent.client import Client, Trouble
+
+__all__ = ["Event", "Events", "to_record", "to_restore"]
+
+#: In the schema mysql, because a standby does not receive the schema swarmbook.
+_TABLE = "mysql.swarmbook_events"
+_CREATE = (
+    f"CREATE TABLE IF NOT EXISTS {_TABLE} (db VARBINARY(192), name VARBINARY(192), modified BIGINT NOT NULL, "
+    "status VARCHAR(8) NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB CHARACTER SET ascii;"
+)
+_LOCAL = "SELECT HEX(db), HEX(name), UNIX_TIMESTAMP(modified), status FROM mysql.event;"
+_RECORDED = f"SELECT HEX(db), HEX(name), modified, status FROM {_TABLE};"  # noqa: S608 - a constant
+_UNKNOWN = "SLAVESIDE_DISABLED"
+_QUOTED = "CONCAT('`', REPLACE({}, '`', '``'), '`')".format
+_HOST = "SUBSTRING_INDEX(definer, '@', -1)"
+_USER = f"LEFT(definer, CHAR_LENGTH(definer) - CHAR_LENGTH({_HOST}) - 1)"
+#: ALTER EVENT overwrites the definer, the modification time and the character set with those of the session.
+_RESTORE = (
+    "SELECT CONCAT('ALTER DEFINER = ', {user}, IF({host} = '', '', CONCAT('@', {quoted_host})), ' EVENT ', {db}, '.', {name}, ' {verb}'), "
+    "character_set_client, collation_connection INTO @statement, @charset, @collation FROM mysql.event WHERE {where}; "
+    "SET timestamp = {modified}, character_set_client = @charset, collation_connection = @collation; "
+    "EXECUTE IMMEDIATE @statement; SET timestamp = DEFAULT, @statement = 'DO 0', NAMES utf8mb4;"
+)
+
+
+@dataclass(frozen=True)
+class Event:
+    """One version of an event.
+
+    Args:
+        db: Its schema, in hexadecimal.
+        name: Its name, in hexadecimal.
+        modified: The time of its last CREATE or ALTER statement, which is the same on all members.
+    """
+
+    db: str
+    name: str
+    modified: int
+
+
+#: ENABLED, DISABLED or SLAVESIDE_DISABLED, by event.
+Statuses = dict[Event, str]
+
+
+def to_restore(local: Statuses, recorded: Statuses) -> Statuses:
+    """Return the statuses that a new writer has to set. An event that changed after it was recorded is left as it is."""
+    return {event: status for event, status in recorded.items() if local.get(event, status) != status}
+
+
+def to_record(local: Statuses, recorded: Statuses) -> list[str]:
+    """Return the statements that bring the record up to date with the writer's statuses."""
+    stale = [f"DELETE FROM {_TABLE} WHERE {_key(event)};" for event in recorded if event not in local]  # noqa: S608 - hexadecimal
+    return stale + [
+        f"REPLACE INTO {_TABLE} VALUES (x'{event.db}', x'{event.name}', {event.modified}, '{status}');"  # noqa: S608
+        for event, status in local.items()
+        if status not in (_UNKNOWN, recorded.get(event))
+    ]
+
+
+def _key(event: Event) -> str:
+    return f"HEX(db) = '{event.db}' AND HEX(name) = '{event.name}'"
+
+
+def _restoring(event: Event, status: str) -> str:
+    return _RESTORE.format(
+        user=_QUOTED(_USER),
+        host=_HOST,
+        quoted_host=_QUOTED(_HOST),
+        db=_QUOTED("db"),
+        name=_QUOTED("name"),
+        verb=status.removesuffix("D"),
+        where=f"{_key(event)} AND UNIX_TIMESTAMP(modified) = {event.modified}",
+        modified=event.modified,
+    )
+
+
+def _statuses(rows: Iterable[list[str]]) -> Statuses:
+    return {Event(db, name, int(modified)): status for db, name, modified, status in rows}
+
+
+class Events:
+    """The writer's handling of events, over a connection of its own.
+
+    Args:
+        log: Writes a line to the member's log.
+    """
+
+    def __init__(self, log: Callable[[str], None]) -> None:
+        self._server, self._log = Client(), log
+        self._restored = False
+
+    def _ask(self, *statements: str) -> list[list[str]]:
+        rows = self._server.ask(*statements)
+        if errors := [row[0] for row in rows if row[0].startswith("ERROR")]:
+            raise Trouble(errors[0])
+        return rows
+
+    def _recorded(self) -> Statuses:
+        try:
+            return _statuses(self._ask(_RECORDED))
+        except Trouble as error:
+            if not str(error).startswith("ERROR 1146"):
+                raise
+        self._ask(_CREATE)
+        return {}
+
+    def keep(self) -> None:
+        """Restore the statuses on the first call in a term, and record any change since the last call.
+
+        Raises:
+            Trouble: The server does not answer, or a statement failed.
+        """
+        if local := _statuses(self._ask(_LOCAL)):
+            recorded = self._recorded()
+            if self._restored:
+                if statements := to_record(local, recorded):
+                    self._ask("BEGIN;", *statements, "COMMIT;")
+            else:
+                self._restore(to_restore(local, recorded))
+        self._restored = True
+
+    def _restore(self, statuses: Statuses) -> None:
+        for event, status in statuses.items():
+            try:
+                self._ask("SET NAMES utf8mb4, wsrep_on = OFF, sql_log_bin = OFF;", _restoring(event, status))
+            except Trouble as error:  # verify reports the event, and the others still run
+                self._log(f"the event {bytes.fromhex(event.name).decode()!r} was not restored: {error}")
+        self._server.close()
+
+    def start_scheduler(self) -> None:
+        """Start the event scheduler."""
+        self._ask("SET GLOBAL event_scheduler = ON;")
+
+    def resign(self) -> None:
+        """Disconnect, and restore the statuses again when this member is next the writer."""
+        self._server.close()
+        self._restored = False

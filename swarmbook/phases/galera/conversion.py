@@ -1,0 +1,128 @@
+"""Phase 07: converts MyISAM and Aria tables to InnoDB."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from swarmbook.access.commands import Script, sh
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import OutOfOrder, UsageError
+from swarmbook.book.book import Book
+from swarmbook.book.forecast import Forecast
+from swarmbook.book.step import Step
+from swarmbook.model.change import Action, Change, Todo
+from swarmbook.model.checks import Check, equal
+from swarmbook.params import Params
+from swarmbook.phases.galera.tables import CONVERTING, KEPT, NEW, Table, tables_of
+from swarmbook.phases.support.members import of_service, rows_of, service_name
+
+__all__ = ["convert"]
+
+_LONGEST_NAME = 64 - len(KEPT)
+# ALTER TABLE would convert each member's own rows, which differ. So one member's rows are copied into a new table.
+# The table has no name during the copy, so that the application gets an error instead of losing a write.
+# An interrupted conversion continues at the copy. A failed copy gives the original its name back.
+_CONVERT = f"""SET NAMES utf8mb4, sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00',
+  max_statement_time = 0, group_concat_max_len = 1048576//
+SET @db = _utf8mb4 x'{{database}}', @name = _utf8mb4 x'{{table}}'//
+SET @table = CONCAT('`', REPLACE(@db, '`', '``'), '`.`', REPLACE(@name, '`', '``'))//
+SET @new = CONCAT(@table, '{NEW}`'), @kept = CONCAT(@table, '{KEPT}`'), @table = CONCAT(@table, '`')//
+BEGIN NOT ATOMIC
+  IF EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = @db AND TABLE_NAME = @name) THEN BEGIN
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN EXECUTE IMMEDIATE CONCAT('DROP TABLE IF EXISTS ', @new); RESIGNAL; END;
+    EXECUTE IMMEDIATE CONCAT('CREATE OR REPLACE TABLE ', @new, ' LIKE ', @table);
+    EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', @new, ' ENGINE = InnoDB, ROW_FORMAT = DEFAULT, TRANSACTIONAL = DEFAULT');
+    EXECUTE IMMEDIATE CONCAT('RENAME TABLE ', @table, ' TO ', @kept);
+  END; END IF;
+  BEGIN
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
+      EXECUTE IMMEDIATE CONCAT('RENAME TABLE ', @kept, ' TO ', @table);
+      EXECUTE IMMEDIATE CONCAT('DROP TABLE ', @new);
+      RESIGNAL;
+    END;
+    SELECT GROUP_CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`') INTO @columns FROM information_schema.COLUMNS
+      WHERE TABLE_SCHEMA = @db AND TABLE_NAME = CONCAT(@name, '{KEPT}') AND IS_GENERATED = 'NEVER';
+    EXECUTE IMMEDIATE CONCAT('TRUNCATE ', @new);
+    SET wsrep_trx_fragment_unit = 'bytes', wsrep_trx_fragment_size = 16777216;
+    EXECUTE IMMEDIATE CONCAT('INSERT INTO ', @new, ' (', @columns, ') SELECT ', @columns, ' FROM ', @kept);
+  END;
+  EXECUTE IMMEDIATE CONCAT('RENAME TABLE ', @new, ' TO ', @table);
+END//
+"""  # noqa: S608 - constants
+
+
+@dataclass(frozen=True)
+class Unconverted:
+    """The tables to convert, by name, and the node whose rows they get."""
+
+    tables: dict[str, Table]
+    node: str = ""
+
+
+def _converted(service: str, table: Table) -> Script:
+    return sh(
+        "printf '%s' @{statements} | docker exec -i $(@!{running} -q | head -n 1) mariadb --database=mysql --delimiter=//",
+        statements=_CONVERT.format(database=table.database.encode().hex(), table=table.table.encode().hex()),
+        running=of_service(service),
+    )
+
+
+class Convert(Step[Unconverted, Params]):
+    """With ``mariadb_convert_tables``, replace each MyISAM and Aria table with an InnoDB table that holds the writer's rows.
+
+    Raises:
+        OutOfOrder: No member accepts writes.
+        UsageError: A table cannot be converted.
+    """
+
+    name = "table conversion"
+
+    def hosts(self, book: Book) -> int:
+        return 1
+
+    def observe(self, book: Book) -> Unconverted:
+        params = book.params
+        if not params.mariadb_convert_tables:
+            return Unconverted({})
+        for node in book.ready(params.members()):
+            host, service = book.fleet[node], service_name(params, node)
+            if host.ask(rows_of(service, "SELECT JSON_ARRAY(@@read_only IN ('0', 'OFF'))", bool)) != (True,):
+                continue
+            if (found := host.ask(tables_of(service))) is not None:
+                tables = (t for t in found if t.engine in ("MyISAM", "Aria", CONVERTING) and not t.table.endswith(KEPT))
+                return Unconverted({t.name: t for t in tables if t.name not in params.mariadb_unreplicated}, node)
+        raise OutOfOrder(
+            "no member accepts writes, so no table can be converted",
+            where=", ".join(params.members()),
+            next="swarmbook status PARAMS; on a standby, set mariadb_convert_tables: false",
+        )
+
+    def want(self, book: Book, seen: Unconverted) -> Params:
+        return book.params
+
+    def plan(self, wanted: Params, seen: Unconverted) -> list[Change]:
+        if refused := [t.name for t in seen.tables.values() if not t.plain or len(t.table) > _LONGEST_NAME]:
+            raise UsageError(
+                "some tables cannot be converted; no table was changed",
+                where=", ".join(refused),
+                wanted=f"tables without triggers or system versioning, with names of at most {_LONGEST_NAME} characters",
+                next="drop the triggers and create them again after the conversion, or list the tables in mariadb_unreplicated",
+                code=Code.TABLES_NOT_REPLICATED,
+            )
+        return [Change(seen.node, Action.CONVERT_TABLE, (name,)) for name in seen.tables]
+
+    def apply(self, book: Book, wanted: Params, seen: Unconverted, changes: list[Change]) -> None:
+        with Todo(changes) as todo:
+            for change in todo.take(Action.CONVERT_TABLE):
+                script = _converted(service_name(wanted, change.host), seen.tables[change.things[0]])
+                book.fleet[change.host].run(script, timeout_s=wanted.verify_timeout)
+
+    def verify(self, wanted: Params, seen: Unconverted) -> list[Check]:
+        left = ", ".join(seen.tables) or "none"
+        return [equal("cluster", "tables to convert", "none", left)] if wanted.mariadb_convert_tables else []
+
+    def assume(self, ahead: Forecast, params: Params, seen: Unconverted | None) -> Unconverted:
+        return seen or Unconverted({})
+
+
+convert = Convert()
