@@ -9,7 +9,7 @@ import sys
 import time
 from dataclasses import replace
 
-from swarmbook.agent import certificates, datadir, founding, peers, time_zones
+from swarmbook.agent import bootstrap, certificates, datadir, peers, time_zones
 from swarmbook.agent.history import NOTHING, Condition, Data, Position
 from swarmbook.agent.paths import DATA, READY, REPORT, RUN, SOCKET, STARTING, VISIBLE
 from swarmbook.agent.patience import MOST
@@ -47,7 +47,7 @@ class Supervisor:
     def run(self) -> None:
         """Supervise until the container has to exit, which is always by an exception."""
         settings, processes = self._settings, self._processes
-        create = founding.is_ordered(settings)
+        create = bootstrap.is_ordered(settings)
         if create and (there := [peer.name for peer in self._peers() if peer.state is not State.UNKNOWN]):
             raise Failure(
                 f"the cluster already has running members ({', '.join(there)}), so no second cluster is bootstrapped. Run phase 07 again"
@@ -56,7 +56,7 @@ class Supervisor:
         self._start_services()
         if create:
             STARTING.write_text("bootstrapping the cluster\n")
-            founding.create(settings, processes)
+            bootstrap.create(settings, processes)
         if processes.server is None:
             self._share_new_database()
             self._begin_wait()
@@ -97,13 +97,13 @@ class Supervisor:
         founder = "".join(datadir.read(datadir.TOGETHER).split()[:1])
         if founder == self._me.name:
             VISIBLE.touch()
-            self._giver = founding.give_copy(self._settings, self._processes)
+            self._giver = bootstrap.give_copy(self._settings, self._processes)
         elif founder and not datadir.holds_data():
             STARTING.write_text(f"waiting for {founder} to bootstrap the cluster\n")
             VISIBLE.touch()
             deadline, next_look = time.monotonic() + self._settings.timeout_s, 0.0
             pause_s = 0.1 if len(datadir.members(self._me.name)) <= MOST else 1.0
-            while not founding.take_copy(self._settings, self._processes, founder) and time.monotonic() < deadline:
+            while not bootstrap.take_copy(self._settings, self._processes, founder) and time.monotonic() < deadline:
                 if time.monotonic() > next_look:
                     if any(peer.state is State.PRIMARY for peer in self._peers()):
                         return

@@ -13,9 +13,7 @@ __all__ = ["SCRIPT", "update"]
 #: Replaces the tables without replicating or logging. Its last line stores the version as the comment of mysql.time_zone.
 SCRIPT = Path("/usr/share/swarmbook/time_zones.sql")
 _CLIENT = [*AS_MYSQL, "mariadb", "--user=mysql", "--batch", "--skip-column-names"]
-_LOADED = (
-    "SELECT QUOTE(TABLE_COMMENT) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'mysql' AND TABLE_NAME = 'time_zone'"
-)
+_LOADED = "SELECT QUOTE(TABLE_COMMENT) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'mysql' AND TABLE_NAME = 'time_zone'"
 
 
 def update(processes: Processes) -> bool:

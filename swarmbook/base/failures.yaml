@@ -595,6 +595,7 @@ events-not-running:
 
 too-many-connections:
   title: A member has reached max_connections
+  codes: []
   means: The member is healthy, but refuses new clients with error 1040. swarmbook does not change the writer for this, because the same clients would fill the next one.
   fix: |
     Find the clients with `swarmbook ssh NODE 'docker exec $(docker ps -qf name=galera_) mariadb -e "SHOW PROCESSLIST"'`, and reduce the size of their connection pools.

@@ -238,14 +238,20 @@ class Params(BaseModel):
         "local folder of *.sql (also .gz, .xz, .zst, .bz2) and *.sh scripts and the files they source; run once on the first member",
     )
     mariadb_unreplicated: list[Table] = _p(
-        [], "07 08", "tables, each as DATABASE.TABLE, that are exempt from conversion and from the storage engine and primary key checks"
+        [],
+        "07 08",
+        "tables, each as DATABASE.TABLE, that are exempt from conversion and from the storage engine and primary key checks",
     )
     mariadb_convert_tables: bool = _p(
         False, "07", "convert existing MyISAM and Aria tables to InnoDB; each table is unavailable while it is copied"
     )
     verify_deep: bool = _p(False, "08", "also compare the contents of all tables between the members")
     verify_timeout: int = _p(
-        14400, "07 08", "timeout for reading all tables with verify_deep, and for converting a table, in seconds", ge=60, le=604800
+        14400,
+        "07 08",
+        "timeout for reading all tables with verify_deep, and for converting a table, in seconds",
+        ge=60,
+        le=604800,
     )
     mariadb_buffer_pool: Size = _p("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _p(

@@ -24,7 +24,7 @@ _VALUES = {
     "require_secure_transport": (_ON, "ON"),
     "autocommit": (_ON, "ON"),
     "tls_version": (r"(tlsv1\.2, ?)?tlsv1\.3", "TLSv1.3 or TLSv1.2,TLSv1.3"),
-    "wsrep_osu_method": ("toi", "TOI"),
+    "wsrep_osu_method": ("toi", "TOI"),  # codespell:ignore
     "wsrep_sst_method": ("mariabackup", "mariabackup"),
     "wsrep_provider_options": (
         r"(\s*(evs\.\w+|gcs\.(?!sync_donor)\w+|cert\.\w+|gcache\.(size|page_size|keep_pages_size)|gmcast\.(segment|peer_timeout|time_wait)"

@@ -90,7 +90,9 @@ def test_node(run):
 
 
 def test_jdbc(run, folder):
-    query = f'var rows = db.createStatement().executeQuery("{CIPHER}"); rows.next(); System.out.print(rows.getString(2));'
+    query = (
+        f'var rows = db.createStatement().executeQuery("{CIPHER}"); rows.next(); System.out.print(rows.getString(2));'
+    )
     main = f"public static void main(String[] arguments) throws Exception {{ {example('JDBC')} {query} }}"
     (folder / "Client.java").write_text(f"class Client {{ {main} }}")
     assert run("java", "-cp", "usr/share/java/mariadb-java-client.jar", "Client.java").startswith("TLSv1.")
@@ -114,7 +116,9 @@ class WordPress:
         return self.run("php", "-r", f"{start} {before} require 'wp-load.php'; {code}", cwd=self.HOME)
 
     def add(self, name):
-        self.php(f"wp_insert_post(['post_title' => '{name}', 'post_content' => 'walrus 🦭', 'post_status' => 'publish']);")
+        self.php(
+            f"wp_insert_post(['post_title' => '{name}', 'post_content' => 'walrus 🦭', 'post_status' => 'publish']);"
+        )
 
     def search(self):
         return self.php("foreach (get_posts(['s' => '🦭', 'numberposts' => -1]) as $post) echo $post->post_title, ' ';")

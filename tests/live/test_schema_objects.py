@@ -112,7 +112,7 @@ def test_data_and_listed_tables_are_not_rewritten(lab):
 
 
 def test_existing_tables_are_converted_with_the_writers_rows(lab):
-    table = "old (id INT AUTO_INCREMENT PRIMARY KEY, v TEXT, n INT AS (id * 2) STORED, FULLTEXT (v)) ENGINE=Aria TRANSACTIONAL=1"
+    table = "old (id INT AUTO_INCREMENT PRIMARY KEY, v TEXT, n INT AS (LENGTH(v)) STORED, FULLTEXT (v)) ENGINE=Aria TRANSACTIONAL=1"
     app(lab, f"EXECUTE IMMEDIATE 'CREATE TABLE {table}'", "INSERT INTO old (v) VALUES ('stranded')")
     first = writer(lab)
     switch(lab)
@@ -122,7 +122,7 @@ def test_existing_tables_are_converted_with_the_writers_rows(lab):
     assert engine(lab, "old") == "Aria"
     lab.book("run", "--from", "07", "--to", "08", mariadb_convert_tables=True).expect(0)
     assert (engine(lab, "old"), engine(lab, "scratch")) == ("InnoDB", "MyISAM")
-    assert everywhere(lab, "SELECT COUNT(*), MAX(n) FROM old").split() == ["20000", "40000"]
+    assert everywhere(lab, "SELECT COUNT(*), MAX(n) FROM old").split() == ["20000", "1000"]
     assert root(lab, first, "SELECT v FROM old__unreplicated") == "stranded"
     app(lab, "DROP TABLE old, old__unreplicated")
 
@@ -245,6 +245,8 @@ def test_a_writer_without_free_connections_shows_in_status(lab):
         time.sleep(1)  # the agent's report is at most a second old
         lab.book("status").expect(1, "max_connections")
         assert "swarmbook_member_connections_exhausted 1" in inside(lab, node, "curl -s http://127.0.0.1:9200/metrics")
-    lab.swarmbook("explain", "too-many-connections").expect(0, "max_connections")  # swarmbook explain too-many-connections
+    lab.swarmbook("explain", "too-many-connections").expect(
+        0, "max_connections"
+    )  # swarmbook explain too-many-connections
     until(lambda: lab.book("status").code == 0)
     assert writer(lab) == node

@@ -46,5 +46,5 @@ def test_the_reason_is_found(logs: dict[str, str], said: str) -> None:
 
 
 def test_the_image_says_it_in_these_words() -> None:
-    entrypoint = Path(swarmbook.__file__).parent / "agent/founding.py"
+    entrypoint = Path(swarmbook.__file__).parent / "agent/bootstrap.py"
     assert _REFUSES in entrypoint.read_text()

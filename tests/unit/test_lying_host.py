@@ -30,7 +30,7 @@ from swarmbook.access.cluster import Cluster
 from swarmbook.access.commands import sh
 from swarmbook.access.hosts import Host
 from swarmbook.access.node import Endpoint, Node
-from swarmbook.access.probe import MOST_ANSWER, Probe, Refused, line
+from swarmbook.access.probe import MOST_ANSWER, Probe, Refused
 from swarmbook.access.ssh_keys import generate_key
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError
@@ -73,7 +73,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.support.sql:place_of": [("galera_sw1",)],
     "swarmbook.phases.galera.ease:pulse_of": [("galera_sw1",)],
     "swarmbook.phases.renewal:_ends": [("",), ("/srv/mariadb",)],
-    "swarmbook.phases.support.members:rows_of": [("galera_sw1", "SELECT JSON_ARRAY(1)", lambda *row: line(str(row)))],
+    "swarmbook.phases.support.members:rows_of": [("galera_sw1", "SELECT JSON_ARRAY(1)", lambda *row: len(row))],
     "swarmbook.phases.support.members:running_of": [("galera_sw1",)],
     "swarmbook.phases.recovery.innodb:position_in": [(Params(), "sw1", "swarmbook/galera:1")],
     "swarmbook.phases.recovery.standing:standing_on": [(Params(), "sw1")],
@@ -145,8 +145,8 @@ SILENT = "swarmbook.phases.provision.links:_clear"
 
 def test_every_probe_is_lied_to() -> None:
     missed = [
-        f"{module}:{name}, line {number}: give it arguments in ARGUMENTS, or build it in a function of its module"
-        for module, name, number in _places()
+        f"{module}:{name}, line {line}: give it arguments in ARGUMENTS, or build it in a function of its module"
+        for module, name, line in _places()
         if not any(id.split("-")[0] == f"{module}:{name}" for id in PROBES)
     ]
     assert not missed, "\n".join(missed)

@@ -98,7 +98,9 @@ class Bootstrap(Step[Galera, Parts]):
                 ensure_images(book, images)
                 wanted = self.want(book, seen)  # one that was built just now has its whole name only now
             work = Work(book, wanted, seen)
-            if Action.CONFIG in todo and (wanted.params.mariadb_settings or wanted.params.mariadb_buffer_pool != Params().mariadb_buffer_pool):
+            if Action.CONFIG in todo and (
+                wanted.params.mariadb_settings or wanted.params.mariadb_buffer_pool != Params().mariadb_buffer_pool
+            ):
                 name, service = next(iter(wanted.services.items()))
                 try_settings(book.fleet[name], str(service["image"]), wanted.params)
             new_token = Action.TOKEN in todo

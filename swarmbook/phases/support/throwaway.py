@@ -53,7 +53,9 @@ def started(book: Book, host: Host, name: str, image: str, folder: str, options:
         f"--datadir={AT}", f"--socket={_SOCKET}", "--pid-file=/tmp/trial.pid", "--skip-networking", "--wsrep-on=OFF",
         "--innodb-buffer-pool-size=128M", "--event-scheduler=OFF", "--max-statement-time=0", SMALL_ADDRESS_SPACE,
     ]  # fmt: skip
-    run = container(name, folder, image, "sh", ["-c", server(book.params, [*common, *options], BACKUP_SETTINGS)], stays=True)
+    run = container(
+        name, folder, image, "sh", ["-c", server(book.params, [*common, *options], BACKUP_SETTINGS)], stays=True
+    )
     host.run(sh("@!{run} >/dev/null", run=run))
     wait_for(
         "a server starts on the restored data",
