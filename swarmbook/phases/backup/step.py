@@ -181,7 +181,7 @@ class Take(Step[Backups, Params]):
         if seen.repeated and not wanted.backup_keep:
             rows.append(Check("here", "redundant archive segments", "removed, unless the repository is append-only", str(len(seen.repeated)), True))  # fmt: skip
         if seen.left_out:
-            rows.append(Check("here", "WARNING: tables whose rows may be missing", "none; convert them with ALTER TABLE ... ENGINE=InnoDB", ", ".join(seen.left_out), True))  # fmt: skip
+            rows.append(Check("here", "WARNING: tables whose rows may be missing", "none; convert them with mariadb_convert_tables", ", ".join(seen.left_out), True))  # fmt: skip
         if wanted.backup_password == "generate":  # noqa: S105
             rows.append(Check("here", "the password", "a copy elsewhere, where backups should outlive the cluster's folder", "generated, in the cluster's folder", True))  # fmt: skip
         return rows
