@@ -598,7 +598,7 @@ too-many-connections:
   codes: []
   means: The member is healthy, but refuses new clients with error 1040. swarmbook does not change the writer for this, because the same clients would fill the next one.
   fix: |
-    Find the clients with `swarmbook ssh NODE 'docker exec $(docker ps -qf name=galera_) mariadb -e "SHOW PROCESSLIST"'`, and reduce the size of their connection pools.
+    Run `SHOW PROCESSLIST` as root on the member to find the clients, and reduce the size of their connection pools.
 
     Or raise `max_connections` in `mariadb_settings`, and run `swarmbook run PARAMS --only 07`.
   test: tests/live/test_schema_objects.py::test_a_writer_without_free_connections_shows_in_status
