@@ -31,11 +31,11 @@ def main() -> None:
             raise
         said = f"{type(error).__name__}: {error}"
         sys.stderr.write(
-            "WorldError: a file of yours stands in the place of a module of Python's own\n"
-            f"  where:  {', '.join(found)}\n"
-            "  wanted: Python's own module of that name\n"
-            f"  seen:   {said}\n"
-            "  next:   rename it, or take its folder out of PYTHONPATH: env -u PYTHONPATH swarmbook ...\n"
+            "WorldError: a local file shadows a Python standard library module\n"
+            f"  where:    {', '.join(found)}\n"
+            "  expected: the standard library module of that name\n"
+            f"  actual:   {said}\n"
+            "  next:     rename the file, or remove its directory from PYTHONPATH: env -u PYTHONPATH swarmbook ...\n"
         )
         raise SystemExit(3) from None
     command(prog_name="swarmbook")

@@ -19,6 +19,7 @@ from swarmbook.access.followed import followed
 from swarmbook.base.border import border
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_settled
+from swarmbook.base.hints import use_file
 from swarmbook.base.markup import tag
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
@@ -65,7 +66,9 @@ def open_book(phase: str, namespace: MutableMapping[str, Any]) -> Book:
             earlier.close()
         by_hand = _by_hand(namespace)
         file = _file_of(namespace) if by_hand else None
-        params = params_from_namespace(phase, namespace, load_params(file) if file else None)
+        saved = load_params(file) if file else None
+        params = params_from_namespace(phase, namespace, saved)
+        use_file(os.path.relpath(file, home()) if file and saved and saved.cluster == params.cluster else "")
         if file:
             changed = changed_in(phase, namespace)
             _require_named(file, params, changed, namespace)
@@ -99,17 +102,17 @@ def _require_named(file: Path, params: Params, changed: Mapping[str, Any], names
     """
     if "confirm" in changed and namespace.get("cluster") != params.cluster:
         raise UsageError(
-            f"the word {changed['confirm']} stands in a cell that names the cluster {namespace.get('cluster')}; nothing was touched",
+            f"the parameters cell confirms {changed['confirm']} for cluster {namespace.get('cluster')}, but the parameter file is for cluster {params.cluster}; nothing was changed",
             where=os.path.relpath(file, home()),
-            wanted=f'cluster = "{params.cluster}" in that cell as well',
-            next="name the cluster there, or leave confirm empty: the step lists what it would do, and asks",
+            wanted=f'cluster = "{params.cluster}" in the parameters cell',
+            next="set cluster in the parameters cell, or leave confirm empty so that the step lists its changes and prompts you",
         )
 
 
 def _say(phase: str, file: Path, params: Params, changed: Mapping[str, Any]) -> None:
     """Name the file and what the notebook's own cell has in its place; give the page's commands as they are for this cluster."""
     shown = os.path.relpath(file, home())
-    line = f"Parameters: {shown}, of the cluster {params.cluster}"
+    line = f"Parameters: {shown} (cluster {params.cluster})"
     if changed:
         line += f"; changed in this notebook: {', '.join(f'{name} = {value!r}' for name, value in changed.items())}"
     parts, plain = [tag("div", line)], [line]

@@ -57,7 +57,7 @@ KINDS = (
     _kind("pymysql", WorldError, Code.DATABASE_FAILED, "a request to a database member failed", "swarmbook status PARAMS"),
     _kind("SoftLayer xmlrpc", ProviderError, Code.PROVIDER_FAILED, "the SoftLayer client failed", "slcli account summary"),
     _kind("libcloud", ProviderError, Code.PROVIDER_FAILED, "the EC2 client (libcloud) failed", "aws sts get-caller-identity"),
-    _kind("requests urllib3 http urllib ssl socket", WorldError, Code.NO_ANSWER, "a service does not answer", "run it again; swarmbook status PARAMS"),
+    _kind("requests urllib3 http urllib ssl socket", WorldError, Code.NO_ANSWER, "a service did not respond", "run it again; swarmbook status PARAMS"),
     _kind("yaml json tomllib configparser csv xml tarfile zipfile gzip zlib lzma bz2 binascii cryptography pydantic pydantic_core pyexpat jsonschema zstandard", WorldError, Code.NOT_UNDERSTOOD, "a file or response has an invalid format", "restore the file, or check the program that wrote it"),
     _kind("nbformat nbclient papermill jupyter_client zmq", WorldError, Code.NOTEBOOK_FAILED, "a notebook or its kernel failed", "for a traceback, run: swarmbook --debug run PARAMS"),
     _kind("subprocess", WorldError, Code.PROGRAM_FAILED, "a program on this computer failed", "run the program manually and check its output"),
@@ -191,11 +191,11 @@ def own_fault(error: Exception) -> SwarmbookError:
 
     if shadowing := shadows():
         return WorldError(
-            "a file of yours stands in the place of a module of Python's own",
+            "a local file shadows a Python standard library module",
             where=", ".join(shadowing),
-            wanted="Python's own module of that name",
+            wanted="the standard library module of that name",
             seen=words(error),
-            next="rename it, or take its folder out of PYTHONPATH: env -u PYTHONPATH swarmbook ...",
+            next="rename the file, or remove its directory from PYTHONPATH: env -u PYTHONPATH swarmbook ...",
             code=Code.MODULE_SHADOWED,
         )
     return SwarmbookError(

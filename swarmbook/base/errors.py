@@ -32,6 +32,7 @@ import contextlib
 from typing import Any
 
 from swarmbook.base.codes import Code
+from swarmbook.base.hints import with_file
 from swarmbook.base.plain import plain
 
 __all__ = [
@@ -106,8 +107,8 @@ class SwarmbookError(Exception):
         failure = find(self.code, self.seen)
         fields = {
             "where": self.where,
-            "wanted": self.wanted,
-            "seen": self.seen,
+            "expected": self.wanted,
+            "actual": self.seen,
             "means": failure and failure.means,
             "next": self.next,
         }
@@ -117,8 +118,8 @@ class SwarmbookError(Exception):
         for label, value in fields.items():
             if value:
                 head, *rest = str(value).rstrip().splitlines() or [""]
-                lines.append(f"  {label + ':':<8}{head}")
-                lines.extend(f"          {line}" for line in rest)
+                lines.append(f"  {label + ':':<10}{head}")
+                lines.extend(f"            {line}" for line in rest)
         return plain("\n".join(lines))
 
     def __reduce__(self) -> tuple[Any, ...]:  # whole when it crosses a process border
@@ -132,7 +133,7 @@ class SwarmbookError(Exception):
         _show_as_data(self)
         if os.environ.get("SWARMBOOK_DEBUG"):
             return traceback.format_exception(self)
-        return f"{type(self).__name__}: {self}".splitlines()
+        return with_file(f"{type(self).__name__}: {self}").splitlines()
 
 
 def _show_as_data(error: SwarmbookError) -> None:

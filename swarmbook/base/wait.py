@@ -73,7 +73,7 @@ def wait_for(
     """
     started = clock()
     pause, rested = first_s, 0.0
-    with doing("", f"waits: {what}") as say:
+    with doing("", f"waiting for: {what}") as say:
         while True:
             asked = clock()
             if works:
@@ -87,10 +87,14 @@ def wait_for(
             left = timeout_s - (now - started)
             if left <= 0:
                 raise WaitTimeout(
-                    f"{what}: not within {timeout_s:g} s", where=where, seen=str(seen), next=next, code=code
+                    f"timed out after {timeout_s:g} s waiting for: {what}",
+                    where=where,
+                    seen=str(seen),
+                    next=next,
+                    code=code,
                 )
             if isinstance(seen, str) and seen:
-                say(f"waits: {what} (now {seen})")
+                say(f"waiting for: {what} (now {seen})")
             # A host that stays slow is busy: asking then takes half of the time at most, so that it is not we who keep it busy.
             rest = min(now - asked, rest_s) if now - started > _YOUNG_S else 0.0
             rested = min(max(pause, rest), left)

@@ -37,7 +37,7 @@ def ask_lately(book: Book, host: Host, probe: Probe[T], *, quiet: bool = False) 
     question = f"{host.name}\0{probe.command}"
     if (facts := lately.known(question)) is not None:
         if not quiet:
-            typed = f"{probe.command}\n# It said so a moment ago, and was not asked again."
+            typed = f"{probe.command}\n# Not run again: a recent result was reused."
             book.transcript.record(host.name, typed, 0, 0.0)
         with understood(host.name):
             return probe.read(facts)

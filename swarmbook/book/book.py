@@ -138,9 +138,9 @@ class Book:
         if name not in self._engines:
             if not Authority.there(self.cluster.pki_folder / Purpose.ENGINE.value):
                 raise EngineUnavailable(
-                    f"the engine's API on {name} is not set up yet",
+                    f"the Docker API on {name} is not set up yet",
                     where=name,
-                    wanted="an authority for the engines",
+                    wanted="a CA for the Docker API",
                     seen="none",
                     next="swarmbook run PARAMS --only 03",
                 )

@@ -19,7 +19,7 @@ _DONE = {
     Word.ORDER: "ordered",
     Word.DESTROY: "removed",
     Word.CANCEL: "removed",
-    Word.LOSE: "given up",
+    Word.LOSE: "lost",
     Word.RESTORE: "replaced",
     Word.PROMOTE: "promoted",
 }
@@ -46,8 +46,8 @@ def confirm(book: Book, changes: Iterable[Change]) -> None:
         if book.params.confirm == wanted or book.grants(wanted, things):
             continue
         raise ConfirmationMissing(
-            f"not confirmed: {many(len(things), 'thing')} would be {_DONE[word]}",
+            f"not confirmed: {many(len(things), 'item')} would be {_DONE[word]}",
             wanted=f"confirm = {wanted!r}",
             seen=f"confirm = {book.params.confirm!r}\n" + "\n".join(things),
-            next=f"set confirm to {wanted!r} in the parameters cell, or on a terminal type the word when asked",
+            next=f"set confirm to {wanted!r} in the parameters cell, or run the command in a terminal and type the word at the prompt",
         )

@@ -56,7 +56,7 @@ def leased(book: Book, what: str) -> Iterator[None]:
             return not lease.lost, lease.holder or ""
 
         wait_for(
-            f"{host.name} notices that an earlier run has ended",
+            f"{host.name} to release the lock of an earlier run",
             ask,
             timeout_s=SILENCE_S + _MARGIN_S,
             where=host.name,
@@ -70,11 +70,11 @@ def leased(book: Book, what: str) -> Iterator[None]:
         busy = {name: lease.holder for name, lease in leases.items() if lease.holder is not None}
         if busy:
             raise LockHeld(
-                f"the cluster {book.cluster.name} is being worked on from another computer, or another copy of its folder",
+                f"the cluster {book.cluster.name} is locked by a run from another computer or another copy of the cluster directory",
                 where=", ".join(busy),
                 wanted="no other run",
                 seen="\n".join(dict.fromkeys(busy.values())),
-                next="wait for it and run again; a run that was lost is forgotten after 90 s",
+                next="wait for that run to finish, then try again; the lock of a disconnected run expires after 90 s",
                 code=Code.LOCK_HELD,
             )
         yield

@@ -7,6 +7,7 @@ from typing import Any
 
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.secrets import mask, mask_data
+from swarmbook.base.words import many
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.model.results import Counts, RecordedChange
@@ -42,16 +43,16 @@ class StepResult:
     def summary(self) -> str:
         """Sum up in one line what was changed."""
         if self.stopped:
-            return "Stopped by the error below; what was done until then stays, and is not done twice."
+            return "Stopped by the error below. Completed changes are kept, and the next run does not repeat them."
         if not self.changes:
             if self.said:
                 return self.said
             if self.traces:
-                return f"Tried out; {self.traces} was removed again."
-            return "Looked; changed nothing." if self.looked else "Nothing to change."
+                return f"Tested, then removed the test data: {self.traces}."
+            return "Read-only step; nothing was changed." if self.looked else "Nothing to change."
         hosts = grouped(self.changes)
         return (
-            f"{len(self.changes)} changed: "
+            f"{many(len(self.changes), 'change')}: "
             + "; ".join(f"{what} ({', '.join(where)})" for what, where in hosts.items())
             + "."
         )

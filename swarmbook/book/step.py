@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, ClassVar, Generic, TypeVar
 from swarmbook.base.border import foreign, ours
 from swarmbook.base.errors import CheckFailed, SwarmbookError
 from swarmbook.base.lately import forget
+from swarmbook.base.titles import title_of
 from swarmbook.book.book import Book
 from swarmbook.book.consent import confirm, held_plan
 from swarmbook.book.display import display
@@ -166,7 +167,7 @@ class Step(ABC, Generic[Seen, Wanted]):
             if changes:
                 confirm(book, changes)
                 book.transcript.planned(self.name, [(change, sentence(change)) for change in changes])
-                with book.cluster.lock(what := f"{book.phase}: {self.name}"), self._alone(book, what):
+                with book.cluster.lock(what := f"{book.phase}: {title_of('plan', self.name)}"), self._alone(book, what):
                     keep()
                     try:
                         now = self.apply(book, wanted, seen, changes)
@@ -277,7 +278,7 @@ class _Course:
         # A step that only looks gets no timeline: its output stays the same every time, so that two runs can be compared.
         work = [] if looked else book.transcript.work_since(self._position, self._started)
         seconds = time.monotonic() - self._started
-        picture = timeline(with_here([(0.0, seconds)], work), "Who worked when in this step") if work else ""
+        picture = timeline(with_here([(0.0, seconds)], work), "Timeline of this step") if work else ""
         result = StepResult(tuple(changes), shown, commands, hosts, seconds, looked, picture, traces=traces, said=said)
         if result.failed:
             display(result)
@@ -288,6 +289,6 @@ class _Course:
             shown.raise_for_failures(
                 f"swarmbook run PARAMS, which fixes what it can; {notebook} only checks"
                 if phase.verifies
-                else f"read the transcript of the step in {notebook}; then: swarmbook run PARAMS --from {book.phase}"
+                else f"review the step's commands and output in {notebook}; then: swarmbook run PARAMS --from {book.phase}"
             )
         return result

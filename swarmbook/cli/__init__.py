@@ -15,6 +15,7 @@ import click
 
 from swarmbook import __version__
 from swarmbook.base.border import ours
+from swarmbook.base.hints import use_file
 from swarmbook.base.signals import handled
 from swarmbook.cli.terminal import say
 from swarmbook.runner.forks import start_ahead
@@ -103,6 +104,8 @@ class _Group(click.Group):
             error = ours(caught)
             say(f"{type(error).__name__}: {error}", err=True)
             ctx.exit(error.exit_code)
+        finally:
+            use_file("")
 
 
 @click.group(cls=_Group, commands=_Commands(), context_settings={"help_option_names": ["-h", "--help"]})

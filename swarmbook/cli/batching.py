@@ -17,6 +17,7 @@ import click
 from swarmbook.access.cluster import Cluster
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, Interrupted, ParameterError, SwarmbookError, UsageError
+from swarmbook.base.hints import with_file
 from swarmbook.base.words import cut, many
 from swarmbook.cli.approval import approve
 from swarmbook.cli.common import example, given_option, known_secrets, say, screen, with_json
@@ -99,7 +100,7 @@ def batch(
             if name not in refused
         ]
         done = {outcome.cluster: outcome for outcome in run_jobs(started, jobs, lambda line: say(line, err=as_json))}
-    _show([{**done, **refused}[name] for name in wanted], as_json)
+    _show([{**done, **refused}[name] for name in wanted], {name: path for name, (path, _) in wanted.items()}, as_json)
 
 
 def _read(files: Sequence[str], given: Sequence[str]) -> dict[str, tuple[str, Params]]:
@@ -208,7 +209,7 @@ def _apply(plan: Plan, folder: Path) -> tuple[str, ...]:
     return "--plan", str(file), "--approve", part.digest
 
 
-def _show(outcomes: Sequence[Outcome], as_json: bool) -> None:
+def _show(outcomes: Sequence[Outcome], files: Mapping[str, str], as_json: bool) -> None:
     """Print what became of all, and end the program with the exit code."""
     from swarmbook.model.checks import Table
 
@@ -240,7 +241,8 @@ def _show(outcomes: Sequence[Outcome], as_json: bool) -> None:
         say("\n" + Table(["cluster", "result", "changes", "seconds", "record or plan"], rows).to_text(screen()))
         for outcome in outcomes:
             if outcome.status not in (states.COMPLETED, states.NOT_RUN):
-                say(f"\n{outcome.cluster}:\n{_why(outcome, results[outcome.cluster])}")
+                why = with_file(_why(outcome, results[outcome.cluster]), files[outcome.cluster])
+                say(f"\n{outcome.cluster}:\n{why}")
     codes = [outcome.exit_code for outcome in outcomes]
     sys.exit(Interrupted.exit_code if Interrupted.exit_code in codes else max(codes))
 

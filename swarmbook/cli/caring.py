@@ -7,11 +7,11 @@ from typing import Any, get_args
 
 import click
 
-from swarmbook.cli.common import example, require_machines, with_json, with_parameters
+from swarmbook.cli.common import example, read_params, require_machines, with_json, with_parameters
 from swarmbook.cli.names import node_names
 from swarmbook.cli.running import COMMANDS, approvals, signing_key_option, with_services
 from swarmbook.cli.session import Session
-from swarmbook.params import Params, load_params
+from swarmbook.params import Params
 
 __all__ = ["drill", "recover", "replace", "roll", "scale"]
 
@@ -108,7 +108,7 @@ def roll(params: str, what: Any, **options: Any) -> None:
     Before each node, all nodes must be ready, all members must be Synced without flow control, and Raft must be
     healthy. If this check times out, fix the problem and repeat the command to resume.
     """
-    given = load_params(params).model_copy(update={"roll": what})
+    given = read_params(params).model_copy(update={"roll": what})
     require_machines(given, "roll")
     Session(given, ["22"], "roll", **options).run()
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import wraps
 from typing import Any
 
@@ -12,6 +12,7 @@ import click
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder
+from swarmbook.base.hints import use_file
 from swarmbook.cli.names import node_names
 from swarmbook.cli.terminal import say
 from swarmbook.model.phases import PHASES
@@ -25,6 +26,7 @@ __all__ = [
     "given_option",
     "known_secrets",
     "open_book",
+    "read_params",
     "require_machines",
     "say",
     "screen",
@@ -49,6 +51,15 @@ def typed_file() -> str:
     return str(given.get("params") or given.get("path") or "")
 
 
+def read_params(file: str, *, names_cluster: bool = False, given: Sequence[str] = ()) -> Params:
+    """Load the command's parameter file, and name that file in hints.
+
+    If ``-p`` overrides the cluster, hints keep the placeholder, because the file alone would select a different cluster.
+    """
+    use_file("" if any(one.startswith("cluster=") for one in given) else file)
+    return load_params(file, names_cluster=names_cluster, given=given)
+
+
 def screen() -> int:
     """Return how many characters fit into a line of the terminal; 0 where the output goes elsewhere."""
     return shutil.get_terminal_size().columns if sys.stdout.isatty() else 0
@@ -68,7 +79,7 @@ def _with_parameters(command: Callable[..., Any], *, names_cluster: bool) -> Cal
     @click.argument("params", type=click.Path(dir_okay=False), metavar="PARAMS")
     @wraps(command)
     def wrapped(params: str, given: tuple[str, ...] = (), **options: Any) -> Any:
-        return command(params=load_params(params, names_cluster=names_cluster, given=given), **options)
+        return command(params=read_params(params, names_cluster=names_cluster, given=given), **options)
 
     return wrapped
 

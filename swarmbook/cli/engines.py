@@ -75,7 +75,7 @@ def _api_port(cluster: Cluster, node: Node) -> int:
         port = host.ask(API_PORT)
     if port is None:
         raise OutOfOrder(
-            f"run 03 first: the engine's API on {node.name} is not set up",
+            f"run 03 first: the Docker API on {node.name} is not set up",
             where=node.name,
             next="swarmbook run PARAMS --from 03",
         )
@@ -99,7 +99,7 @@ def _certificates(cluster: Cluster) -> str:
     folder = cluster.folder / "pki" / Purpose.ENGINE.value
     if not Authority.there(folder):
         raise OutOfOrder(
-            "run 03 first: the engines' API is not set up", where=str(folder), next="swarmbook run PARAMS --from 03"
+            "run 03 first: the Docker API is not set up", where=str(folder), next="swarmbook run PARAMS --from 03"
         )
     engines = Authority(folder, "")
     ours = operator(engines)

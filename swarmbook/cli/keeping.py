@@ -10,6 +10,7 @@ from typing import Any
 import click
 
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
+from swarmbook.base.titles import title_of
 from swarmbook.base.words import typed
 from swarmbook.cli.common import (
     example,
@@ -92,7 +93,8 @@ def archive(params: Params, as_json: bool) -> None:
         book.close()
     wrong = [row for row in rows if not row.ok]
     ended(
-        ", ".join(row.name for row in wrong), "; ".join(f"{row.name}: {row.seen}" for row in wrong) or "working again"
+        ", ".join(row.name for row in wrong),
+        "; ".join(f"{title_of('check', row.name)}: {row.seen}" for row in wrong) or "working again",
     )
     table = CheckTable(rows)
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))

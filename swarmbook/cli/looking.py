@@ -96,7 +96,7 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
             "the logs could not be written",
             where=str(error.filename),
             seen=error.strerror or str(error),
-            next="--out FOLDER",
+            next="choose a different directory with --out FOLDER",
         ) from None
     if as_json:
         say(json.dumps(found.to_json(), indent=2))
@@ -108,7 +108,7 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
             )
         say(
             "\n".join(
-                ["\nThe lines that matter:", *(f"  {line}" for line in found.lines)]
+                ["\nRelevant log lines:", *(f"  {line}" for line in found.lines)]
                 if found.lines
                 else ["\nNo relevant log lines were found."]
             )
@@ -127,7 +127,7 @@ def the_cluster(name: str | None, node: str = "") -> Cluster:
         name = names[0]
     if name is None or name not in names:
         raise UsageError(
-            "which cluster?" if names else "there is no cluster here",
+            "no existing cluster was selected" if names else "this project has no cluster",
             where=str(folder),
             wanted="--cluster with one of these" if names else None,
             seen=", ".join(names) or "none",
@@ -180,7 +180,7 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
 
     if node is not None:
         if port is None:
-            raise UsageError("which port?", wanted="a node and a port", next=f"swarmbook ls {node} 8501")
+            raise UsageError("no port was given", wanted="a node and a port", next=f"swarmbook ls {node} 8501")
         found = the_cluster(cluster, node)
         to = one_node(found, node)
         if to.tunnelled(port):
@@ -195,7 +195,7 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
         return
 
     def by_jump(node: Node) -> str:
-        return f"{node.ssh} by way of {node.jump.ssh}" if node.jump else str(node.ssh)
+        return f"{node.ssh} via {node.jump.ssh}" if node.jump else str(node.ssh)
 
     nodes = the_cluster(cluster).nodes
     ports = sorted({port for node in nodes for port in node.ports})

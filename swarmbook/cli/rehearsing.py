@@ -82,7 +82,7 @@ def rehearse_command(
         written = out or path.with_name(f"{path.stem}.rehearsal.yaml")
         _write(path, written, params)
         say(
-            f"{written}: {path}, but cluster {params.cluster}-rehearsal, sl_endpoint rehearsal\nnext: swarmbook run {written}"
+            f"{written}: a copy of {path} with cluster {params.cluster}-rehearsal and sl_endpoint rehearsal\nnext: swarmbook run {written}"
         )
     if faults or behave or up is not None:
         up_s, injected = set_up(home(), up_s=up, faults=faults, behave=behave)
@@ -116,8 +116,8 @@ def _write(path: Path, out: Path, params: Params) -> None:
         if not re.match(r"(sl_endpoint|cluster)\s*:", line)
     ]
     head = [
-        f"{_HEAD}{path.name}: the same run on lab machines on this computer. It rents nothing, and nothing is charged.",
-        f"# Written by: swarmbook rehearse {path.name}. What follows is that file, except for these two lines.",
+        f"{_HEAD}{path.name}: simulates the cloud with lab machines on this computer. Nothing is ordered or charged.",
+        f"# Written by: swarmbook rehearse {path.name}. Only the next two lines differ from that file.",
         f"cluster: {params.cluster}-rehearsal",
         "sl_endpoint: rehearsal",
         "",

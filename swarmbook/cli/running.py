@@ -17,6 +17,7 @@ from swarmbook.cli.common import (
     can_leave_out,
     example,
     given_option,
+    read_params,
     require_machines,
     say,
     screen,
@@ -30,7 +31,7 @@ from swarmbook.cli.planning import planned
 from swarmbook.cli.session import Session
 from swarmbook.model.phases import PHASES, ROTATIONS, Kind, numbers_of, rotation_chapters
 from swarmbook.model.plan import Plan, read_plan
-from swarmbook.params import Params, differing, load_params, params_from_record
+from swarmbook.params import Params, differing, params_from_record
 from swarmbook.params.given import OPTION
 from swarmbook.params.without import left_out
 from swarmbook.show.changes import plan_text
@@ -168,7 +169,7 @@ def run(
             wanted="a parameter file",
             next="swarmbook run params/lab.yaml -p NAME=VALUE",
         )
-    params = load_params(path, given=given) if path else None
+    params = read_params(path, given=given) if path else None
     named = [one.partition("=")[0] for one in given]
     if (plan_file or resume) and (first or last or only or without or (plan_file and resume)):
         raise UsageError(

@@ -13,8 +13,7 @@ from swarmbook.access.cluster import home
 from swarmbook.access.ssh_config import ENVIRONMENT
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
-from swarmbook.cli.common import example, require_machines, say
-from swarmbook.params import load_params
+from swarmbook.cli.common import example, read_params, require_machines, say
 from swarmbook.show.schedule import COMMANDS, EVERY, Watch, cron_line, units
 
 __all__ = ["schedule"]
@@ -61,7 +60,7 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
     `archive` archives the binary logs. If you lose the whole cluster, you lose only the commits made since this job
     last ran.
     """
-    params = load_params(path)
+    params = read_params(path)
     require_machines(params, what)
     lost = [name for name, value in params.model_dump().items() if str(value).startswith("env:")]
     if params.ssh_agent == ENVIRONMENT:

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Session", "wants_approval"]
 
-_REHEARSAL = "REHEARSAL: nothing is rented, and nothing is charged; what stands for rented machines is on this computer"
+_REHEARSAL = "REHEARSAL: cloud machines are simulated on this computer; nothing is ordered or charged"
 #: Errors after which no log of a node would say more.
 _SAYS_IT_ALL = (Code.LOCK_HELD, Code.PLAN_MISMATCH)
 
@@ -236,7 +236,7 @@ def _asks_why(params: Params, folder: Path, console: Console) -> OnFailure:
         found = collect(book, folder / "logs", phase=record.number, fresh=began, stopped=stopped)
         where = f"logs of {', '.join(node.node for node in found.nodes)}, {found.seconds:.1f} s: {os.path.relpath(found.folder)}/"
         lines = [f"  {line}" for line in found.lines]
-        return (["the lines that matter:", *lines] if lines else ["no relevant log lines were found"]) + [where]
+        return (["relevant log lines:", *lines] if lines else ["no relevant log lines were found"]) + [where]
 
     return ask
 

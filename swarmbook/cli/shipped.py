@@ -161,13 +161,13 @@ def differences(folder: Path) -> list[Difference]:
 def _whose(path: str, version: str, mine: bytes | None, theirs: bytes | None, was: Mapping[str, str]) -> str:
     origin = was.get(path)
     if theirs is None:
-        return "not in this version any more"
+        return "removed in this version"
     if mine is None:
         return "new in this version" if origin is None else "removed by you"
     mine_changed, theirs_changed = _hash(path, mine) != origin, _hash(path, theirs) != origin
     if mine_changed and theirs_changed:
-        return f"changed by you, and in this version since {version}"
-    return "changed by you" if mine_changed else f"changed in this version since {version}"
+        return f"changed by you, and by swarmbook since {version}"
+    return "changed by you" if mine_changed else f"changed by swarmbook since {version}"
 
 
 def _diff(path: str, mine: bytes | None, theirs: bytes | None) -> Iterable[str]:

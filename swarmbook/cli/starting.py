@@ -97,7 +97,7 @@ def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
     file = Path("params", f"{name}.yaml")
     if (folder / file).exists():
         raise UsageError(
-            f"{folder / file} is there already",
+            f"{folder / file} already exists",
             where=str(folder / file),
             next="move the existing file, or rename the file that you pass to --from",
         )

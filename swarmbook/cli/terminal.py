@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from swarmbook.base.hints import with_file
 from swarmbook.base.plain import plain
 
 __all__ = ["say"]
@@ -17,4 +18,6 @@ def say(text: str, *, err: bool = False, nl: bool = True) -> None:
         err: To standard error.
         nl: With a newline at its end.
     """
-    click.echo(plain(text), err=err, nl=nl)
+    context = click.get_current_context(silent=True)
+    is_json = not err and context is not None and context.params.get("as_json")
+    click.echo(plain(text if is_json else with_file(text)), err=err, nl=nl)

@@ -11,6 +11,7 @@ from swarmbook.base.errors import CheckFailed
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.plain import plain
 from swarmbook.base.secrets import mask
+from swarmbook.base.titles import title_of
 from swarmbook.base.words import by_number, many, named
 
 if TYPE_CHECKING:
@@ -41,6 +42,10 @@ class Check:
     seen: str
     ok: bool
     code: Code = Code.CHECK_FAILED
+
+    def displayed(self) -> tuple[str, str, str]:
+        """Return the title, the expected value and the actual value, worded for display."""
+        return title_of("check", self.name), title_of("value", self.wanted), title_of("value", self.seen)
 
     def to_json(self) -> dict[str, Any]:
         """Return the check as plain data; the code only where it says more than that the check failed."""
@@ -95,7 +100,7 @@ def _same(own: Sequence[Check]) -> bool:
 
 def _listed(own: Sequence[Check]) -> Check:
     """Return one check for many that are fine, each with a value of its own."""
-    wanted = own[0].wanted if len({check.wanted for check in own}) == 1 else "each host's own"
+    wanted = own[0].wanted if len({check.wanted for check in own}) == 1 else "varies by host"
     ordered = sorted(own, key=lambda check: by_number(check.host))
     values = (check.seen if check.seen == check.host else f"{check.host}: {check.seen}" for check in ordered)
     return replace(own[0], wanted=wanted, seen=", ".join(values))
@@ -181,14 +186,19 @@ class CheckTable(Table):
         columns = ["host", "check", "wanted", "seen", "result"]
         super().__init__(columns, [[c.host, c.name, c.wanted, c.seen, "ok" if c.ok else "FAILED"] for c in self.checks])
 
+    def to_text(self, width: int = 0) -> str:
+        """Render the checks with their display titles. ``columns`` and ``rows`` keep the IDs, for programs."""
+        rows = ([c.host, *c.displayed(), "ok" if c.ok else "FAILED"] for c in self.checks)
+        return Table(["host", "check", "expected", "actual", "result"], rows).to_text(width)
+
     def to_html(self) -> Markup:
         """Render them with the verdict first, where a narrow page shows it, and what several hosts share in one row."""
         rows = []
         for hosts, check in alike(self.checks):
-            words = [mask(plain(text)) for text in (hosts, check.name, check.wanted, check.seen)]
+            words = [mask(plain(text)) for text in (hosts, *check.displayed())]
             verdict = "✔ ok" if check.ok else "✘ FAILED"
             rows.append(([verdict, *words], _WORDS if check.ok else FAILED_STYLE))
-        return _html(["result", "hosts", "check", "wanted", "seen"], rows)
+        return _html(["result", "hosts", "check", "expected", "actual"], rows)
 
     @property
     def failed(self) -> list[Check]:
@@ -211,7 +221,7 @@ class CheckTable(Table):
             CheckFailed: Names every failed check; its code is the first one that says more than that.
         """
         if self.failed:
-            seen = "\n".join(f"{c.host}: {c.name}: wanted {c.wanted}, seen {c.seen}" for c in self.failed[:20])
+            seen = "\n".join("{}: {}: expected {}, actual {}".format(c.host, *c.displayed()) for c in self.failed[:20])
             count = (
                 f"{len(self.failed)} of {many(len(self.checks), 'check')} failed"
                 if len(self.checks) > 1

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.codes import Code
+from swarmbook.base.titles import title_of
 from swarmbook.base.words import many
 from swarmbook.model import states
 from swarmbook.model.checks import Check
@@ -140,6 +141,11 @@ class StepRecord:
     planned: tuple[RecordedChange, ...] = ()
     checked: tuple[Check, ...] = ()
     commands: tuple[Command, ...] = ()
+
+    @property
+    def heading(self) -> str:
+        """The title for display. ``title`` is the step's stable ID."""
+        return title_of("step", self.title)
 
     def to_json(self) -> dict[str, Any]:
         """Return what ``summary.json`` says of it: the counts. The rest is in the ledger and in the notebook."""

@@ -214,7 +214,7 @@ def _signature_fits(folder: Path, raw: bytes, signed: dict[str, Any]) -> str:
     path, claimed = folder / manifest.SIGNATURE, signed["signer"]
     if not path.is_file():
         if claimed:
-            raise Misfit(f"{manifest.SIGNATURE} is missing: the manifest says that {claimed} signs it")
+            raise Misfit(f"{manifest.SIGNATURE} is missing: the manifest names {claimed} as its signing key")
         return ""
     try:
         verdict = verify(raw, path, ())
@@ -354,7 +354,9 @@ def _trusted(folder: Path, raw: bytes, signed: dict[str, Any], chain: Chain, pol
     if verdict.who:
         return f"by {verdict.who}, {verdict.key}, as {verdict.file} allows"
     if policy.signers:
-        known = f"the key of {verdict.elsewhere}, which signs for that cluster alone, and " if verdict.elsewhere else ""
+        known = (
+            f"the key of {verdict.elsewhere}, which is valid only for that cluster, and " if verdict.elsewhere else ""
+        )
         raise Misfit(
             f"untrusted signature: {verdict.key} is {known}not among the allowed signers of {', '.join(map(str, policy.signers))}",
             code=Code.RECORD_FOREIGN_KEY,

@@ -31,10 +31,10 @@ _MANIFEST = "manifest.json"
 #: What mimetypes does not know.
 _TYPES = {".ipynb": "application/x-ipynb+json", ".jsonl": "application/jsonl", ".yaml": "application/yaml", ".pub": "text/plain"}  # fmt: skip
 _ABOUT = {
-    _MANIFEST: "SHA-256 of every file, this crate's metadata included; signed where a key was at hand",
-    "ledger.jsonl": "every event, command and check, each line with the hash of the one before",
-    "plan.json": "the plan that the run was held to",
-    "report.html": "the whole run on one page, for people",
+    _MANIFEST: "SHA-256 of every file, including this crate's metadata; signed if a key was available",
+    "ledger.jsonl": "every event, command and check, each line with the hash of the previous line",
+    "plan.json": "the plan that the run was restricted to",
+    "report.html": "a one-page report of the run",
     "summary.json": "seconds, changes and checks, by notebook and step",
 }
 Entity = dict[str, Any]
@@ -79,7 +79,8 @@ def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
         "@id": "./",
         "@type": "Dataset",
         "name": f"Run {record.run} of {cluster}: {record.status}",
-        "description": record.note or f"What swarmbook did to {cluster}, as executed notebooks, a ledger and a report",
+        "description": record.note
+        or f"Record of a swarmbook run on {cluster}: executed notebooks, a ledger and a report",
         "datePublished": _time(record.began + record.seconds),
         "author": _to("#agent"),
         "license": _to("#license"),
@@ -91,7 +92,7 @@ def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
         {"@id": FILE, "@type": "CreativeWork", "conformsTo": _to(_SPECIFICATION), "about": _to("./")},
         root,
         {"@id": _PROFILE, "@type": "CreativeWork", "name": "Process Run Crate", "version": "0.5"},
-        {"@id": "#license", "@type": "CreativeWork", "name": "No licence", "description": "Those who ran it decide who may have it"},
+        {"@id": "#license", "@type": "CreativeWork", "name": "No licence", "description": "The operator decides who may receive this record"},
         {"@id": "#agent", "@type": "Person", "name": f"{record.facts.get('user', 'unknown')}@{record.facts.get('hostname', 'unknown')}"},
         software,
         run,

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import json
+import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from enum import Enum
 from pathlib import Path
 from typing import Any
 
+from swarmbook.base.titles import title_of
 from swarmbook.base.words import cut
 from swarmbook.model.checks import Check, Table
 from swarmbook.model.record import Record
@@ -61,6 +63,26 @@ class Difference:
         """Notebook, step and host, as far as there are any."""
         return " / ".join(part for part in (self.chapter, self.step, self.host) if part)
 
+    def displayed(self) -> Difference:
+        """Return a copy with display titles instead of IDs."""
+        if self.kind != "check":
+            return self
+        name = re.sub(r" \(\d+\)$", "", self.name)
+        return replace(
+            self,
+            step=title_of("step", self.step),
+            name=title_of("check", name) + self.name.removeprefix(name),
+            before=_displayed(self.before),
+            after=_displayed(self.after),
+        )
+
+
+def _displayed(text: str) -> str:
+    """Reword a value from :func:`_text`, whose format is part of the JSON output."""
+    if match := re.fullmatch(r"(.*) \((ok|FAILED), wanted (.*)\)", text, re.DOTALL):
+        return f"{title_of('value', match[1])} ({match[2]}, expected {title_of('value', match[3])})"
+    return title_of("value", text)
+
 
 @dataclass(frozen=True)
 class Comparison:
@@ -95,8 +117,9 @@ class Comparison:
 
     def to_text(self) -> str:
         """Return a table of what differs, and the counts."""
-        columns = ["", "state", "where", "what", self.before, self.after]
-        rows = [[d.kind, d.state, d.where, d.name, _short(d.before), _short(d.after)] for d in self.differences]
+        columns = ["", "state", "where", "name", self.before, self.after]
+        shown = (d.displayed() for d in self.differences)
+        rows = [[d.kind, d.state, d.where, d.name, _short(d.before), _short(d.after)] for d in shown]
         lines = [Table(columns, rows).to_text(), ""] if rows else []
         return "\n".join([*lines, *(f"{kind}s: {self.counted(kind)}" for kind in self.counts)])
 

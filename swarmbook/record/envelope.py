@@ -186,7 +186,7 @@ def fits(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> str
     wanted = {entry["path"]: entry["sha256"] for entry in manifest["files"]}
     if subjects != {_MANIFEST: hashlib.sha256(raw).hexdigest(), **wanted}:
         raise _wrong("its file list differs from the manifest")
-    return f"{FILE} says the same, signed by the same key"
+    return f"{FILE} matches the manifest and is signed by the same key"
 
 
 def _require_ours(said: Mapping[str, Any]) -> None:

@@ -17,18 +17,18 @@ from swarmbook.record.runs import runs_in
 
 __all__ = ["index_html", "write_index", "write_overview"]
 
-_COLUMNS = ("run (UTC)", "notebooks", "verdict", "seconds", "changes", "failed checks")
+_COLUMNS = ("run (UTC)", "notebooks", "result", "seconds", "changes", "failed checks")
 
 
 def index_html(parent: Path) -> str:
-    """Return the history of a cluster's runs, the newest first.
+    """Return the history of a cluster's runs, newest first.
 
     Args:
         parent: The cluster's folder of runs.
     """
     rows = [_row(folder) for folder in reversed(runs_in(parent))]
     title = f"Runs of {parent.name}"
-    head = tag("h1", title), tag("p", f"{many(len(rows), 'run')}, the newest first.")
+    head = tag("h1", title), tag("p", f"{many(len(rows), 'run')}, newest first.")
     return mask(framed(title, tag("main", *head, table(_COLUMNS, rows, (3, 4, 5)))))
 
 
@@ -39,7 +39,7 @@ def _overview_html(root: Path) -> str:
         if runs := runs_in(parent):
             kind, (run, *cells) = _row(runs[-1], f"{parent.name}/")
             rows.append((kind, [tag("a", parent.name, href=f"{parent.name}/index.html"), run, *cells]))
-    head = tag("h1", "Runs"), tag("p", f"{many(len(rows), 'cluster')}, the newest run of each.")
+    head = tag("h1", "Runs"), tag("p", f"{many(len(rows), 'cluster')}, with the latest run of each.")
     return mask(framed("Runs", tag("main", *head, table(("cluster", *_COLUMNS), rows, (4, 5, 6)))))
 
 

@@ -54,12 +54,12 @@ def identity_fits(chain: Chain, policy: Policy) -> None:
     run, cluster = str(chain.run.get("run", "")), str(chain.run.get("cluster", ""))
     if policy.cluster and cluster != policy.cluster:
         raise Misfit(
-            f"a run of another cluster: the record says {cluster or '(none)'}, expected {policy.cluster}",
+            f"a run of another cluster: found {cluster or '(none)'}, expected {policy.cluster}",
             code=Code.RECORD_OF_ANOTHER_CLUSTER,
         )
     if run != policy.run:
         raise Misfit(
-            f"the record of another run: it says {run}, expected {policy.run}; the directory was copied or renamed",
+            f"the record of another run: found {run}, expected {policy.run}; the directory was copied or renamed",
             code=Code.RECORD_REPLAYED,
             next="" if policy.in_place else f"if you renamed the copy: swarmbook audit RUN --run {run[:40]}",
         )
@@ -106,7 +106,7 @@ def run_before_fits(folder: Path, chain: Chain, policy: Policy) -> str:
         return "none: the first run of its cluster"
     name = str(before.get("run"))
     if not policy.in_place:
-        return f"{name}, which is not here to be compared"
+        return f"{name}, not available for comparison"
     if not STAMP.fullmatch(name) or not (folder.resolve().parent / name).is_dir():
         raise Misfit(f"the previous run is missing: {name}", code=Code.RUN_BEFORE_MISSING)
     other = folder.resolve().parent / name
@@ -121,4 +121,4 @@ def run_before_fits(folder: Path, chain: Chain, policy: Policy) -> str:
             code=Code.RUN_BEFORE_DIFFERS,
         )
     same = "head" not in found or found["head"] == before.get("head")
-    return f"{name}, as it was then" if same else f"{name}, as it was then; lines were added to it since"
+    return f"{name}, unchanged" if same else f"{name}, unchanged except for lines appended later"

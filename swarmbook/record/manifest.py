@@ -96,5 +96,5 @@ def seal(folder: Path, cluster: str, signing: Signing | None) -> str:
                     (folder / name).unlink(missing_ok=True)
         write_atomic(folder / FILE, make(folder, cluster, None))
     except BrokenChain as error:
-        return f"no manifest: the ledger does not fit: {error}"
+        return f"no manifest: the ledger failed verification: {error}"
     return f"unsigned: {why}"

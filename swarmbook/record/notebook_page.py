@@ -58,7 +58,7 @@ def notebook_html(notebook: Any, title: str, there: Callable[[str], bool] = lamb
         there: Whether a file of this name lies beside the page. What leads elsewhere in the book is no link here.
     """
     markdown = MarkdownIt("commonmark", {"html": False}).enable("table")
-    parts = [tag("p", tag("a", "The run's report", href="report.html"))] if there("report.html") else []
+    parts = [tag("p", tag("a", "Run report", href="report.html"))] if there("report.html") else []
     for cell in notebook.cells:
         if cell.cell_type == "markdown":
             tokens = markdown.parse(cell.source)

@@ -13,6 +13,7 @@ import nbformat
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_settled
+from swarmbook.base.titles import step_id
 from swarmbook.model import states
 from swarmbook.model.results import StepRecord
 from swarmbook.model.step_output import read_outputs
@@ -96,7 +97,7 @@ def recorded_steps(nb: Any, number: str, chapter: str) -> tuple[StepRecord, ...]
 
 
 def step_titles(nb: Any) -> list[str | None]:
-    """Return for every cell the title of the step it belongs to; None for cells that are no step's code.
+    """Return for every cell the ID of the step it belongs to; None for cells that are no step's code.
 
     Headings above the ``parameters`` cell are front matter. A cell tagged ``bootstrap`` is no step.
     """
@@ -118,7 +119,7 @@ def _heading(source: str) -> str | None:
         if line.lstrip().startswith(("```", "~~~")):
             fenced = not fenced
         elif line.startswith("## ") and not fenced:
-            found = line[3:].strip().strip("#").strip()
+            found = step_id(line[3:].strip().strip("#").strip())
     return found
 
 

@@ -86,7 +86,7 @@ def lanes(record: Record) -> Markup:
 
 def _bar(step: StepRecord, start: float, at: int) -> tuple[float, float, str, str]:
     kind = "badstep" if step.status not in _FINE else "step odd" if at % 2 else "step"
-    title = f"{step.title}: {step.status}, {step.seconds:.1f} s from {start:.1f} s on"
+    title = f"{step.heading}: {step.status}, {step.seconds:.1f} s, started at {start:.1f} s"
     return start, start + step.seconds, kind, title
 
 
@@ -95,7 +95,7 @@ def topology(record: Record) -> Markup:
     known = record.parameters
     nodes = [str(node) for node in known.get("nodes") or []]
     if not nodes:
-        return muted("The run's parameters name no nodes.")
+        return muted("The run's parameters list no nodes.")
     managers = nodes[: int(known["swarm_managers"])] if isinstance(known.get("swarm_managers"), int) else []
     members = [str(node) for node in known.get("galera_nodes") or nodes] if "mariadb_cluster_name" in known else []
     cards = []

@@ -105,7 +105,7 @@ def _events(path: Path) -> tuple[Sequence[Event], str, str]:
     try:
         data = path.read_bytes()
     except OSError:
-        return (), "there is none", ""
+        return (), "the file is missing or unreadable", ""
     try:
         chain = read_chain(data)
         return chain.events, "", chain.head

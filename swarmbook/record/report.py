@@ -45,7 +45,7 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
     links = tag("nav", *(tag("a", title, href=f"#{key}") for key, (title, _) in parts.items()), aria_label="Sections")
     top = tag("h1", f"Run of {cluster}, {utc(record.began)}"), sections.head(record, signature)
     body = joined((tag("section", tag("h2", title), part, id=key) for key, (title, part) in parts.items()), "\n")
-    skip = tag("a", "To the checks", class_="skip", href="#checks")
+    skip = tag("a", "Skip to the checks", class_="skip", href="#checks")
     page = joined((skip, tag("header", *top, links), tag("main", "\n", body, "\n")), "\n")
     return mask(framed(f"{record.status}: run of {cluster}, {utc(record.began)}", page))
 

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from swarmbook.base.hints import with_file
 from swarmbook.base.markup import Markup, joined, tag
 from swarmbook.base.words import many, named
 from swarmbook.model import states
@@ -19,12 +20,12 @@ from swarmbook.record.page import code, folded, mark, muted, note, span, table, 
 __all__ = ["LATER", "approval", "checks", "difference", "evidence", "head", "parameters", "steps"]
 
 #: Said of the signature by a page that is itself among what is signed.
-LATER = "made after this page was written; to see whose it is: swarmbook audit FOLDER"
+LATER = "added after this report was written; to verify it, run: swarmbook audit FOLDER"
 _COMMANDS_LIMIT = 800_000  # characters; what is beyond stays in the ledger, and the report says so
 _CHECKS_LIMIT = 700_000
 _ROWS_LIMIT = 60  # of the difference to the last run
 _LONG = 4_000
-_PROOFS = {"verified": "as the earlier run left it", "drifted": "had drifted, and was fixed"}
+_PROOFS = {"verified": "unchanged since the earlier run", "drifted": "had drifted, and was fixed"}
 _SIGNS = {State.FIXED: "✔ ", State.BROKE: "✘ "}
 
 
@@ -45,7 +46,7 @@ def head(record: Record, signature: str) -> Markup:
     if record.note:
         parts.append(tag("p", tag("b", record.note)))
     parts.append(tag("p", _counted(record)))
-    parts += [tag("pre", failure.text()) for failure in record.failures]
+    parts += [tag("pre", with_file(failure.text())) for failure in record.failures]
     if record.broken:
         broken = tag("b", f"■ The ledger failed verification: {record.broken}.")
         parts.append(tag("p", broken, " The information below may have been modified."))
@@ -65,8 +66,8 @@ def _counted(record: Record) -> str:
 
 def _tiles(record: Record, signature: str) -> Markup:
     tiles = {
-        "began": utc(record.began),
-        "took": span(record.seconds),
+        "started": utc(record.began),
+        "duration": span(record.seconds),
         "exit code": "none" if record.exit_code is None else record.exit_code,
         "notebooks run": ", ".join(chapter.number for chapter in record.reached) or "none",
         "commands on hosts": f"{len(record.commands):,}",
@@ -105,12 +106,12 @@ def difference(record: Record, before: Record | None) -> Markup:
     name = before.folder.name
     link = tag("a", name, href=f"../{name}/report.html") if (before.folder / "report.html").exists() else name
     earlier = f" ({before.status}, {span(before.seconds)}, {many(before.changes, 'change')}): "
-    now = f"{span(record.seconds)} and {many(record.changes, 'change')} now."
+    now = f"this run took {span(record.seconds)} and made {many(record.changes, 'change')}."
     ran = ", ".join(sorted(both)) or "none"
     return joined((
-        tag("p", "Against ", link, earlier, now),
-        tag("p", f"Checks of the notebooks that both ran ({ran}): {found.counted('check')}."),
-        table(("parameter", "then", "now"), (("", (d.name, code(d.before), code(d.after))) for d in other))
+        tag("p", "Compared with ", link, earlier, now),
+        tag("p", f"Checks in the notebooks common to both runs ({ran}): {found.counted('check')}."),
+        table(("parameter", "before", "after"), (("", (d.name, code(d.before), code(d.after))) for d in other))
         if other
         else tag("p", "Parameters: no difference."),
         _changed(turned),
@@ -122,7 +123,7 @@ def _changed(found: Sequence[Difference]) -> Markup:
     """Return the checks that differ, up to a limit; what changed alike on several hosts is one row."""
     groups: dict[Difference, list[str]] = {}
     for difference in found:
-        groups.setdefault(replace(difference, host=""), []).append(difference.host)
+        groups.setdefault(replace(difference.displayed(), host=""), []).append(difference.host)
     rows = [
         (
             "bad" if d.state is State.BROKE else "",
@@ -138,7 +139,7 @@ def _changed(found: Sequence[Difference]) -> Markup:
         for d, hosts in list(groups.items())[:_ROWS_LIMIT]
     ]
     left = muted(f"{len(groups) - len(rows)} more rows are not shown.") if len(groups) > len(rows) else ""
-    return joined((table(("step", "hosts", "check", "then", "now", "what"), rows) if rows else "", left))
+    return joined((table(("step", "hosts", "check", "before", "after", "state"), rows) if rows else "", left))
 
 
 # -- plan and approval -------------------------------------------------------------------------------------------------
@@ -158,15 +159,15 @@ def approval(record: Record) -> Markup:
             ("", (a.time[:19], a.by, tag("span", a.word, class_="mark"), code(_how(a.how)), joined(a.what, tag("br"))))
             for a in record.approvals
         ]
-        parts += [tag("h3", "Approved"), table(("time", "who", "word", "how", "what"), rows)]
+        parts += [tag("h3", "Approved"), table(("time", "user", "confirmation", "method", "changes"), rows)]
     for step in record.steps:
         if step.planned:
             hosts: dict[str, list[str]] = {}
             for change in step.planned:
                 hosts.setdefault(change.sentence, []).append(change.host)
-            body = table(("hosts", "what"), (("", (named(where), what)) for what, where in hosts.items()))
+            body = table(("hosts", "change"), (("", (named(where), what)) for what, where in hosts.items()))
             count = tag("span", many(len(step.planned), "change"))
-            parts.append(folded(f"{step.number} {step.title}", count, body, printed=True))
+            parts.append(folded(f"{step.number} {step.heading}", count, body, printed=True))
     return joined(parts)
 
 
@@ -176,7 +177,7 @@ def _how(how: str) -> str:
 
 # -- checks ------------------------------------------------------------------------------------------------------------
 
-_CHECK = ("hosts", "check", "wanted", "seen", "result")
+_CHECK = ("hosts", "check", "expected", "actual", "result")
 
 
 def checks(record: Record) -> Markup:
@@ -185,7 +186,7 @@ def checks(record: Record) -> Markup:
     parts: list[object] = []
     if failed:
         rows = [
-            (kind, (f"{step.number} {step.title}", *cells))
+            (kind, (f"{step.number} {step.heading}", *cells))
             for step, own in _by_step(failed)
             for kind, cells in _check_rows(own)
         ]
@@ -199,7 +200,7 @@ def checks(record: Record) -> Markup:
             continue
         size += len(body)
         count = note(False, f"{bad} of {len(own)} failed") if bad else note(True, f"{len(own)} ok")
-        parts.append(folded(f"{step.number} {step.title}", count, body, opened=bool(bad), printed=True))
+        parts.append(folded(f"{step.number} {step.heading}", count, body, opened=bool(bad), printed=True))
     if left:
         parts.append(
             muted(f"{many(left, 'check')} not shown here. See the notebooks; the totals above include all checks.")
@@ -215,13 +216,12 @@ def _by_step(found: Iterable[tuple[StepRecord, Check]]) -> list[tuple[StepRecord
 
 
 def _check_rows(own: Iterable[Check]) -> list[tuple[str, tuple[object, ...]]]:
-    return [
-        (
-            "" if check.ok else "bad",
-            (hosts, check.name, code(check.wanted), code(check.seen), note(check.ok, "ok" if check.ok else "FAILED")),
-        )
-        for hosts, check in alike(own)
-    ]
+    rows: list[tuple[str, tuple[object, ...]]] = []
+    for hosts, check in alike(own):
+        title, expected, actual = check.displayed()
+        result = note(check.ok, "ok" if check.ok else "FAILED")
+        rows.append(("" if check.ok else "bad", (hosts, title, code(expected), code(actual), result)))
+    return rows
 
 
 # -- steps and commands ------------------------------------------------------------------------------------------------
@@ -262,7 +262,7 @@ def _step(step: StepRecord, budget: _Budget) -> Markup:
     tail = joined(tag("span", text) for text in counts if text)
     summary = tag("p", step.summary[:_LONG]) if step.summary else ""
     return folded(
-        joined((step.title, mark(step.status)), " "), tail, joined((summary, _commands(step.commands, budget))), printed=True
+        joined((step.heading, mark(step.status)), " "), tail, joined((summary, _commands(step.commands, budget))), printed=True
     )  # fmt: skip
 
 
@@ -285,7 +285,7 @@ def _commands(commands: Sequence[Command], budget: _Budget) -> Markup:
         )
         ended = "exit 0" if exit_code == 0 else f"EXIT {exit_code}"
         left_out = len(text) - _LONG
-        shown = text if left_out <= 0 else f"{text[:_LONG]}\n# ... {left_out:,} characters more in the ledger"
+        shown = text if left_out <= 0 else f"{text[:_LONG]}\n# ... {left_out:,} more characters in the ledger"
         block = f"# {where}: {ended}, {max(command.seconds for command in ran):.2f} s\n{shown}"
         block += f"\n{tail}" if tail else ""
         budget.left -= len(block)
@@ -321,7 +321,7 @@ def evidence(record: Record, signature: str) -> Markup:
         for found in record.materials:
             hosts.setdefault((found.name, found.version), []).append(found.host)
         deployed = [("", (named(where), name, code(version))) for (name, version), where in hosts.items()]
-        parts += [tag("h3", "What was deployed"), table(("hosts", "what", "version"), deployed)]
+        parts += [tag("h3", "Deployed software"), table(("hosts", "component", "version"), deployed)]
     for title, noun, values in (
         ("Python and package versions", "version", record.versions),
         ("Notebook source hashes", "notebook", record.notebooks),

@@ -145,7 +145,7 @@ class Signing:
                     next="create a key with ssh-keygen -t ed25519 -f KEY, or choose a different key with --signing-key KEY",
                 )
         elif literal := _KEY.match(from_git.removeprefix("key::")):
-            self._public, self.source = literal[0], "git's user.signingkey, by the agent"
+            self._public, self.source = literal[0], "git's user.signingkey, through the SSH agent"
         elif from_git:
             self._path, self.source = Path(from_git).expanduser().absolute(), f"git's user.signingkey {from_git}"
         else:

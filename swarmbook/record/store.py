@@ -73,7 +73,7 @@ def _copy(parent: Path, address: str) -> str:
         fs.put_file(str(files[-1]), targets[-1])
     if new:
         _write_index(fs, root, parent.name)
-    return f"{many(len(new), 'run')} copied, {many(len(there) + len(new), 'run')} there"
+    return f"{many(len(new), 'run')} copied, {many(len(there) + len(new), 'run')} in the store"
 
 
 def _goes_on(folder: Path) -> bool:
@@ -136,6 +136,6 @@ def _open(address: str) -> tuple[Any, str]:
         fs, root = url_to_fs(address)
     except ImportError as error:  # it names the package
         raise UsageError(
-            "a package for this kind of store is not installed", where=address, seen=str(error), next="pip install 'swarmbook[s3]' for S3, or the package that is named"
+            "a package for this kind of store is not installed", where=address, seen=str(error), next="pip install 'swarmbook[s3]' for S3, or install the package named above"
         ) from None  # fmt: skip
     return fs, str(root).rstrip("/")

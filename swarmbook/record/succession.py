@@ -93,7 +93,7 @@ def audit_all(folder: Path, root: Path, named: str | None = None, *, cluster: st
     for at, report in enumerate(reports):
         heirs = [r for r in reports[at + 1 :] if r.exit_code == 0 and _before(chains, r) == runs[at].name]
         if report.code == Code.RECORD_UNFINISHED and heirs and _grown(chains, runs[at].name, heirs[0]):
-            finding = f"{report.finding}; lines were added to it since {Path(heirs[0].folder).name} began"
+            finding = f"{report.finding}; lines were appended after {Path(heirs[0].folder).name} started"
             reports[at] = replace(report, finding=finding)
         elif report.code == Code.RECORD_UNFINISHED and heirs:
             note = f"it was killed, and {Path(heirs[0].folder).name}, which is trusted, recorded its last hash"

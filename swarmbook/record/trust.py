@@ -112,7 +112,7 @@ def require_believed_plan(file: Path, plan: Plan, root: Path, *, given: bool, di
     else:
         why = "unsigned"
     if not given or _takes_away(plan.notebooks):
-        next = f"read it (less {file}), then: swarmbook run --plan {file} --approve {plan.digest}"
+        next = f"review the plan (less {file}), then: swarmbook run --plan {file} --approve {plan.digest}"
         raise _refused("the plan", file, why, Code.RECORD_NOT_VOUCHED, next)
 
 

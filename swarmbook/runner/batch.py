@@ -88,7 +88,7 @@ def run_jobs(jobs: Sequence[Job], at_once: int, tell: Callable[[str], None]) -> 
         with guard:  # either it is among those that are interrupted, or it does not begin
             if stop.requested:
                 return Outcome(job.cluster, Interrupted.exit_code)
-            tell(f"{job.cluster}: begins")
+            tell(f"{job.cluster}: started")
             began = time.monotonic()
             process = subprocess.Popen(
                 [*_program(), *job.words],

@@ -17,6 +17,7 @@ from nbformat import v4
 from swarmbook.access.cluster import Cluster
 from swarmbook.base.border import border
 from swarmbook.base.errors import SwarmbookError, UsageError
+from swarmbook.base.titles import title_of
 from swarmbook.model import states
 from swarmbook.model.ledger import Ledger
 from swarmbook.model.results import Chapter, ChapterRecord, RunResult
@@ -32,7 +33,7 @@ from swarmbook.runner.run import finish, summarize
 
 __all__ = ["ByHand"]
 
-_NOTE = f"{BY_HAND}: a person ran these cells in a notebook, in this order"
+_NOTE = f"{BY_HAND}: these cells were run interactively in a notebook, in the order shown"
 #: The title of a cell that the book does not have.
 _OWN = "A cell of one's own"
 
@@ -116,7 +117,7 @@ class ByHand:
             assert self._evidence is not None
             self._evidence.step_began(self._chapter, self._title)
         self._cell = v4.new_code_cell(source, metadata={"papermill": {"start_time": _now(), "status": states.RUNNING}})
-        self._nb.cells += [v4.new_markdown_cell(f"## {self._title}"), self._cell]
+        self._nb.cells += [v4.new_markdown_cell(f"## {title_of('step', self._title)}"), self._cell]
         sys.stdout, sys.stderr = _Printed(sys.stdout, self._cell), _Printed(sys.stderr, self._cell)
 
     def _shows(self, message: Any) -> Any:

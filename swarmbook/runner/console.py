@@ -12,8 +12,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
+from swarmbook.base.hints import with_file
 from swarmbook.base.plain import plain
 from swarmbook.base.secrets import mask
+from swarmbook.base.titles import title_of
 from swarmbook.base.words import cut, many
 from swarmbook.model import states
 
@@ -24,7 +26,7 @@ __all__ = ["Console"]
 
 _TITLE = 38
 #: Characters of what a step is at.
-_AT = 100
+_AT = 110
 SIGN_OF_LIFE_S = 15.0
 
 
@@ -68,7 +70,7 @@ class Console:
     def step_started(self, number: str, name: str, title: str) -> None:
         self._said = time.monotonic()
         if self._bar is not None:
-            self._bar.set_description_str(f"{number} {cut(title or name, 30, self.dots)} ")
+            self._bar.set_description_str(f"{number} {cut(title_of('step', title) or name, 30, self.dots)} ")
 
     def waiting(self, title: str, seconds: float, at: Callable[[], str] = str) -> None:
         """Show a sign of life, and what is being done: at the bar on a terminal, now and then in a line elsewhere.
@@ -83,13 +85,13 @@ class Console:
         elif not self.tty and time.monotonic() - self._said >= SIGN_OF_LIFE_S:
             doing = plain(at())
             self.line(
-                f"{self.dots} still at: {title} ({seconds:.0f} s)"
+                f"{self.dots} still running: {title_of('step', title)} ({seconds:.0f} s)"
                 + (f": {cut(doing, _AT, self.dots)}" if doing else "")
             )
 
     def step_finished(self, step: StepRecord) -> None:
         seconds, mark = f"{step.seconds:.1f} s".rjust(8), self._mark(step.status)
-        title = cut(step.title, _TITLE, self.dots)
+        title = cut(step.heading, _TITLE, self.dots)
         acted = step.hosts or step.changes or step.checks
         columns = [
             f"{step.number} {step.chapter}".ljust(self._label),
@@ -153,7 +155,7 @@ class Console:
             return
         self._said = time.monotonic()
         encoding = getattr(self.stream, "encoding", None) or "utf-8"
-        text = mask(plain(text)).encode(encoding, "replace").decode(encoding)
+        text = mask(plain(with_file(text))).encode(encoding, "replace").decode(encoding)
         try:
             if self._bar is not None:
                 self._bar.write(text, file=self.stream)

@@ -16,6 +16,7 @@ from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernel
 
 from swarmbook.base.errors import Interrupted, WorldError
 from swarmbook.base.files import write_atomic
+from swarmbook.base.hints import with_file
 from swarmbook.base.secrets import StreamMask, mask, mask_data
 from swarmbook.base.words import typed
 from swarmbook.model.states import COMPLETED, FAILED, INTERRUPTED, KERNEL_DIED, NOT_RUN, PENDING, RUNNING, TIMEOUT
@@ -120,7 +121,7 @@ class _Client(NotebookClient):
 
 def _masked_lines(lines: Any) -> Any:
     """Mask a traceback as one text: what IPython breaks into lines may begin in one and end in another."""
-    whole = "\n".join(map(str, lines))
+    whole = with_file("\n".join(map(str, lines)))
     return mask(whole).split("\n") if "\n" in whole else mask_data(lines)
 
 

@@ -82,7 +82,7 @@ def _hook(name: str, value: str, home: Path) -> Hook:
             f"{name} cannot be started",
             where=str(program),
             wanted="a program",
-            seen="not executable" if program.is_file() else "not there",
+            seen="not executable" if program.is_file() else "not found",
             next=f"chmod +x '{program}'" if program.is_file() else f"correct {name}",
             code=Code.PARAMETERS_WRONG,
         )

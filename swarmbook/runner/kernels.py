@@ -282,7 +282,7 @@ class KernelPool:
                     return kernel
                 await self.release(kernel, now=True)
             except WorldError as error:
-                log.warning("a warm kernel did not come up: %s", error)
+                log.warning("a pre-started kernel failed to start: %s", error)
         return await self._boot(kernel_name, start_timeout, None)
 
     async def release(self, kernel: Kernel, *, now: bool = False, group: bool = False) -> None:

@@ -6,6 +6,7 @@ import posixpath
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from swarmbook.base.errors import PlanMismatch
+from swarmbook.base.titles import title_of
 from swarmbook.base.words import many
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Table
@@ -39,22 +40,24 @@ def layers_in_words(layers: Iterable[str], unfinished: bool = False) -> str:
 def _laid_out(change: Change) -> str:
     device, *rest = change.things
     if not rest:
-        return f"{device} laid out as its kernel allows: lvm-btrfs, lvm-xfs or btrfs"
+        return f"{device} formatted as lvm-btrfs, lvm-xfs or btrfs, depending on kernel support"
     layout, *layers = rest
     finished = change.because == "finished"
     several = f": {layers_in_words(layers)}" if finished or len(layers) > 1 else ""
-    return f"{layout} {'finished' if finished else 'made'} on {device}{several}"
+    return f"{layout} {'completed' if finished else 'created'} on {device}{several}"
 
 
 def _files(change: Change) -> str:
     names = " ".join(posixpath.basename(path) for path in change.things)
-    return f"{names} put in {posixpath.dirname(change.things[0])}"
+    return f"{names} written to {posixpath.dirname(change.things[0])}"
 
 
 def _set_back(change: Change) -> str:
     before, *emptied = change.things
-    state = "stopped, with what it held" if before == EngineBefore.HELD else before
-    return f"the engine set back to {state}" + (f"; {', '.join(emptied)} emptied" if emptied else "")
+    state = "stopped, data kept" if before == EngineBefore.HELD else before
+    return f"Docker Engine setup reverted (state afterwards: {state})" + (
+        f"; {', '.join(emptied)} emptied" if emptied else ""
+    )
 
 
 def _with(words: str) -> Callable[[Change], str]:
@@ -72,7 +75,7 @@ def _why(words: str) -> Callable[[Change], str]:
 
 def _listens(change: Change) -> str:
     *where, port = change.things  # the port alone in records of earlier versions
-    return f"API on its {where[0]}, port {port}" if where else f"API on port {port}"
+    return f"API on the node's {where[0]}, port {port}" if where else f"API on port {port}"
 
 
 def _walled(change: Change) -> str:
@@ -80,8 +83,8 @@ def _walled(change: Change) -> str:
     for thing in change.things:
         port, _, whom = thing.partition(" for ")
         ports.setdefault(whom, []).append(port)
-    words = "; ".join(f"{' '.join(found)} for {whom} alone" for whom, found in ports.items())
-    return f"wall: {words}" + (f" ({change.because})" if change.because else "")
+    words = "; ".join(f"{' '.join(found)} restricted to {whom}" for whom, found in ports.items())
+    return f"firewall: {words}" + (f" ({change.because})" if change.because else "")
 
 
 def _priced(words: str) -> Callable[[Change], str]:
@@ -90,10 +93,14 @@ def _priced(words: str) -> Callable[[Change], str]:
 
 def _recovered(change: Change) -> str:
     position, how, *lost = change.things
-    goes_on = "its server is made the primary component" if how == "living" else "goes on"
-    which = "what others have beyond it" if not lost or lost == ["UNKNOWN"] else many(int(lost[0]), "transaction")
+    goes_on = "running member made the primary component" if how == "living" else "cluster bootstrapped"
+    which = (
+        "any later transactions on other members"
+        if not lost or lost == ["UNKNOWN"]
+        else many(int(lost[0]), "transaction")
+    )
     return (
-        f"{goes_on} with {position}"
+        f"{goes_on} at {position}"
         + (f"; lost: {which}" if lost else "")
         + (f" ({change.because})" if change.because else "")
     )
@@ -101,55 +108,55 @@ def _recovered(change: Change) -> str:
 
 def _rejoined(change: Change) -> str:
     if change.things[0] == "all":
-        return "joins with a whole copy (SST)"
+        return "rejoins with a full state transfer (SST)"
     if change.things[0] == "0":
-        return "joins; it lacks nothing"
-    return (
-        f"joins; it lacks {many(int(change.things[0]), 'transaction')} (IST while the donor's cache has them, else SST)"
-    )
+        return "rejoins; already up to date"
+    return f"rejoins; {many(int(change.things[0]), 'transaction')} behind (IST if still in the donor's cache, otherwise SST)"
 
 
 def _replaced(change: Change) -> str:
     folder, aside, *databases = change.things
-    held = f", with the databases {', '.join(databases)}," if databases else ""
-    return f"its member stopped, and what is in {folder}/data{held} replaced; it stays as {folder}/{aside}"
+    held = f" (databases: {', '.join(databases)})" if databases else ""
+    return f"member stopped and {folder}/data replaced{held}; the old data is kept in {folder}/{aside}"
 
 
 def _taken_over(change: Change) -> str:
     source, how = change.things
-    first = "behind all that was committed there" if how == "switch" else "without what has not arrived"
-    return f"takes the writes in the place of {source}, {first}"
+    first = "after applying all of its commits" if how == "switch" else "losing any commits that were not replicated"
+    return f"promoted to replace {source}, {first}"
 
 
 _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
-    Action.TAKE_KEY: _with("SSH key taken from {}"),
+    Action.TAKE_KEY: _with("SSH key read from {}"),
     Action.GENERATE_KEY: _with("SSH key generated"),
     Action.START_ENGINE_HERE: _with("Docker Engine started"),
     Action.CREATE: _priced("machine created"),
-    Action.ADOPT: _why("your host taken in; its host key pinned at first contact"),
+    Action.ADOPT: _why("existing host added; host key pinned on first connection"),
     Action.ORDER: lambda change: ", ".join([f"{change.things[0]} ordered", *change.things[1:]]),
-    Action.AWAIT_MACHINE: _why("machine waited for"),
+    Action.AWAIT_MACHINE: _why("wait for the machine"),
     Action.START_MACHINE: _why("machine started"),
-    Action.PUT_KEY: _with("the cluster's SSH key put in"),
+    Action.PUT_KEY: _with("cluster SSH key installed"),
     Action.TAG: lambda change: f"tagged {', '.join(change.things)}",
     Action.INVENTORY: _with("written to the inventory"),
     Action.PIN: _with("host key pinned"),
     Action.REMOVE: _with("{} removed"),
-    Action.UPDATE: _why("packages brought up to date"),
+    Action.UPDATE: _why("packages upgraded"),
     Action.INSTALL: _with("installed {}"),
     Action.WIPE_DISK: lambda change: f"{change.things[0]} wiped ({layers_in_words(change.things[1:])})",
     Action.LAY_OUT: _laid_out,
     Action.MOUNT: lambda change: f"mounted at {change.things[1]}",
     Action.REMOUNT: lambda change: f"mounted with {change.things[1]}",
-    Action.FSTAB: lambda change: f"entered in fstab with {change.things[1]}",
-    Action.GUARD: _with("engine held back until the disk is mounted"),
+    Action.FSTAB: lambda change: f"added to fstab with {change.things[1]}",
+    Action.GUARD: _with("Docker Engine configured to require the mount"),
     Action.REMOVE_PACKAGES: lambda change: _why(
         f"{'package' if len(change.things) == 1 else 'packages'} {{}}"
         if change.things
-        else "no package, and the note of what was installed"
+        else "the record of installed packages (no packages are removed)"
     )(change),
     Action.WALL: _walled,
-    Action.REMOVE_WALL: lambda change: f"the wall: table {change.things[0]} of nftables, {' '.join(change.things[1:])}",
+    Action.REMOVE_WALL: lambda change: (
+        f"the firewall: nftables table {change.things[0]}, {' '.join(change.things[1:])}"
+    ),
     Action.OPEN_PORTS: lambda change: f"{many(len(change.things), 'rule')} added to the host's firewall",
     Action.CLOSE_PORTS: lambda change: f"swarmbook's rules in the host's firewall: {'; '.join(change.things)}",
     Action.ISSUE: _why("certificate {} issued"),
@@ -157,94 +164,96 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
         "engine installed" + (" from Docker's repository" if change.things == ("docker",) else "")
     ),
     Action.REPLACE_AUTHORITY: _with("{} CA replaced, with an overlap"),
-    Action.CERTIFICATE: _why("certificate put in place"),
-    Action.RENEW_IN_PLACE: _why("certificate of {} renewed while it goes on"),
+    Action.CERTIFICATE: _why("certificate installed"),
+    Action.RENEW_IN_PLACE: _why("certificate of {} renewed without a restart"),
     Action.SETTINGS: _with("daemon.json merged"),
     Action.LISTEN: _listens,
-    Action.ENABLE: _with("starts at boot"),
+    Action.ENABLE: _with("engine enabled at boot"),
     Action.START: _with("engine started"),
     Action.RESTART: _why("engine restarted"),
     Action.INIT_SWARM: _with("swarm initialised"),
     Action.JOIN_SWARM: _with("joined as {}"),
     Action.AUTOLOCK: lambda change: (
-        "autolock on, and its key kept" if change.things == ("on",) else "autolock switched off"
+        "autolock enabled and unlock key saved" if change.things == ("on",) else "autolock disabled"
     ),
-    Action.HEARTBEAT: _with("every node reports each {} s, and counts as down after three times that"),
+    Action.HEARTBEAT: _with("heartbeat set to {} s; a node is marked down after three missed heartbeats"),
     Action.UNLOCK: _with("manager unlocked"),
     Action.PROMOTE: _with("promoted to manager"),
     Action.RECORD_SWARM: lambda change: "swarm recorded as this cluster's, so that destroy removes it",
     Action.LABEL: _with("node label {}"),
-    Action.AWAIT_NODE: _why("waited for until the swarm finds it ready"),
-    Action.LEAVE_OUT: _with("given no more tasks by the swarm until a run takes it back"),
-    Action.TAKE_BACK: _with("given tasks by the swarm again"),
-    Action.FORGET: _with("entry of its earlier machine removed"),
+    Action.AWAIT_NODE: _why("wait until the node is ready"),
+    Action.LEAVE_OUT: _with("excluded from swarm scheduling until a run includes the node again"),
+    Action.TAKE_BACK: _with("included in swarm scheduling again"),
+    Action.FORGET: _with("swarm entry of the previous machine removed"),
     Action.IMAGES: _with("{} sent"),
     Action.SECRET: _with("swarm secret {}"),
-    Action.REMOVE_SECRETS: lambda change: f"swarm secrets that were replaced removed: {', '.join(change.things)}",
+    Action.REMOVE_SECRETS: lambda change: f"obsolete swarm secrets removed: {', '.join(change.things)}",
     Action.PUT_FILES: _files,
     Action.RESTART_AGENT: _with("agent restarted"),
-    Action.AWAIT_AGENT: _with("agent waited for until it runs"),
+    Action.AWAIT_AGENT: _with("wait until the agent is running"),
     Action.DEPLOY: _why("service {} deployed"),
     Action.TOKEN: _with("token and policy {}"),
-    Action.REMOVE_TOKEN: _with("token {} of before removed"),
-    Action.GOSSIP_KEY: _with("gossip key replaced on the living ring"),
-    Action.ELECT: _with("election among the members, the first writer {}; the others fenced"),
-    Action.AWAIT_ENDPOINT: _with("service {} waited for until it is healthy"),
-    Action.AWAIT_WATCH: _with("Prometheus and the exporters waited for"),
+    Action.REMOVE_TOKEN: _with("old token {} removed"),
+    Action.GOSSIP_KEY: _with("gossip key replaced in the live keyring"),
+    Action.ELECT: _with("writer election enabled with {} as the first writer; other members set to read-only"),
+    Action.AWAIT_ENDPOINT: _with("wait until service {} is healthy"),
+    Action.AWAIT_WATCH: _with("wait for Prometheus and the exporters"),
     Action.ROTATE: _with("{} replaced"),
-    Action.END_OVERLAP: _with("{} of before lets no one in any more"),
+    Action.END_OVERLAP: _with("old {} revoked"),
     Action.CREATE_NETWORK: lambda change: (
         "overlay {}, {}, MTU {}".format(*change.things) + ", encrypted" * (len(change.things) > 3)
     ),
     Action.CONFIG: _with("swarm config {}"),
-    Action.MAKE_FOLDER: _with("data folder made"),
-    Action.WITHDRAW_MARK: _with("left-over bootstrap mark withdrawn"),
-    Action.SET_ASIDE: _with("half-made bootstrap set aside"),
+    Action.MAKE_FOLDER: _with("data directory created"),
+    Action.WITHDRAW_MARK: _with("stale bootstrap marker removed"),
+    Action.SET_ASIDE: _with("data of an incomplete bootstrap moved aside"),
     Action.BOOTSTRAP: _with("cluster bootstrapped"),
-    Action.AWAIT_FIRST: _why("first member waited for"),
-    Action.ALONE: lambda change: "may go on by itself" if change.things[-1] == "yes" else "no longer goes on by itself",
+    Action.AWAIT_FIRST: _why("wait for the first member"),
+    Action.ALONE: lambda change: (
+        f"restart without the other members {'enabled' if change.things[-1] == 'yes' else 'disabled'}"
+    ),
     Action.LIST_MEMBERS: lambda change: f"member list set to {', '.join(change.things[1:])}",
-    Action.REUNITE: _with("members that hold data given {} s to find each other"),
+    Action.REUNITE: _with("wait up to {} s for the members with data to reconnect"),
     Action.JOIN_CLUSTER: _with("joined by state transfer"),
-    Action.AWAIT_MEMBER: _with("waited for until Synced"),
+    Action.AWAIT_MEMBER: _with("wait until the member is Synced"),
     Action.UPDATE_MEMBER: _with("member restarted with its new settings"),
-    Action.LOGIN: lambda change: "login {}, let in by {}".format(*change.things),
-    Action.REMOVE_LOGIN: _with("login {}, over the network, removed"),
+    Action.LOGIN: lambda change: "account {}, authenticated by {}".format(*change.things),
+    Action.REMOVE_LOGIN: _with("remote account {} removed"),
     Action.DEMOTE: _with("demoted to worker"),
-    Action.REMOVE_MEMBER: _with("member leaves: service {} removed"),
-    Action.LEAVE_CONSUL: _with("Consul's {} leaves"),
+    Action.REMOVE_MEMBER: _with("member removed (service {})"),
+    Action.LEAVE_CONSUL: _with("Consul {} removed"),
     Action.RECOVER: _recovered,
     Action.REJOIN: _rejoined,
-    Action.MAKE_REPOSITORY: _with("repository made: {}"),
-    Action.BACKUP: _with("backup of its member into {}"),
+    Action.MAKE_REPOSITORY: _with("repository created: {}"),
+    Action.BACKUP: _with("member backed up to {}"),
     Action.FORGET_BACKUPS: _with("backups removed, except {0} and those that the archive needs"),
-    Action.REMOVE_MERGED: _with("archive segments removed that a merged segment repeats: {}"),
-    Action.REMOVE_BROKEN: _with("snapshots that are not complete removed: {}"),
+    Action.REMOVE_MERGED: _with("redundant archive segments removed: {}"),
+    Action.REMOVE_BROKEN: _with("incomplete snapshots removed: {}"),
     Action.FETCH: lambda change: "snapshot {} of {}, at {}, fetched and prepared".format(*change.things),
-    Action.REPLAY: lambda change: "; ".join(
-        [f"binary logs replayed on it up to {change.things[0]}", *change.things[2:]]
-    ),
+    Action.REPLAY: lambda change: "; ".join([f"binary logs replayed up to {change.things[0]}", *change.things[2:]]),
     Action.REPLACE_DATA: _replaced,
-    Action.PUT_IN_PLACE: _with("the data of snapshot {} put in place"),
-    Action.FOUND_RESTORED: _with("cluster founded from the data of snapshot {}"),
-    Action.SOURCE_LOGIN: lambda change: "login {1} on {0}, let in by {2}".format(*change.things),
-    Action.FOLLOW: lambda change: "all members fenced, and {} followed at {}".format(*change.things),
-    Action.FENCE_SOURCE: _with("{} fenced: it takes no more writes"),
+    Action.PUT_IN_PLACE: _with("data restored from snapshot {}"),
+    Action.FOUND_RESTORED: _with("cluster bootstrapped from snapshot {}"),
+    Action.SOURCE_LOGIN: lambda change: "account {1} on {0}, authenticated by {2}".format(*change.things),
+    Action.FOLLOW: lambda change: "all members set to read-only; replication started from {} at {}".format(
+        *change.things
+    ),
+    Action.FENCE_SOURCE: _with("{} set to read-only"),
     Action.TAKE_OVER: _taken_over,
     Action.RESTART_MEMBER: _with("member restarted"),
-    Action.RENEW_SYSTEM: _with("drained, its packages brought up to date, rebooted, and taken back"),
-    Action.UNLIST: _with("struck off the inventory"),
+    Action.RENEW_SYSTEM: _with("node drained, upgraded, rebooted and returned to service"),
+    Action.UNLIST: _with("removed from the inventory"),
     Action.REMOVE_SERVICES: _with("services {}"),
-    Action.LEAVE_SWARM: _with("its place in the swarm"),
+    Action.LEAVE_SWARM: _with("swarm membership"),
     Action.REMOVE_CONTAINERS: _with("containers of {}"),
     Action.REMOVE_VOLUMES: _with("volumes with their data: {}"),
-    Action.REMOVE_DATA: _with("database folder {}"),
+    Action.REMOVE_DATA: _with("database directory {}"),
     Action.REMOVE_IMAGES: _with("images {}"),
     Action.SET_BACK_ENGINE: _set_back,
     Action.REMOVE_FILES: _with("files {}"),
     Action.UNDO_LAYOUT: lambda change: (
-        f"the layout of {change.things[0]} with all that is on it: {layers_in_words(change.things[1:])}, "
-        "its mount and its line in fstab"
+        f"the disk layout and all data on {change.things[0]}: {layers_in_words(change.things[1:])}, "
+        "its mount and its fstab entry"
     ),
 }
 
@@ -266,18 +275,19 @@ def plan_table(plan: Plan) -> Table:
     """Render a plan as a table, a row for each change; the same change on several hosts is one row."""
     rows: list[list[str]] = []
     for step in plan.steps:
+        title = title_of("plan", step.step)
         if step.unknown:
-            rows.append([step.phase, step.step, "", f"not known yet: {step.unknown}", ""])
+            rows.append([step.phase, title, "", f"not known yet: {step.unknown}", ""])
         groups: dict[tuple[str, str, str], list[str]] = {}
         for change in step.changes:
-            word = f"asks for {change.word.value}" if change.word else ""
+            word = f"requires {change.word.value}" if change.word else ""
             basis = "assumed" if change.host in step.loose else ""
             groups.setdefault((sentence(change), basis, word), []).append(change.host)
         for (what, *notes), hosts in groups.items():
-            rows.append([step.phase, step.step, ", ".join(hosts), what, ", ".join(filter(None, notes))])
+            rows.append([step.phase, title, ", ".join(hosts), what, ", ".join(filter(None, notes))])
         if not step.changes and not step.unknown:
-            rows.append([step.phase, step.step, "", "nothing to change", ""])
-    return Table(["phase", "step", "host", "what", "note"], rows)
+            rows.append([step.phase, title, "", "nothing to change", ""])
+    return Table(["phase", "step", "host", "change", "note"], rows)
 
 
 def cost_table(plan: Plan) -> Table:
@@ -289,13 +299,13 @@ def cost_table(plan: Plan) -> Table:
     def sum_of(some: Sequence[tuple[Cost, float]]) -> str:
         return f"{sum(cost for _, cost in some):.{digits}f}" if all(c.priced for c, _ in some) else "not known"
 
-    rows = [[c.name, c.what, "new" if c.new else "there", sum_of([(c, cost)])] for c, cost in paid]
+    rows = [[c.name, c.what, "new" if c.new else "existing", sum_of([(c, cost)])] for c, cost in paid]
     fresh = [(c, cost) for c, cost in paid if c.new]
     totals = [
         ["new", many(len(fresh), "machine"), "", sum_of(fresh)],
-        ["all", many(len(paid), "machine"), "", sum_of(paid)],
+        ["total", many(len(paid), "machine"), "", sum_of(paid)],
     ]
-    return Table(["node", "machine", "is", "per month" if monthly else "per hour"], [*rows, *totals])
+    return Table(["node", "machine", "status", "per month" if monthly else "per hour"], [*rows, *totals])
 
 
 def summary(plan: Plan) -> str:
@@ -318,8 +328,8 @@ def plan_text(plan: Plan, width: int = 0) -> str:
     parts = [plan_table(plan).to_text(width)]
     if any(step.assumed for step in plan.steps):
         parts.append(
-            "assumed: an earlier step makes these nodes, or makes them ready, and they are taken to come up empty; "
-            "a run of this plan does no more than this on them"
+            "assumed: an earlier step creates or prepares these nodes, so the plan assumes that they are empty. "
+            "Applying the plan makes at most the listed changes on them."
         )
     if plan.costs:
         parts.append(cost_table(plan).to_text(width))
@@ -342,9 +352,10 @@ def refuse(plan: Plan, phase: str, step: str, mismatch: Mismatch) -> None:
     ]
     unknown = planned.unknown if planned else ""
     raise PlanMismatch(
-        "the world is not as it was when the plan was made; this step was not begun",
-        where=f"{phase}, {step}",
-        wanted=f"just what the plan {plan.digest[:23]} says" + (f" (nothing: {unknown})" if unknown else ""),
+        "the cluster has changed since the plan was made; this step was not started",
+        where=f"{phase}, {title_of('plan', step)}",
+        wanted=f"only the changes in plan {plan.digest[:23]}"
+        + (f" (none for this step: {unknown})" if unknown else ""),
         seen="\n".join(lines[:20]),
-        next="swarmbook plan PARAMS --out FILE; read it, then: swarmbook run --plan FILE",
+        next="swarmbook plan PARAMS --out FILE; review the new plan, then: swarmbook run --plan FILE",
     )

@@ -40,5 +40,5 @@ def as_html(commands: Iterable[Command], picture: str = "") -> Markup:
     if not ran:
         return Markup()
     hosts = _by_host(ran)
-    head = f"{many(len(ran), 'command')} on {many(len(hosts), 'host')}, {sum(c.seconds for c in ran):.1f} s of work"
+    head = f"{many(len(ran), 'command')} on {many(len(hosts), 'host')}, {sum(c.seconds for c in ran):.1f} s in total"
     return tag("details", tag("summary", head), Markup(picture), tag("pre", as_script(ran)))

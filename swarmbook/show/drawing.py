@@ -135,7 +135,7 @@ class Card:
 _CARD, _GAP, _ACROSS = 204, 16, 4
 
 
-def topology(cards: Sequence[Card], title: str = "What stands on which node") -> str:
+def topology(cards: Sequence[Card], title: str = "Components by node") -> str:
     """Draw a card for each node, with a line for each part of it.
 
     Args:
@@ -175,7 +175,7 @@ def _axis(seconds: float, high: int) -> list[Markup]:
 #: What a member's state says of it: well, working at a transfer, not there. Any other word is one that is waited for.
 _STATES = {"Synced": "ok", "Joiner": "work", "Donor": "work", "Joined": "work", "not running": "none"}
 #: What the colours mean, for pieces too narrow for a word.
-_LEGEND = {"ok": "Synced", "work": "state transfer", "wait": "starting, or on its way", "none": "not running"}
+_LEGEND = {"ok": "Synced", "work": "state transfer", "wait": "starting or waiting", "none": "not running"}
 
 
 def states(samples: Sequence[tuple[float, str, str]], title: str = "Members' states") -> str:
@@ -283,7 +283,7 @@ def with_here(
     return [*((HERE, *span) for span in without(steps, [(begin, end) for _, begin, end in work])), *work]
 
 
-def timeline(work: Sequence[tuple[str, float, float]], title: str = "Who worked when") -> str:
+def timeline(work: Sequence[tuple[str, float, float]], title: str = "Timeline") -> str:
     """Draw a lane for each host, with a bar for each stretch of work.
 
     Args:

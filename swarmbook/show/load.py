@@ -91,7 +91,7 @@ def load(
 def _axes(begin: float, end: float, most: float) -> list[Markup]:
     drawn = [
         words_at("faint key", _LEFT, 212, "latency"),
-        words_at("faint aside", _LEFT + 52, 212, "dot: half of the commits took no longer; stroke: up to the slowest"),
+        words_at("faint aside", _LEFT + 52, 212, "dot: median; line: up to the maximum"),
         words_at("faint key", 8, 48, "commits/s"),
     ]
     for part in (0.0, 0.5, 1.0):
@@ -170,6 +170,6 @@ def _summary(
 ) -> str:
     rates = [per_second for _, per_second, _, _ in columns]
     words = [f"up to {max(rates, default=0):.0f} commits per second"]
-    words += [f"{other - one:.1f} s without a commit from {one:.1f} s on" for one, other in gaps]
-    words += [f"{name} is the writer from {moment:.1f} s on" for moment, name in writers]
+    words += [f"{other - one:.1f} s without a commit, starting at {one:.1f} s" for one, other in gaps]
+    words += [f"{name} becomes the writer at {moment:.1f} s" for moment, name in writers]
     return "; ".join(words)

@@ -117,6 +117,6 @@ def line(seconds: float) -> str:
 def work() -> str:
     """Say in one line what is being done now."""
     at_work = [mask(f"{where}: {what}" if where else what) for where, what in activity.now()]
-    text = "; ".join(" ".join(words.split()) for words in at_work) or "at work"
+    text = "; ".join(" ".join(words.split()) for words in at_work) or "working"
     # Masked first, cut then: half a secret would not be known as one.
     return cut(text, _LONGEST)

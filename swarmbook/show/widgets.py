@@ -37,14 +37,14 @@ def confirm_box(word: str, things: Sequence[str], say: Callable[[], None]) -> An
     """
     import ipywidgets as w
 
-    does = "will be ordered" if word == "ORDER" else "will be removed, for good"
+    heading = "Confirm this order" if word == "ORDER" else "Confirm these permanent changes"
     rows = joined(tag("li", mask(thing)) for thing in things)
-    field = w.Text(placeholder=f"type {word}", description="Word:", continuous_update=True)
+    field = w.Text(placeholder=f"type {word}", description="Confirm:", continuous_update=True)
     button = w.Button(
         description=word.capitalize(),
         disabled=True,
         button_style="" if word == "ORDER" else "danger",
-        tooltip=f"{many(len(things), 'thing')} {does}",
+        tooltip=f"Confirm {many(len(things), 'change')}",
     )
     status = w.HTML(f"Type {word} and press the button; then run the cell again.")
 
@@ -54,11 +54,11 @@ def confirm_box(word: str, things: Sequence[str], say: Callable[[], None]) -> An
     def pressed(_: Any) -> None:
         if field.value == word and not field.disabled:
             field.disabled = button.disabled = True
-            status.value = f"✔ {word}: run the cell again. It does what stands here, once, and nothing else."
+            status.value = f"✔ {word} confirmed. Run the cell again. The confirmation is valid once, and only for the changes listed here."
             say()
 
     field.observe(typed, "value")
     button.on_click(pressed)
-    box = w.VBox([w.HTML(tag("b", f"This {does}:") + tag("ul", rows)), w.HBox([field, button]), status])
+    box = w.VBox([w.HTML(tag("b", f"{heading}:") + tag("ul", rows)), w.HBox([field, button]), status])
     box.word, box.button, box.status = field, button, status
     return box

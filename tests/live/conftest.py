@@ -31,6 +31,7 @@ import contextlib
 import fcntl
 import json
 import os
+import re
 import secrets
 import shutil
 import signal
@@ -101,8 +102,10 @@ class Done:
     def expect(self, code: int, *parts: str) -> Done:
         """Ended with this code, said all of these, and no traceback."""
         assert self.code == code, f"exit {self.code}, wanted {code}:{self}"
+        # Hints name the real parameter file. A part may write PARAMS in its place.
+        generic = re.sub(r"(swarmbook [a-z-]+) \S+\.yaml", r"\1 PARAMS", self.said)
         for part in parts:
-            assert part in self.said, f"did not say {part!r}:{self}"
+            assert part in self.said or part in generic, f"did not say {part!r}:{self}"
         assert "Traceback" not in self.said, f"a traceback:{self}"
         return self
 

@@ -476,7 +476,7 @@ def test_what_is_replaced_opens_nothing_and_meanwhile_no_one_is_turned_away(
         over.set()
         watcher.join()
         intruder.join()
-    turned_away[0].expect(3, "is being worked on from another computer", "04: Consul, since 20")
+    turned_away[0].expect(3, "is locked by a run from another computer", "04: Consul, since 20")
     assert len(seen) > 20
     without = [at for at, found in enumerate(seen) if not found]
     assert not without, f"no member let anyone in, at rounds {without} of {len(seen)}"
@@ -560,7 +560,7 @@ def test_who_is_no_node_gets_in_nowhere(lab: Lab) -> None:
     assert smuggled(lab, *target) > 0
     assert is_answered(lab, addresses["a2"])
 
-    lab.book("run", "--only", "03", **WALLED).expect(0, "Put up the walls", "3 changes")
+    lab.book("run", "--only", "03", **WALLED).expect(0, "Configure the firewall", "3 changes")
     assert gets_into(lab, addresses.values(), TCP) == []
     assert smuggled(lab, *target) == 0
     assert not is_answered(lab, addresses["a2"]), "an open resolver"
@@ -570,7 +570,7 @@ def test_who_is_no_node_gets_in_nowhere(lab: Lab) -> None:
 
 def test_a_wall_that_was_torn_down_is_put_back(lab: Lab) -> None:
     lab.machine("a3").sh("nft flush chain inet swarmbook entrance")
-    lab.book("verify", **WALLED).refused(1, "CheckFailed", "a3: wall", "changed by hand")
+    lab.book("verify", **WALLED).refused(1, "CheckFailed", "a3: firewall", "changed by hand")
     assert gets_into(lab, [address_of(lab, "a3")], [2377])
     lab.book("run", "--only", "03", **WALLED).expect(0)
     assert not gets_into(lab, [address_of(lab, "a3")], [2377])
@@ -682,7 +682,7 @@ def test_destroy_takes_what_carries_our_mark_and_nothing_beside_it(alone: Lab) -
     assert "docker swarm unlock" in machine.try_sh("docker secret ls")[1]
     assert "BEGIN ENCRYPTED PRIVATE KEY" in machine.sh("cat /var/lib/docker/swarm/certificates/swarm-node.key")
     locked = alone.book("verify")
-    assert locked.code != 0 and "swarmbook run PARAMS --from 03" in locked.said, locked
+    assert locked.code != 0 and ".yaml --from 03" in locked.said, locked
     alone.book("plan", "--only", "03").expect(0, "manager unlocked")
     kept = alone.home / "clusters" / alone.name / "secrets" / "swarm-unlock-key"
     away = kept.rename(alone.home / "away")

@@ -97,7 +97,7 @@ def test_a_dropped_table_comes_back(lab: Lab) -> None:
     ask(lab, NODES[1], "DROP TABLE app.kept")
     lab.book("restore").refused(2, "RESTORE typed on a terminal", "--yes")
     assert len(ask(lab, NODES[0], "SHOW DATABASES")) > 1, "it was not touched"
-    lab.book("restore", "--yes").expect(0, f"{DATA}/replaced-1", "the databases app", "27 restore", "08 verify_galera")
+    lab.book("restore", "--yes").expect(0, f"{DATA}/replaced-1", "databases: app", "27 restore", "08 verify_galera")
     assert checksums(lab) == before
     assert ask(lab, NODES[0], "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")[0][1] != uuid, "a history of its own"
     lab.machine("b1").sh(f"test -d {DATA}/replaced-1/app && test ! -e {DATA}/restore.new && test ! -e {DATA}/restored")
@@ -144,7 +144,7 @@ def test_back_to_the_transaction_before_a_table_was_dropped(lab: Lab) -> None:
     lab.book("backup").expect(0)
     ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('after the backup')")
     ask(lab, NODES[1], "UPDATE app.kept SET v = 'changed' WHERE id < 100")
-    lab.book("archive").expect(0, "archived now", "longest outside the archive", "moments that can be had")
+    lab.book("archive").expect(0, "newly archived", "longest delay before archiving", "point-in-time restore range")
     ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('after the first piece')")
     until(lambda: len(checksums(lab)) == 1, why="another member lacks rows")
     before, good = checksums(lab), gtid(lab)

@@ -288,7 +288,7 @@ def test_a_plan_changes_nothing(lab: Lab) -> None:
     )
     assert hashlib.sha256((lab.home / "plan.json").read_bytes()).hexdigest() in done.said
     for command, word in (("destroy", "DESTROY"), ("cancel", "CANCEL"), ("rebuild", "DESTROY")):
-        lab.book("plan", "--for", command).expect(0, f"asks for {word}")
+        lab.book("plan", "--for", command).expect(0, f"requires {word}")
     assert containers(lab, NODES) == before
     assert {path: path.read_bytes() for path in lab.folder.rglob("*") if path.is_file()} == kept
     assert len(lab.runs) == runs and not (lab.folder / "lock.json").exists()
@@ -301,7 +301,7 @@ def test_drift_is_seen_stops_a_plan_and_is_mended_by_resuming(lab: Lab) -> None:
     fstab = sw2.sh("cat /etc/fstab")
     lab.book("plan", "--out", "plan.json").expect(0)
     sw2.sh("sed -i /var.lib.docker/d /etc/fstab")
-    lab.book("plan", "--check").expect(1, "entered in fstab", "sw2", "1 change on 1 host")
+    lab.book("plan", "--check").expect(1, "added to fstab", "sw2", "1 change on 1 host")
     before = containers(lab, NODES)
     lab.swarmbook("run", "--plan", "plan.json").refused(
         3,
@@ -338,7 +338,7 @@ def test_verify(lab: Lab) -> None:
     with held(lab):
         line = (
             lab.book("verify", "--quiet")
-            .expect(3, f"{lab.name}: not verified: the cluster {lab.name} is being worked on")
+            .expect(3, f"{lab.name}: not verified: the cluster {lab.name} is locked by a run")
             .said
         )
         assert line.count("\n") == 1, line

@@ -186,7 +186,7 @@ def test_the_last_notebook_says_what_was_built(lab: Lab) -> None:
 def test_they_open_in_notebook_7_too(lab: Lab, address: str, page: Any) -> None:
     page.goto(address.format(f"notebooks/notebooks/{BOOK[0]}"))
     page.locator(".jp-Notebook .jp-Cell").first.wait_for()
-    page.get_by_text("Docker Engine for the machines").first.wait_for()
+    page.get_by_text("local Docker Engine").first.wait_for()
 
 
 @pytest.mark.parametrize("number", ["00", "05", "08"])
@@ -301,7 +301,7 @@ def test_destroying_wants_the_word_in_its_box(lab: Lab, address: str, page: Any)
     notebook.window(SCREENSHOTS / "confirm.png")
     page.keyboard.press("Tab")
     page.keyboard.press("Enter")
-    page.get_by_text("run the cell again. It does what stands here").first.wait_for()
+    page.get_by_text("confirmed. Run the cell again").first.wait_for()
     assert lab.book("status").expect(0, "Synced, Primary"), "nothing has gone yet"
     page.locator(".jp-CodeCell .cm-content", has_text="destroy.destroy(book)").first.click()
     page.keyboard.press("Shift+Enter")

@@ -122,7 +122,7 @@ def test_no_canary_is_found_and_the_search_would_find_them(lab: Lab, watch: type
             "does not bootstrap",
             "10-talks.sh",
             "********",
-            "the lines that matter:",
+            "relevant log lines:",
             "swarmbook explain founding-failed",
         )
         failed = lab.runs[-1]

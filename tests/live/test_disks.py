@@ -127,7 +127,7 @@ LAYOUTS = [
 @pytest.mark.parametrize(("layout", "kind", "options"), LAYOUTS, ids=[each[0] for each in LAYOUTS])
 def test_layout(machine: uml.Machine, tmp_path: Path, layout: str, kind: str, options: set[str]) -> None:
     first = disks(machine, tmp_path, layout)
-    assert len(first.changes) == 2 and reported(first)[0].startswith(f"{layout} made on {B}"), reported(first)
+    assert len(first.changes) == 2 and reported(first)[0].startswith(f"{layout} created on {B}"), reported(first)
     assert reported(disks(machine, tmp_path, "auto")) == [], "auto keeps what is there"
     assert machine.sh(f"blkid -p -o value -s PTTYPE {B}") == "gpt"
     assert int(machine.sh(f"blockdev --getsize64 {B}1")) > 3 * 2**40 - 2**22, (
@@ -145,7 +145,7 @@ def test_layout(machine: uml.Machine, tmp_path: Path, layout: str, kind: str, op
         )
         with pytest.raises(ForeignData, match="another layout of ours"):
             disks(machine, tmp_path, "lvm-btrfs")
-    assert undone(machine, tmp_path)[0].startswith(f"the layout of {B} with all that is on it: GPT")
+    assert undone(machine, tmp_path)[0].startswith(f"the disk layout and all data on {B}: GPT")
     if layout == "btrfs":
         assert undone(machine, tmp_path) == [], "once is enough"
     assert (
@@ -200,7 +200,7 @@ def test_killed_after_every_layer(machine: uml.Machine, tmp_path: Path) -> None:
         told_then.append(machine.sh(f"lsblk -n -o NAME,TYPE {B} | wc -l"))
     done = disks(machine, tmp_path, layout)
     kind = layout.removeprefix("lvm-")
-    assert reported(done) == [f"{layout} finished on {B}: {kind}", "mounted at /var/lib/docker"]
+    assert reported(done) == [f"{layout} completed on {B}: {kind}", "mounted at /var/lib/docker"]
     assert told_then == ["2", "2", "2", "3"]
     undone(machine, tmp_path)
 

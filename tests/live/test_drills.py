@@ -31,7 +31,7 @@ def test_without_an_endpoint_it_says_what_to_do_first(lab: Lab) -> None:
 @pytest.mark.parametrize("fault", FAULTS)
 def test_nothing_that_was_acknowledged_is_lost_and_the_cluster_heals(lab: Lab, fault: str) -> None:
     lab.need()
-    lab.book("drill", "--fault", fault, "--seed", "7").expect(0, "each once", "all members serve again, by themselves")
+    lab.book("drill", "--fault", fault, "--seed", "7").expect(0, "each once", "all members recovered automatically")
     found = json.loads((lab.runs[-1] / "drill.json").read_text())
     assert found["kept"] and found["whole_s"] is not None and found["acknowledged"] > 50 and not found["wrong"]
     assert (lab.runs[-1] / "drill.svg").read_text().startswith("<svg")

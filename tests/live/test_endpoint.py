@@ -411,7 +411,7 @@ def test_a_donor_hands_over(lab: Lab, load: Callable[[], Load]) -> None:
 def test_a_drill(lab: Lab) -> None:
     """One in CI; all others are in test_drills.py."""
     lab.need()
-    lab.book("drill", "--fault", "kill", "--seed", "7").expect(0, "each once", "all members serve again, by themselves")
+    lab.book("drill", "--fault", "kill", "--seed", "7").expect(0, "each once", "all members recovered automatically")
 
 
 def test_there_is_no_writer_to_hand_over(lab: Lab) -> None:

@@ -153,7 +153,7 @@ def test_logins_that_run_nothing_are_named_for_what_they_are(lab: Lab) -> None:
         h2.sh(undo)
     h2.sh("echo 'System is booting up. See pam_nologin(8)' > /run/nologin")
     lab.book("run", "--only", "01", wait_timeout=10).refused(
-        3, "h2 to answer over SSH: not within 10 s", "System is booting up", "swarmbook explain login-not-yet"
+        3, "after 10 s waiting for: h2 to answer over SSH", "System is booting up", "swarmbook explain login-not-yet"
     )
     running = lab.start("run", "--only", "01")
     running.until(lambda: "System is booting up" in running.said)
@@ -161,7 +161,7 @@ def test_logins_that_run_nothing_are_named_for_what_they_are(lab: Lab) -> None:
     running.wait().expect(0)
     h2.sh("echo 'AllowTcpForwarding no' > /etc/ssh/sshd_config.d/00-hard.conf && systemctl reload ssh")
     lab.book("run", "--only", "01").refused(
-        1, "h2: SSH forwards connections", "not to 2376", "swarmbook explain forwarding-refused"
+        1, "h2: SSH port forwarding", "not to 2376", "swarmbook explain forwarding-refused"
     )
     h2.sh("rm /etc/ssh/sshd_config.d/00-hard.conf && systemctl reload ssh")
 
@@ -302,9 +302,9 @@ def test_a_cluster_that_runs_is_not_forgotten(lab: Lab) -> None:
 @pytest.mark.long
 def test_a_host_that_is_off_is_waited_for_and_only_its_owner_starts_it(lab: Lab) -> None:
     lab.host("h2").stop()
-    lab.book("plan", "--only", "01").expect(0, "machine waited for")
+    lab.book("plan", "--only", "01").expect(0, "wait for the machine")
     lab.book("run", "--only", "01", wait_timeout=10).refused(
-        3, "h2 to answer over SSH: not within 10 s", "only you can start", "swarmbook explain host-off"
+        3, "after 10 s waiting for: h2 to answer over SSH", "only you can start", "swarmbook explain host-off"
     )
     running = lab.start("run", "--only", "01")
     running.until(lambda: "Create the machines" in running.said)
@@ -331,7 +331,7 @@ def test_by_way_of_a_jump_host(lab: Lab) -> None:
     inner = {name: lab.host(name).sh("hostname -I").split()[0] for name in ("h1", "h2")}
     through = {"hosts": [f"{name}=deploy@{address}" for name, address in inner.items()], "ssh_jump": jump}
     lab.book("run", "--only", "01", **through).expect(0)
-    lab.swarmbook("ls").expect(0, inner["h2"], f"by way of {jump.partition('@')[2]}")
+    lab.swarmbook("ls").expect(0, inner["h2"], f"via {jump.partition('@')[2]}")
     if shutil.which("ssh"):
         assert lab.ssh("h2", "hostname").expect(0).out.splitlines()[-1] == "h2", "its login prints, as before"
     lab.book("run", "--only", "01", **through).expect(0)

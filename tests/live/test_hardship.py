@@ -201,7 +201,7 @@ def told_why(lab: Lab, done: Done, number: str, *parts: str) -> dict[str, str]:
     found = {path.stem: path.read_text() for path in (run / "logs").iterdir()}
     assert set(found) == set(NODES), done
     assert all(1000 < len(text.encode()) <= 512 * 1024 for text in found.values())
-    shown = done.said.partition("the lines that matter:")[2].partition("logs of n1, n2")[0]
+    shown = done.said.partition("relevant log lines:")[2].partition("logs of n1, n2")[0]
     book = nbformat.read(next(run.glob(f"{number}_*.ipynb")), as_version=4)
     (cell,) = [cell for cell in book.cells if cell.cell_type == "code" and cell.metadata.papermill.status == "failed"]
     (failure,) = [
@@ -631,7 +631,7 @@ def test_what_a_stopped_engine_held_is_kept(lab: Lab) -> None:
     assert n1.sh("cat /etc/swarmbook/engine-before") == "held"
     lab.book("destroy", "--yes").expect(
         0,
-        "the engine set back to stopped, with what it held",
+        "state afterwards: stopped, data kept",
         "/var/lib/docker, /var/lib/containerd, /opt/containerd emptied",
     )
     assert (

@@ -40,7 +40,7 @@ def test_all_mistakes_are_told_at_once(lab: Any) -> None:
     done = lab.swarmbook("run", "params/mistakes.yaml").expect(
         2, "params/mistakes.yaml", "nothing was touched", "next:", "swarmbook explain parameters-wrong"
     )
-    lines = [line.strip().removeprefix("seen:").strip() for line in done.said.splitlines()]
+    lines = [line.strip().removeprefix("actual:").strip() for line in done.said.splitlines()]
     reported = {int(line.split(":")[0].removeprefix("line ")): line for line in lines if line.startswith("line ")}
     for number, part in {
         3: "given twice",
@@ -173,7 +173,7 @@ def test_out_of_order_without_machines(lab: Any) -> None:
 
 def test_what_costs_is_not_ordered_unasked(lab: Any) -> None:
     file, runs = lab.file(lab_hourly_cost=0.1), len(lab.runs)
-    lab.swarmbook("plan", file).expect(0, "machine created, 0.100 an hour", "asks for ORDER", "3 machines", "0.300")
+    lab.swarmbook("plan", file).expect(0, "machine created, 0.100 an hour", "requires ORDER", "3 machines", "0.300")
     lab.swarmbook("run", file).expect(
         2, "ConfirmationMissing", "charged to your account", "3 machines, 0.300 an hour", "ORDER", "--approve"
     )

@@ -354,7 +354,7 @@ def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: La
     first.process.send_signal(signal.SIGKILL)
     assert first.wait().code == -signal.SIGKILL
     until(lambda: not lab.kernels(), why=lambda: f"kernels left behind: {lab.kernels()}")
-    lab.book("recover").expect(0, "Decide, and go on")
+    lab.book("recover").expect(0, "Recover the cluster")
     all_serve(lab)
     assert rows(lab) == before
     assert {history(lab, node) for node in NODES} == {uuid}

@@ -50,7 +50,7 @@ def test_the_committed_parameters_are_those_that_rehearse_writes(lab: Lab) -> No
 
 
 def test_a_price_and_no_order(lab: Lab) -> None:
-    done = lab.book("plan", "--only", "01").expect(0, "REHEARSAL: instance ordered", "asks for ORDER", "an hour")
+    done = lab.book("plan", "--only", "01").expect(0, "REHEARSAL: instance ordered", "requires ORDER", "an hour")
     assert "new   2 machines" in done.out, done
     lab.book("run").expect(2, "will be ordered", "ORDER")
     assert not lab.leftovers()
@@ -73,12 +73,12 @@ def test_what_the_service_refuses_is_told_in_its_words(lab: Lab) -> None:
 @pytest.mark.long
 def test_the_whole_book(lab: Lab) -> None:
     done = lab.book("run", "--yes", env={"SL_USERNAME": "someone", "SL_API_KEY": "a-real-key-that-stays-here"}).expect(
-        0, "REHEARSAL: nothing is rented"
+        0, "REHEARSAL: cloud machines are simulated"
     )
     assert lab.summary()["status"] == "completed", done
     kept = b"".join(path.read_bytes() for path in lab.runs[-1].rglob("*") if path.is_file())
     assert b"a-real-key-that-stays-here" not in kept and re.search(rb"rehearsal-[0-9]{7}", kept)
-    assert "REHEARSAL: nothing is rented" in (lab.runs[-1] / "report.html").read_text()
+    assert "REHEARSAL: cloud machines are simulated" in (lab.runs[-1] / "report.html").read_text()
     executed = (lab.runs[-1] / "01_provision_instances.ipynb").read_text()
     assert "REHEARSAL: 2 cores, 4096 MB" in executed
     lab.book("run", "--yes").expect(0)

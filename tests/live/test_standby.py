@@ -141,7 +141,7 @@ def following(two: Two) -> None:
     two.first.book("backup").expect(0)
     write(two.first, "INSERT INTO kept SELECT COALESCE(MAX(number), 0) + 1 FROM kept")
     two.second.book("restore", "--of", two.first.name, "--yes").expect(0)
-    two.second.book("standby").expect(0, "Follow")
+    two.second.book("standby").expect(0, "Start replication")
 
 
 def test_what_cannot_be_followed_is_refused(two: Two) -> None:

@@ -110,7 +110,9 @@ def test_the_traits_of_ubuntu(hosts):
     traits = on_all(lab, "sudo --version; head --version; ufw status | head -n 1; grep nameserver /etc/resolv.conf")[0]
     assert all(trait in traits for trait in ("sudo-rs", "uutils", "Status: active", "127.0.0.53")), traits
     rules = on_all(lab, "ufw show added")
-    lab.book("run", "--only", "01", firewall="never").refused(1, "ports of the others", "53/udp", "docker_gwbridge")
+    lab.book("run", "--only", "01", firewall="never").refused(
+        1, "ports on the other nodes", "53/udp", "docker_gwbridge"
+    )
     builds_a_verified_cluster(lab)
     assert on_all(lab, "docker version -f '{{.Server.MinAPIVersion}}'") == ["1.44"] * 2
     lab.book("destroy", "--yes", undo_storage=True).expect(0)

@@ -96,7 +96,7 @@ def test_ctrl_c_ends_it_well(lab: Lab) -> None:
 
 def test_the_notebook_draws_it(lab: Lab) -> None:
     lab.need()
-    lab.book("run", "--only", "09", use_seconds=4).expect(0, "09 use_it", "Hold it against what is there")
+    lab.book("run", "--only", "09", use_seconds=4).expect(0, "09 use_it", "Verify the committed data")
     folder = lab.runs[-1]
     assert "commits per second" in (folder / "use.svg").read_text()
     assert json.loads((folder / "use.json").read_text())["acknowledged"] > 0

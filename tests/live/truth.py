@@ -11,6 +11,7 @@ from typing import Any
 
 import nbformat
 
+from swarmbook.base.titles import title_of
 from swarmbook.model.ledger import FILE, BrokenChain, Chain, read_chain
 from swarmbook.record.notebooks import step_titles
 from swarmbook.record.reader import read_record
@@ -111,6 +112,7 @@ def _report(folder: Path, exit_code: int) -> Iterator[str]:
 
 
 def _ticked(said: str, number: str, title: str) -> bool:
+    title = title_of("step", title)
     head = title if len(title) <= 38 else title[:37].rstrip()
     return any(
         line.startswith(f"{number} ") and f"  {head}" in line and line.rstrip().endswith("✔")

@@ -58,7 +58,7 @@ def test_one_that_fails_stops_none_of_the_others(home: Path) -> None:
     assert "this one is broken" in bad["result"]["chapters"][0]["error"]["evalue"]
     for result in (bad["result"], good["result"]):  # each is a run of its own
         assert audit(Path(result["folder"]), home).run == Path(result["folder"]).name
-    assert "bad: begins" in err and "good: completed" in err
+    assert "bad: started" in err and "good: completed" in err
 
 
 def test_ctrl_c_ends_all_of_them_properly(home: Path, until: Callable[..., Any]) -> None:

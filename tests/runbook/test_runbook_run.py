@@ -118,7 +118,7 @@ def test_the_first_failure_ends_the_run(
     assert error is not None and error["evalue"] in said and "1 step did not run" in said
     assert str(tmp_path / "run" / "01_bad.ipynb") in said and "not run" in said.splitlines()[-4]
     if code == 1:
-        assert "CheckFailed: two of three\n  next:   look" in said
+        assert "CheckFailed: two of three\n  next:     look" in said
 
 
 @pytest.mark.parametrize(("ends", "code"), [("raise CheckFailed('three')", 1), ("pass", 1)])
@@ -245,8 +245,8 @@ def test_an_ascii_log(monkeypatch: pytest.MonkeyPatch) -> None:
     console.step_finished(STEP)
     console.note("\x1b[31mü\x1b[0m")
     text = raw.getvalue().decode("ascii").splitlines()
-    assert text[0] == "... still at: Servers on the managers (30 s)"
-    assert text[1] == "... still at: Servers on the managers (45 s): waits: sw1 runs 1-big.sql"
+    assert text[0] == "... still running: Servers on the managers (30 s)"
+    assert text[1] == "... still running: Servers on the managers (45 s): waits: sw1 runs 1-big.sql"
     assert text[2].split("  ")[0] == "04 deploy_consul" and text[2].endswith("2.1 s   ok")
     assert "1 host " in text[2] and "1 change " in text[2] and text[3] == "?"
 
@@ -260,7 +260,7 @@ def test_a_terminal_has_a_bar() -> None:
     console.step_finished(STEP)
     console.run_finished(RunResult(Path("x"), "completed", 0, 1.0, ()))
     assert "1/2 steps" in stream.getvalue() or "0/2 steps" in stream.getvalue()
-    assert "✔" in stream.getvalue() and "still at" not in stream.getvalue()
+    assert "✔" in stream.getvalue() and "still running" not in stream.getvalue()
 
 
 def test_a_closed_pipe_is_survived() -> None:

@@ -125,7 +125,7 @@ def cli(*arguments: str) -> tuple[int, str]:
 def test_plan_shows_checks_and_writes(book: Path, home: Path) -> None:
     file = home / "plan.json"
     code, said = cli("plan", str(book), "--out", str(file))
-    assert code == 0 and "asks for ORDER" in said and "digest sha256:" in said
+    assert code == 0 and "requires ORDER" in said and "digest sha256:" in said
     assert cli("plan", str(book), "--json") == (0, file.read_text())
     assert cli("plan", str(book), "--check")[0] == 1
     assert cli("plan", str(book), "--for", "cancel", "--check")[0] == 0

@@ -417,7 +417,7 @@ def test_a_moment_is_replayed_before_anything_is_touched() -> None:
         "replace-data",
         "put-in-place",
     ]
-    assert sentence(changes[1]) == "binary logs replayed on it up to 7-7-15"
+    assert sentence(changes[1]) == "binary logs replayed up to 7-7-15"
     here = replace(DATA, founded=True, mark=mark_of(base, "7-7-15"))
     assert planned(replace(seen, places={"sw1": here}, services=()), restore_to="7-7-15") == []
     assert planned(replace(seen, places={"sw1": here}, services=()), restore_to="7-7-14"), "another moment is in place"

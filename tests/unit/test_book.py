@@ -67,7 +67,7 @@ def test_what_differs_is_applied_and_read_again(book: Book) -> None:
     result = phase.step()
     assert phase.calls == ["observe", "plan", "apply", "observe", "verify"]
     assert result.output().counts == Counts(hosts=3, changes=2, checks=1)
-    assert result.summary() == "2 changed: node label to 2 (sw1); node label to 3 (sw1)."
+    assert result.summary() == "2 changes: node label to 2 (sw1); node label to 3 (sw1)."
     assert [command.text for command in result.commands] == ["count"]
 
 
@@ -91,7 +91,7 @@ def test_a_second_time_needs_no_lock(book: Book) -> None:
 def test_what_is_still_not_as_wanted_fails_the_step(book: Book) -> None:
     with pytest.raises(CheckFailed, match="the check failed") as caught:
         Phase(book, at=1, stuck=True).step()
-    assert "sw1: count: wanted 3, seen 1" in str(caught.value)
+    assert "sw1: count: expected 3, actual 1" in str(caught.value)
     assert "swarmbook run PARAMS --from 02" in str(caught.value)
 
 
@@ -113,14 +113,14 @@ def test_looking(book: Book) -> None:
     with pytest.raises(CheckFailed):
         look()(lambda book: [equal("sw1", "x", 1, 2)])(book)
     tried = look(traces="a row of its own")(lambda book: [])(book)
-    assert tried.summary() == "Tried out; a row of its own was removed again."
+    assert tried.summary() == "Tested, then removed the test data: a row of its own."
 
 
 @pytest.mark.parametrize(
     ("number", "next"),
     [
         ("05", "swarmbook run PARAMS, which fixes what it can; 05_verify_swarm only checks"),
-        ("03", "read the transcript of the step in 03_build_swarm; then: swarmbook run PARAMS --from 03"),
+        ("03", "review the step's commands and output in 03_build_swarm; then: swarmbook run PARAMS --from 03"),
     ],
 )
 def test_what_only_checks_sends_no_one_back_to_itself(number: str, next: str) -> None:

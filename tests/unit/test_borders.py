@@ -549,7 +549,7 @@ def test_a_command_ends_with_one_message_whatever_was_raised() -> None:
         finally:
             main.commands.pop("breaks")
         assert done.exit_code == 3 and "Traceback" not in done.output, (error, done.output, done.exception)
-        for label in ("where:", "seen:", "next:"):
+        for label in ("where:", "actual:", "next:"):
             assert label in done.output, (error, done.output)
 
 

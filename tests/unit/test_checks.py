@@ -70,8 +70,8 @@ def test_failures_are_named_with_the_next_command() -> None:
         CheckTable([GOOD, BAD, equal("sw2", "leaders", 1, 0)]).raise_for_failures("swarmbook run PARAMS --from 03")
     error = caught.value
     assert (error.exit_code, error.where, error.next) == (1, "sw2", "swarmbook run PARAMS --from 03")
-    assert "sw2: nodes: wanted 3, seen 2" in str(error)
-    assert "sw2: leaders: wanted 1, seen 0" in str(error)
+    assert "sw2: nodes: expected 3, actual 2" in str(error)
+    assert "sw2: leaders: expected 1, actual 0" in str(error)
 
 
 def test_a_single_check_is_not_counted() -> None:
@@ -89,7 +89,7 @@ def test_what_each_of_many_hosts_has_of_its_own_is_one_row() -> None:
     """With fifteen hosts, an address for each would be fifteen rows."""
     found = [equal(f"sw{n}", "address", f"10.0.0.{n}", f"10.0.0.{n}") for n in range(1, 16)]
     ((hosts, check),) = alike([*found[8:], *found[:8]])
-    assert hosts == "sw1 to sw15" and check.wanted == "each host's own"
+    assert hosts == "sw1 to sw15" and check.wanted == "varies by host"
     assert check.seen.startswith("sw1: 10.0.0.1, sw2: 10.0.0.2, ") and check.seen.endswith("sw15: 10.0.0.15")
     assert len(alike(found[:3])) == 3, "few are easier to read in a row each"
 

@@ -229,7 +229,7 @@ def test_a_node_names_its_cluster_where_only_one_has_it(node: MakeNode) -> None:
         "lab", "away", "away",
     ]  # fmt: skip
     for name in ("", "sw2", "sw9"):
-        with pytest.raises(UsageError, match="which cluster"):
+        with pytest.raises(UsageError, match="no existing cluster was selected"):
             the_cluster(None, name)
     (home() / "clusters" / "away" / "cluster.json").write_text("{")
     assert the_cluster(None, "sw1").name == "lab"

@@ -89,7 +89,7 @@ def test_patience_ends_with_what_was_seen_and_a_refusal_ends_it_at_once(
     consul: ConsulApi, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     answers(monkeypatch, *[(500, BUSY)] * 20)
-    with pytest.raises(WaitTimeout, match=r"it does: not within 0\.1 s") as late:
+    with pytest.raises(WaitTimeout, match=r"after 0\.1 s waiting for: it does") as late:
         patiently(book(0.1), "it does", lambda: consul.put("acl/token", {}))
     assert "6/7 nodes" in str(late.value)
     asked = answers(monkeypatch, (403, b"Permission denied"))

@@ -93,11 +93,11 @@ def test_an_engine_that_held_other_things_keeps_them() -> None:
 def test_what_is_emptied_is_named() -> None:
     (change,) = (c for c in plan_destroy({"sw1": SEEN}) if c.action is Action.SET_BACK_ENGINE)
     assert sentence(change) == (
-        "the engine set back to absent; /var/lib/docker, /var/lib/containerd, /opt/containerd emptied"
+        "Docker Engine setup reverted (state afterwards: absent); /var/lib/docker, /var/lib/containerd, /opt/containerd emptied"
     )
     held = replace(SEEN, before=EngineBefore.HELD)
     (change,) = (c for c in plan_destroy({"sw1": held}) if c.action is Action.SET_BACK_ENGINE)
-    assert sentence(change) == "the engine set back to stopped, with what it held"
+    assert sentence(change) == "Docker Engine setup reverted (state afterwards: stopped, data kept)"
 
 
 @pytest.mark.parametrize("before", [EngineBefore.RUNNING, EngineBefore.HELD, None])

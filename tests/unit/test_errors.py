@@ -66,14 +66,14 @@ def test_a_class_has_a_code_of_its_own_and_a_misspelt_one_cannot_be_raised() -> 
 
 def test_the_message() -> None:
     error = CommandFailed("it failed", where="sw1", seen="exit 1\nno space\n", next="look")
-    assert str(error) == "it failed\n  where:  sw1\n  seen:   exit 1\n          no space\n  next:   look"
+    assert str(error) == "it failed\n  where:    sw1\n  actual:   exit 1\n            no space\n  next:     look"
     assert str(CommandFailed("it failed")) == "it failed"
     assert isinstance(error, RuntimeError)
 
 
 def test_a_notebook_shows_no_traceback(monkeypatch: pytest.MonkeyPatch) -> None:
     error = CommandFailed("it failed", where="sw1")
-    assert error._render_traceback_() == ["CommandFailed: it failed", "  where:  sw1"]
+    assert error._render_traceback_() == ["CommandFailed: it failed", "  where:    sw1"]
     monkeypatch.setenv("SWARMBOOK_DEBUG", "1")
     try:
         raise error

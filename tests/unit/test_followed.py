@@ -52,7 +52,7 @@ def test_a_notebook_by_hand(
     shown: list[str] = []
     monkeypatch.setattr(notebook, "display", lambda what, **_: shown.append(what["text/plain"]))
     assert notebook.open_book("08", cell).params.mariadb_port == 3306
-    assert shown.pop() == "Parameters: params/lab.yaml, of the cluster lab"
+    assert shown.pop() == "Parameters: params/lab.yaml (cluster lab)"
     text = "## Look\n\n```sh\nswarmbook ssh sw1 'docker ps --filter name=galera_sw1'\n```\n\n```sh\nls\n```\n\n```sh\ncat clusters/lab/nodes\n```"
     (root / "notebooks" / "08_verify_galera.ipynb").write_text(
         json.dumps({"cells": [{"cell_type": "markdown", "source": [text]}]})
@@ -61,7 +61,7 @@ def test_a_notebook_by_hand(
     book = notebook.open_book("08", {**cell, "wait_timeout": 77})
     assert (book.params.cluster, book.params.nodes, book.params.wait_timeout) == ("two", ["db1", "db2"], 77)
     assert shown.pop().splitlines() == [
-        "Parameters: params/two.yaml, of the cluster two; changed in this notebook: wait_timeout = 77",
+        "Parameters: params/two.yaml (cluster two); changed in this notebook: wait_timeout = 77",
         "The commands on this page, for the cluster two:",
         "swarmbook ssh db1 'docker ps --filter name=galera_db1'",
         "cat clusters/two/nodes",
@@ -79,7 +79,7 @@ def test_a_word_counts_for_the_cluster_that_its_cell_names(
     follow(root, root / "params" / "two.yaml")
     shipped = Params()
     word = {name: getattr(shipped, name) for name in phase_params("90")} | {"confirm": "DESTROY"}
-    with pytest.raises(UsageError, match="names the cluster lab"):
+    with pytest.raises(UsageError, match="for cluster lab, but"):
         notebook.open_book("90", word)
     assert notebook.open_book("90", {**word, "cluster": "two"}).params.confirm == "DESTROY"
     assert notebook.open_book("90", {**word, "confirm": ""}).params.cluster == "two", "it will ask"

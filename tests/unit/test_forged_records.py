@@ -136,7 +136,7 @@ def test_the_genuine_ones_are_accepted(runs: Path, started: list[dict[str, Any]]
     for name in (FIRST, SECOND, THIRD):
         status, said = cli("audit", runs / name)
         assert status == 0 and "unchanged since it was recorded" in said and "by swarmbook@lab" in said, said
-    assert f"{SECOND}, as it was then" in said and f"{envelope.FILE} says the same" in said
+    assert f"{SECOND}, unchanged" in said and f"{envelope.FILE} matches the manifest" in said
     status, said = cli("audit", runs)
     assert status == 0 and "3 runs: all of them unchanged, and none missing" in said, said
     assert json.loads(cli("audit", runs, "--json")[1])["ok"] is True
@@ -148,7 +148,7 @@ def test_a_genuine_copy_is_accepted(runs: Path, home: Path, tmp_path_factory: py
     options = ("--allowed-signers", home / "clusters/lab/allowed_signers")
     refused(Code.RECORD_REPLAYED, "--run " + THIRD, of=copy, options=options)
     status, said = cli("audit", copy, "--run", THIRD, *options)
-    assert status == 0 and f"{SECOND}, which is not here to be compared" in said, said
+    assert status == 0 and f"{SECOND}, not available for comparison" in said, said
     assert cli("audit", copy, "--run", THIRD, "--cluster", "lab")[0] == 0
     refused(Code.RECORD_NOT_VOUCHED, "not trusted", of=copy, exit_code=4, options=("--run", THIRD))
 
@@ -175,7 +175,7 @@ def test_the_attackers_key_and_a_cluster_that_has_no_list(runs: Path, attacker: 
     """The review's second: the doubted run named the list that it was held to."""
     rewrite(runs / THIRD, lambda event: event.update(cluster="Lab") if event["event"] == "run" else None)
     sign(runs / THIRD, attacker, "Lab")
-    refused(Code.RECORD_OF_ANOTHER_CLUSTER, "the record says Lab", "expected lab", of=runs / THIRD)
+    refused(Code.RECORD_OF_ANOTHER_CLUSTER, "found Lab", "expected lab", of=runs / THIRD)
 
 
 def test_the_attackers_key(runs: Path, attacker: Path) -> None:
@@ -189,7 +189,7 @@ def test_the_key_of_another_cluster_that_the_list_knows(runs: Path, attacker: Pa
     sign(runs / THIRD, attacker)
     public = " ".join((home / "attacker.pub").read_text().split()[:2])
     (home / "ours").write_text(f'swarmbook@shop namespaces="swarmbook-run" {public}\n')
-    words = "the key of swarmbook@shop, which signs for that cluster alone"
+    words = "the key of swarmbook@shop, which is valid only for that cluster"
     refused(Code.RECORD_FOREIGN_KEY, words, of=runs / THIRD, options=("--allowed-signers", home / "ours"))
 
 
@@ -204,10 +204,10 @@ def test_a_key_that_was_no_longer_allowed(runs: Path, home: Path) -> None:
 def test_an_old_run_in_a_new_folder(runs: Path) -> None:
     """The review's third: the record of a run that went well, for one that did not."""
     replayed = shutil.copytree(runs / FIRST, runs / "2026-11-23T15-05-00Z")
-    refused(Code.RECORD_REPLAYED, f"it says {FIRST}", "expected 2026-11-23T15-05-00Z", of=replayed)
+    refused(Code.RECORD_REPLAYED, f"found {FIRST}", "expected 2026-11-23T15-05-00Z", of=replayed)
     shutil.rmtree(runs / THIRD)
     replayed.rename(runs / THIRD)
-    refused(Code.RECORD_REPLAYED, f"it says {FIRST}", f"expected {THIRD}", of=runs / THIRD)
+    refused(Code.RECORD_REPLAYED, f"found {FIRST}", f"expected {THIRD}", of=runs / THIRD)
 
 
 def test_the_run_before_it_was_deleted(runs: Path) -> None:
@@ -379,7 +379,7 @@ def test_what_was_appended_to_a_killed_run_is_not_believed(
     (begun,) = started
     assert (begun["params"].packages, begun["numbers"], begun["parent"].completed) == ([], ["02"], frozenset())
     status, said = cli("audit", runs)
-    assert status == 1 and "lines were added to it since" in said, said
+    assert status == 1 and "lines were appended after" in said, said
 
 
 # -- what a run builds on ------------------------------------------------------------------------------------------------

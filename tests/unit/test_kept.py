@@ -121,7 +121,7 @@ def test_without_its_ledger_the_rest_still_tells(run: Path) -> None:
         ("The engines", "failed", 3, 2),
         ("The swarm", "not-run", 0, 0),
     ]
-    assert record.broken == "there is none" and record.failures[0].what == "CheckFailed"
+    assert record.broken == "the file is missing or unreadable" and record.failures[0].what == "CheckFailed"
 
 
 def test_it_is_reported(run: Path) -> None:

@@ -49,7 +49,7 @@ def test_an_error_says_what_is_known_of_it() -> None:
         "n1 does not answer over SSH", where="n1 (root@10.0.0.1:22)", seen="timed out", next="swarmbook status PARAMS"
     )
     lines = str(error).splitlines()
-    assert [line.split(":")[0].strip() for line in lines[1:]] == ["where", "seen", "means", "next", "more"]
+    assert [line.split(":")[0].strip() for line in lines[1:]] == ["where", "actual", "means", "next", "more"]
     assert lines[-1].endswith("swarmbook explain host-unreachable")
     assert "means" not in str(WorldError("the moon is in the way"))
 

@@ -54,7 +54,7 @@ def test_the_next_notebook_does_not_ask_again_and_says_so(shared: Path) -> None:
     assert ask("03", node) == (1, [])
     answer, typed = ask("05", node)
     assert answer == 1 and node.asked == 1
-    assert typed == [f"{COUNT.command}\n# It said so a moment ago, and was not asked again."]
+    assert typed == [f"{COUNT.command}\n# Not run again: a recent result was reused."]
 
 
 def test_what_was_changed_since_is_asked_again(shared: Path) -> None:

@@ -120,7 +120,7 @@ def test_a_mistake_is_told_with_line_and_fix(tmp_path: Path, text: str, line: in
     if not any(
         words in what for words in ("renewed", "go together", "needs a domain", "no host for sw1", "no key is named")
     ):  # those lines are about a default that is in no line
-        assert re.search(rf"^ +(seen: +)?line {line}: ", message, re.MULTILINE), message
+        assert re.search(rf"^ +(actual: +)?line {line}: ", message, re.MULTILINE), message
 
 
 @pytest.mark.parametrize(

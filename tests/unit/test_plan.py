@@ -163,14 +163,14 @@ def test_what_was_assumed_may_be_less_but_never_more() -> None:
         Change("sw3", Action.JOIN_SWARM, ("worker",)),
         Change("sw1", Action.INIT_SWARM, word=Word.DESTROY),
     ):
-        with pytest.raises(PlanMismatch, match="not as it was"):
+        with pytest.raises(PlanMismatch, match="has changed since"):
             held(PLAN, "03", "swarm", [*FRESH.changes, change])
 
 
 def test_what_is_unknown_or_not_named_allows_nothing() -> None:
     held(PLAN, "04", "Consul", [])
     held(PLAN, "07", "Galera", [])
-    with pytest.raises(PlanMismatch, match="the world is not as it was") as caught:
+    with pytest.raises(PlanMismatch, match="the cluster has changed") as caught:
         held(PLAN, "04", "Consul", [Change("sw1", Action.PUT_FILES, ("/etc/x",))])
     assert "sw1 is down" in str(caught.value)
     with pytest.raises(PlanMismatch):
@@ -253,8 +253,8 @@ def test_shown() -> None:
     text = plan_text(PLAN)
     for words in (
         "sw2",
-        "asks for DESTROY",
-        "asks for ORDER",
+        "requires DESTROY",
+        "requires ORDER",
         "assumed",
         "not known yet: sw1 is down",
         "0.050",

@@ -104,7 +104,7 @@ def test_a_step_is_held_to_the_plan_of_its_run(
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(tmp_path))
     book = Book("02", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
     Plan("lab", {}, {}, (PlannedStep("02", "making", (Change("sw1", MAKE),)),)).save(tmp_path / "plan.json")
-    with pytest.raises(PlanMismatch, match="this step was not begun"):
+    with pytest.raises(PlanMismatch, match="this step was not started"):
         making()(book)
     applied = []
     making(("sw2",), apply=lambda book, wanted, seen, changes: applied.extend(changes), verify=lambda wanted, seen: [])(

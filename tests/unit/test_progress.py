@@ -116,7 +116,7 @@ def test_a_wait_tells_what_it_saw_last(watched: Cell) -> None:
 
     reported: list[str] = []
     wait_for("every member is Synced", lambda: next(answers), timeout_s=9, sleep=sleep)
-    assert reported == ["3 s · waits: every member is Synced (now b2: starting)"] * 2
+    assert reported == ["3 s · waiting for: every member is Synced (now b2: starting)"] * 2
     assert line(0) == "0 s · at work", "what is over is not shown"
 
 

@@ -207,7 +207,7 @@ def test_without_a_ledger_the_notebook_tells_the_same(tmp_path: Path) -> None:
     found = read_record(tmp_path)
     first, second = found.steps
     assert (first.title, first.hosts, first.changes, first.checks, first.failed) == ("Step 0", 3, 2, 2, 1)
-    assert first.summary.startswith("2 changed: node label a=b (sw1); ") and (second.checks, second.summary) == (0, "")
+    assert first.summary.startswith("2 changes: node label a=b (sw1); ") and (second.checks, second.summary) == (0, "")
     assert first.checked == tuple(RESULT.table.checks) and first.commands == RESULT.commands  # type: ignore[attr-defined]
     assert [c.began for c in first.commands] == [1e9, 1e9 + 1] and found.commands == first.commands
     assert [(c.host, c.action, c.word) for c in first.planned] == [
@@ -215,7 +215,7 @@ def test_without_a_ledger_the_notebook_tells_the_same(tmp_path: Path) -> None:
         ("sw2", "wipe-disk", "DESTROY"),
     ]
     assert (found.status, found.exit_code, found.seconds, found.parameters) == ("completed", 0, 2.0, {"nodes": ["sw1"]})
-    assert found.broken == "there is none" and found.began == first.began > 0
+    assert found.broken == "the file is missing or unreadable" and found.began == first.began > 0
 
 
 def test_what_the_notebook_shows_does_not_overrule_the_ledger(tmp_path: Path) -> None:

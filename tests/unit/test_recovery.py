@@ -226,7 +226,9 @@ def test_what_is_planned() -> None:
         Change("sw3", Action.REJOIN, ("all",)),
     ]
     assert typed(Word.LOSE, changes[:1]) == "LOSE 17"
-    assert sentence(changes[0]).startswith(f"goes on with {A}:40; lost: 17 transactions (chosen by the operator")
+    assert sentence(changes[0]).startswith(
+        f"cluster bootstrapped at {A}:40; lost: 17 transactions (chosen by the operator"
+    )
     sure = {"sw1": crashed(40), "sw2": replace(crashed(40), survives=True)}
     assert STEP.plan(decide(sure, {}), Outage(sure)) == [
         Change("sw2", Action.RECOVER, (f"{A}:40", "living")),

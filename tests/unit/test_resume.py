@@ -131,7 +131,7 @@ def test_the_command_refuses_what_does_not_belong_together(killed: Callable[...,
     for text, words in (
         (
             "cluster: other\nnodes: [sw1, sw2]\nswarm_managers: 1\n",
-            ("belongs to a different cluster", "wanted: other", "seen:   lab"),
+            ("belongs to a different cluster", "expected: other", "actual:   lab"),
         ),
         (
             "nodes: [sw1, sw2]\nswarm_managers: 1\nmariadb_port: 3310\n",

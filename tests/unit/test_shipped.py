@@ -83,19 +83,19 @@ def test_whose_change_it_is(tmp_path: Path, newer: Path) -> None:
     copy_to(mine)
     change(mine / "params" / "lab.yaml", "cluster: lab", "cluster: shop")
     change(newer / "params" / "softlayer.yaml", "sl_cpu: 2", "sl_cpu: 4")
-    change(mine / "notebooks" / "01_provision_instances.ipynb", "## Reach them", "## Reach every one")
+    change(mine / "notebooks" / "01_provision_instances.ipynb", "## Log in to the nodes", "## Reach every one")
     change(newer / "notebooks" / "01_provision_instances.ipynb", "## See the price", "## See what it costs")
     (mine / "params" / "rehearsal.yaml").unlink()
     (newer / "params" / "own.yaml").write_text("cluster: own\n")
     (newer / "notebooks" / "91_cancel_instances.ipynb").unlink()
     found = {difference.path: difference for difference in differences(mine)}
     assert {path: difference.what for path, difference in found.items()} == {
-        "notebooks/01_provision_instances.ipynb": "changed by you, and in this version since 0.1.0",
-        "notebooks/91_cancel_instances.ipynb": "not in this version any more",
+        "notebooks/01_provision_instances.ipynb": "changed by you, and by swarmbook since 0.1.0",
+        "notebooks/91_cancel_instances.ipynb": "removed in this version",
         "params/lab.yaml": "changed by you",
         "params/own.yaml": "new in this version",
         "params/rehearsal.yaml": "removed by you",
-        "params/softlayer.yaml": "changed in this version since 0.1.0",
+        "params/softlayer.yaml": "changed by swarmbook since 0.1.0",
     }
     both = "\n".join(found["notebooks/01_provision_instances.ipynb"].lines)
     assert "-## Reach every one" in both and "+## See what it costs" in both and '"cell_type"' not in both

@@ -68,7 +68,7 @@ def test_the_step_takes_the_key_that_is_named(tmp_path: Path, home: Path) -> Non
             for change in provision.key(Book("01", Params(ssh_key_file=str(path)), cluster=cluster)).changes
         ]
 
-    assert step(mine) == [f"SSH key taken from {mine}"]
+    assert step(mine) == [f"SSH key read from {mine}"]
     assert ssh_keys.same_key(cluster.key_file.with_suffix(".pub").read_text(), mine.with_suffix(".pub").read_text())
     assert step(mine) == step("") == []
     with pytest.raises(ForeignData, match="has another SSH key already") as caught:

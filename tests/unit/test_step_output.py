@@ -120,4 +120,4 @@ def test_a_failed_step_and_what_it_showed_before_are_one() -> None:
     second = StepResult((), CheckTable([equal("sw1", "x", 1, 2)]), (), 3, 1.0, stopped=True)
     found = read_outputs([bundle(first), bundle(second)])
     assert (len(found.changes), len(found.checks), found.counts.failed, found.stopped) == (1, 1, 1, True)
-    assert found.summary.startswith("1 changed: ") and found.summary.endswith("not done twice.")
+    assert found.summary.startswith("1 change: ") and found.summary.endswith("does not repeat them.")

@@ -96,9 +96,7 @@ def test_plain_papermill_reads_and_writes_there_too(bucket: str, home: Path, roo
     client.upload_file(str(root / "notebooks" / "00_start_here.ipynb"), bucket, "book/00.ipynb")
     command = [sys.executable, "-m", "papermill", f"s3://{bucket}/book/00.ipynb", f"s3://{bucket}/out/00.ipynb"]
     done = subprocess.run(command, cwd=home, capture_output=True, text=True)
-    assert done.returncode == 1 and "Docker Engine for the machines" in done.stderr, (
-        "unit tests have no engine, and 00 says so"
-    )
+    assert done.returncode == 1 and "local Docker Engine" in done.stderr, "unit tests have no engine, and 00 says so"
     executed = json.loads(client.get_object(Bucket=bucket, Key="out/00.ipynb")["Body"].read())
     assert executed["metadata"]["papermill"]["output_path"] == f"s3://{bucket}/out/00.ipynb"
     assert any(cell.get("outputs") for cell in executed["cells"])

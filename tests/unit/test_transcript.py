@@ -47,7 +47,7 @@ def test_no_output_breaks_out_of_its_comment(output: str) -> None:
 
 def test_folded_html() -> None:
     page = as_html(COMMANDS)
-    assert page.startswith("<details><summary>3 commands on 2 hosts, 1.9 s of work</summary><pre>")
+    assert page.startswith("<details><summary>3 commands on 2 hosts, 1.9 s in total</summary><pre>")
     assert "&lt;&lt;END" in page
     assert as_html([]) == ""
 

@@ -113,4 +113,4 @@ def test_too_few_open_files_are_named_and_a_low_soft_limit_is_raised(limit: int,
     hard = f"ulimit -Sn 64; ulimit -Hn {limit};"
     done = subprocess.run(["bash", "-c", f'{hard} exec "$0" -c "$1"', sys.executable, script], capture_output=True, text=True, check=False)  # fmt: skip
     assert done.returncode == code, done
-    assert done.stdout == f"{limit}\n" if code == 0 else f"seen:   {limit}" in done.stdout and "next:" in done.stdout
+    assert done.stdout == f"{limit}\n" if code == 0 else f"actual:   {limit}" in done.stdout and "next:" in done.stdout

@@ -49,7 +49,7 @@ def test_it_says_what_comes_first(home: Path) -> None:
     assert (
         done.exit_code == 2
         and "swarmbook explain cluster-not-there" in done.output
-        and "next:   swarmbook run" in done.output
+        and "next:     swarmbook run" in done.output
     )
 
 

@@ -62,7 +62,7 @@ def test_a_slow_host_gets_a_rest_only_after_the_first_20_seconds(rest_s: float, 
 
 def test_it_runs_out_with_the_last_thing_seen() -> None:
     clock = Clock()
-    with pytest.raises(WaitTimeout, match="sw1 is up: not within 3 s") as caught:
+    with pytest.raises(WaitTimeout, match="timed out after 3 s waiting for: sw1 is up") as caught:
         wait_for(
             "sw1 is up",
             after(clock, 99),

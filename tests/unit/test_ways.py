@@ -251,7 +251,7 @@ def test_the_step_says_what_logs_in(tmp_path: Path, agent: Agent, provider: Call
     book = provider(
         ssh_agent="SSH_AUTH_SOCK", ssh_key_file=str(tmp_path / "plain"), hosts=["n1=a.example", "n2=b.example"]
     )._book
-    assert [sentence(change) for change in provision.key(book).changes] == [f"SSH key taken from {tmp_path / 'plain'}"]
+    assert [sentence(change) for change in provision.key(book).changes] == [f"SSH key read from {tmp_path / 'plain'}"]
 
 
 def test_no_key_at_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,59 @@
+"""Display titles for the IDs of steps and checks. JSON output and run records contain the IDs."""
+
+from __future__ import annotations
+
+import functools
+import re
+from pathlib import Path
+from typing import Literal
+
+__all__ = ["PLACEHOLDER", "Section", "step_id", "title_of", "titles"]
+
+Section = Literal["step", "plan", "check", "value"]
+PLACEHOLDER = re.compile(r"\{(\w+)(\.\.\.)?\}")
+
+
+@functools.cache
+def titles() -> dict[Section, dict[str, str]]:
+    """Return the contents of ``titles.yaml``."""
+    import yaml
+
+    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # every kernel reads the file, and the C loader is faster
+    return dict(yaml.load(Path(__file__).with_name("titles.yaml").read_bytes(), loader))  # noqa: S506
+
+
+@functools.cache
+def _patterns(section: Section) -> list[tuple[re.Pattern[str], str]]:
+    found = []
+    for key, title in titles()[section].items():
+        pattern, *rest = PLACEHOLDER.split(key)
+        if rest:
+            pattern = re.escape(pattern)
+            for name, dots, text in zip(rest[::3], rest[1::3], rest[2::3]):
+                pattern += f"(?P<{name}>{'.+' if dots else '[^ ]+'}){re.escape(text)}"
+            found.append((re.compile(pattern), title))
+    return found
+
+
+def title_of(section: Section, id: str) -> str:
+    """Return the display title of an ID, or the ID itself if it has no title.
+
+    Example:
+        >>> title_of("check", "galera-writer leads to"), title_of("check", "cluster size")
+        ('target of galera-writer', 'cluster size')
+
+    Args:
+        section: The kind of ID.
+        id: The ID, as it appears in JSON output.
+    """
+    if id in titles()[section]:
+        return titles()[section][id]
+    for pattern, title in _patterns(section):
+        if match := pattern.fullmatch(id):
+            return title.format_map(match.groupdict())
+    return id
+
+
+def step_id(heading: str) -> str:
+    """Return the ID of the step with this notebook heading. A heading that is not a known title is its own ID."""
+    return next((id for id, title in titles()["step"].items() if title == heading), heading)

@@ -1,0 +1,53 @@
+"""Suggested commands name the parameter file that is in use."""
+
+from __future__ import annotations
+
+import io
+from pathlib import Path
+
+import click
+import pytest
+from click.testing import CliRunner
+
+from swarmbook.base import hints
+from swarmbook.base.errors import WorldError
+from swarmbook.cli import main
+from swarmbook.cli.common import say, with_json
+from swarmbook.runner.console import Console
+
+HINT = "swarmbook run PARAMS --from 03"
+
+
+def test_only_a_command_argument_is_replaced() -> None:
+    assert hints.with_file(f"{HINT}; swarmbook --debug run PARAMS", r"a\1.yaml").count(r"run 'a\1.yaml'") == 2
+    for text in ("Override a value in PARAMS", "export SWARMBOOK_PARAMS=x", "swarmbook batch PARAMS... --what plan"):
+        assert hints.with_file(text, "a.yaml") == text
+
+
+@pytest.mark.parametrize(("options", "shown"), [([], "'my lab.yaml'"), (["-p", "cluster=other"], "PARAMS")])
+def test_an_error_names_the_file_unless_the_cluster_is_overridden(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, options: list[str], shown: str
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
+    Path("my lab.yaml").write_text("cluster: mine\n")
+    done = CliRunner().invoke(main, ["backup", "my lab.yaml", *options])
+    assert done.exit_code == 2 and f"swarmbook run {shown}\n" in done.output, done.output
+    assert hints.with_file(HINT) == HINT, "the file applies to one command only"
+
+
+def test_terminal_and_notebook_name_the_file_but_json_does_not(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(hints, "_file", "a.yaml")
+    real = "swarmbook run a.yaml --from 03"
+
+    @click.command()
+    @with_json
+    def command(as_json: bool) -> None:
+        say(HINT)
+
+    assert CliRunner().invoke(command).output == f"{real}\n"
+    assert CliRunner().invoke(command, ["--json"]).output == f"{HINT}\n"
+    Console(stream := io.StringIO()).line(HINT)
+    assert stream.getvalue() == f"{real}\n"
+    error = WorldError("failed", next=HINT)
+    assert error._render_traceback_()[-1].endswith(real) and error.next == HINT

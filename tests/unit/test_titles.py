@@ -1,0 +1,86 @@
+"""People see display titles, while JSON output and run records keep the IDs."""
+
+from __future__ import annotations
+
+import ast
+from dataclasses import replace
+from pathlib import Path
+
+import nbformat
+import pytest
+
+from swarmbook.base.errors import CheckFailed
+from swarmbook.base.titles import PLACEHOLDER, Section, step_id, title_of, titles
+from swarmbook.model.checks import Check, CheckTable
+from swarmbook.model.record import Record
+from swarmbook.model.results import ChapterRecord, StepRecord
+from swarmbook.record.diff import compare
+from swarmbook.record.notebooks import step_titles
+from swarmbook.record.report import report_html
+
+WALL = Check("sw1", "wall", "stands", "not there", False)
+
+
+def strings(root: Path) -> set[str]:
+    """Return the package's string literals, with {} for each expression in an f-string."""
+    found = set()
+    for file in (root / "swarmbook").rglob("*.py"):
+        for node in ast.walk(ast.parse(file.read_text("utf-8"))):
+            if isinstance(node, ast.JoinedStr):
+                found.add("".join(str(part.value) if isinstance(part, ast.Constant) else "{}" for part in node.values))
+            elif isinstance(node, ast.Constant) and isinstance(node.value, str):
+                found.add(node.value)
+    return found
+
+
+def test_every_id_still_occurs_in_the_source(root: Path) -> None:
+    notebooks = [nbformat.read(file, as_version=4) for file in (root / "notebooks").glob("*.ipynb")]
+    source = strings(root) | {id for nb in notebooks for id in step_titles(nb)}
+    assert [id for section in titles().values() for id in section if PLACEHOLDER.sub("{}", id) not in source] == []
+    headings = {cell.source.partition("\n")[0].removeprefix("## ") for nb in notebooks for cell in nb.cells}
+    assert not headings & set(titles()["step"]), "a notebook's heading must be the title, not the ID"
+
+
+@pytest.mark.parametrize("section", ["step", "plan", "check", "value"])
+def test_every_entry_is_reached_and_has_its_own_title(section: Section) -> None:
+    entries = titles()[section]
+    assert len(set(entries.values())) == len(entries)
+    for id, title in entries.items():
+        assert title_of(section, PLACEHOLDER.sub(r"<\1>", id)) == PLACEHOLDER.sub(r"<\1>", title)
+
+
+def test_placeholders_and_unknown_ids() -> None:
+    assert title_of("check", "for the nodes, 10.0.0.0/8 alone") == "ports restricted to the nodes, 10.0.0.0/8"
+    assert title_of("check", "{x} is") == "role of {x}"
+    assert title_of("check", "my own disk is") == "my own disk is"
+
+
+def test_old_and_new_headings_give_the_same_id() -> None:
+    assert step_id("Configure the firewall") == step_id("Put up the walls") == "Put up the walls"
+    assert step_id("My own step") == "My own step"
+
+
+def test_a_table_displays_titles_and_keeps_ids_for_programs() -> None:
+    table = CheckTable([WALL])
+    assert table.to_text().split() == "host check expected actual result sw1 firewall active missing FAILED".split()  # noqa: SIM905
+    assert all(f">{word}<" in table.to_html() for word in ("expected", "actual", "firewall", "active", "missing"))
+    assert table.to_json() == [{"host": "sw1", "name": "wall", "wanted": "stands", "seen": "not there", "ok": False}]
+    assert table.columns == ["host", "check", "wanted", "seen", "result"]
+    assert table.rows == [["sw1", "wall", "stands", "not there", "FAILED"]]
+    with pytest.raises(CheckFailed, match="sw1: firewall: expected active, actual missing"):
+        table.raise_for_failures("swarmbook status PARAMS")
+
+
+def test_diff_and_report_display_titles(tmp_path: Path) -> None:
+    def run(second: Check) -> Record:
+        step = StepRecord("03", "build_swarm", "Put up the walls", "completed", checked=(WALL, second))
+        return Record(tmp_path, chapters=(ChapterRecord("03", "build_swarm", "completed", steps=(step,)),))
+
+    before, after = run(replace(WALL, seen="stands", ok=True)), run(WALL)
+    comparison = compare(before, after)
+    [data] = comparison.to_json()["differences"]
+    assert (data["step"], data["name"]) == ("Put up the walls", "wall (2)")
+    assert data["after"] == "not there (FAILED, wanted stands)"
+    for text in (comparison.to_text(), report_html(after, before=before)):
+        assert "Configure the firewall" in text and "firewall (2)" in text and "Put up the walls" not in text
+        assert "missing (FAILED, expected active)" in text
