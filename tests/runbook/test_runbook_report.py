@@ -171,7 +171,7 @@ def test_the_report_of_a_run(tmp_path: Path) -> None:
         len(record.commands),
     ) == ("completed", 0, 4, 0, 12, 25)
     assert [len(step.commands) for step in record.steps] == [7, 6, 6, 6]
-    assert record.steps[1].summary == "1 change:  node label n=1 (sw1)."
+    assert record.steps[1].summary == "1 change: node label n=1 (sw1)."
     before = earlier(record)
     assert before is not None and before.folder == first
     page = report_html(record, before=before)

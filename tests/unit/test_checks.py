@@ -20,9 +20,9 @@ def test_equal_compares_as_text() -> None:
 
 def test_text() -> None:
     assert CheckTable([GOOD, BAD]).to_text() == (
-        "host  check  wanted   seen     result\n"
-        "sw1   role   manager  manager  ok\n"
-        "sw2   nodes  3        2        FAILED"
+        "host  check  expected  actual   result\n"
+        "sw1   role   manager   manager  ok\n"
+        "sw2   nodes  3         2        FAILED"
     )  # fmt: skip
     assert Table(["only", "head"], []).to_text() == "only  head"
 

@@ -70,7 +70,7 @@ def test_what_differs(cluster: Cluster, recorded: Recorded) -> None:
         ("gone", "gone", '"g"', ""),
     ]
     text = found.to_text().splitlines()
-    assert text[0].split() == ["state", "where", "what", "a", "b"]
+    assert text[0].split() == ["state", "where", "name", "a", "b"]
     assert (
         "02 post_provision / Step 0 / sw2" in found.to_text()
         and text[-1] == "checks: 2 same, 0 changed, 0 fixed, 2 broke, 2 new, 2 gone"

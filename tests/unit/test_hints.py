@@ -31,7 +31,7 @@ def test_an_error_names_the_file_unless_the_cluster_is_overridden(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
     Path("my lab.yaml").write_text("cluster: mine\n")
-    done = CliRunner().invoke(main, ["backup", "my lab.yaml", *options])
+    done = CliRunner().invoke(main, ["verify", "my lab.yaml", *options])
     assert done.exit_code == 2 and f"swarmbook run {shown}\n" in done.output, done.output
     assert hints.with_file(HINT) == HINT, "the file applies to one command only"
 

@@ -53,4 +53,4 @@ def test_a_table_fits_a_phone() -> None:
     table = CheckTable([Check("sw1", "state", "ready", "down", False)])
     shown = v4.new_output("display_data", data={"text/html": table.to_html()})
     page = notebook_html(v4.new_notebook(cells=[v4.new_code_cell("x", outputs=[shown])]), "t")
-    assert '<table class="stack">' in page and 'data-c="seen">down</td>' in page and "table.stack td" in page
+    assert '<table class="stack">' in page and 'data-c="actual">down</td>' in page and "table.stack td" in page

@@ -118,7 +118,7 @@ def test_a_word_is_wanted_for_what_costs(cluster: Cluster) -> None:
         return [Change("sw1", Action.ORDER, ("a machine",), Word.ORDER)]
 
     for word in ("", "DESTROY", "order"):
-        with pytest.raises(ConfirmationMissing, match="1 thing would be ordered") as caught:
+        with pytest.raises(ConfirmationMissing, match="1 item would be ordered") as caught:
             making(plan=order)(Book("01", Params(confirm=word), cluster=cluster))
         assert "sw1: a machine ordered" in str(caught.value)
     applied = []

@@ -91,7 +91,7 @@ def test_what_a_step_is_at_is_told_again_and_again_and_taken_away(watched: Cell)
 
 def test_it_is_taken_away_when_the_step_ends_badly_too(watched: Cell) -> None:
     with pytest.raises(ZeroDivisionError), AtWork(every_s=0.01):
-        until(lambda: watched.lines[-1].endswith(" s · at work"))
+        until(lambda: watched.lines[-1].endswith(" s · working"))
         _ = 1 / 0
     assert watched.lines[-1] == ""
 
@@ -117,7 +117,7 @@ def test_a_wait_tells_what_it_saw_last(watched: Cell) -> None:
     reported: list[str] = []
     wait_for("every member is Synced", lambda: next(answers), timeout_s=9, sleep=sleep)
     assert reported == ["3 s · waiting for: every member is Synced (now b2: starting)"] * 2
-    assert line(0) == "0 s · at work", "what is over is not shown"
+    assert line(0) == "0 s · working", "what is over is not shown"
 
 
 def test_what_is_long_is_cut(watched: Cell) -> None:

@@ -55,21 +55,21 @@ def bucket(s3: str, monkeypatch: pytest.MonkeyPatch) -> str:
 
 def test_a_folder_elsewhere(runs: Path, tmp_path: Path) -> None:
     address = f"file://{tmp_path}/mnt/runs"
-    assert copied(runs, address, 60) == (True, f"runs in {address}: 2 runs copied, 2 runs there")
+    assert copied(runs, address, 60) == (True, f"runs in {address}: 2 runs copied, 2 runs in the store")
     there = tmp_path / "mnt" / "runs" / "lab"
     assert sorted(path.name for path in there.iterdir()) == [FIRST, SECOND, "index.html"]
     assert (there / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
     (runs / FIRST / "ledger.jsonl").write_text("another one\n")
     third = "2026-12-20T10-00-00Z"
     shutil.copytree(KEPT, runs / third)
-    assert copied(runs, address, 60)[1].endswith(": 1 run copied, 3 runs there")
+    assert copied(runs, address, 60)[1].endswith(": 1 run copied, 3 runs in the store")
     assert (there / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
     assert third in (there / "index.html").read_text()
 
 
 def test_a_bucket_with_a_lock(runs: Path, bucket: str) -> None:
     address = f"s3://{bucket}/audit"
-    assert copied(runs, address, 60)[1].endswith(": 2 runs copied, 2 runs there")
+    assert copied(runs, address, 60)[1].endswith(": 2 runs copied, 2 runs in the store")
     client = boto3.client("s3")
     key = f"audit/lab/{FIRST}/ledger.jsonl"
     version = client.list_object_versions(Bucket=bucket, Prefix=key)["Versions"][0]["VersionId"]

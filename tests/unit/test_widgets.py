@@ -55,11 +55,11 @@ def step(book: Book, things: list[str], done: list[str]) -> Any:
 
 def test_what_was_granted_is_done_once_and_nothing_else(shown: list[Any]) -> None:
     book, done = Book("90", Params(), cluster=Cluster("lab")), []
-    with pytest.raises(ConfirmationMissing, match="1 thing would be removed"):
+    with pytest.raises(ConfirmationMissing, match="1 item would be removed"):
         step(book, ["data"], done)
     shown[-1].word.value = "DESTROY"
     shown[-1].button.click()
-    with pytest.raises(ConfirmationMissing, match="2 things"):
+    with pytest.raises(ConfirmationMissing, match="2 items"):
         step(book, ["data", "more data"], done)
     assert not done, "another thing had come meanwhile"
     step(book, ["data"], done)
