@@ -195,7 +195,8 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
         return
 
     def by_jump(node: Node) -> str:
-        return f"{node.ssh} via {node.jump.ssh}" if node.jump else str(node.ssh)
+        via = "by way of" if as_json else "via"  # the JSON value is released
+        return f"{node.ssh} {via} {node.jump.ssh}" if node.jump else str(node.ssh)
 
     nodes = the_cluster(cluster).nodes
     ports = sorted({port for node in nodes for port in node.ports})

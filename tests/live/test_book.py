@@ -338,7 +338,7 @@ def test_verify(lab: Lab) -> None:
     with held(lab):
         line = (
             lab.book("verify", "--quiet")
-            .expect(3, f"{lab.name}: not verified: the cluster {lab.name} is locked by a run")
+            .expect(3, f"{lab.name}: not verified: the cluster {lab.name} is being worked on")
             .said
         )
         assert line.count("\n") == 1, line

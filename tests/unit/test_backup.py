@@ -372,7 +372,7 @@ def test_a_restore_lists_all_that_it_replaces() -> None:
     assert changes[4].things == (FOLDER, "replaced-3", "app", "mysql")
     assert (
         sentence(changes[4])
-        == f"its member stopped, and what is in {FOLDER}/data, with the databases app, mysql, replaced; it stays as {FOLDER}/replaced-3"
+        == f"member stopped and {FOLDER}/data replaced (databases: app, mysql); the old data is kept in {FOLDER}/replaced-3"
     )
 
 

@@ -211,6 +211,7 @@ WITHIN = {
     "swarmbook.access.inventories.reading": "reads a list of hosts; what does not parse is one of its problems",
     "swarmbook.access.pki": "keys and certificates of the cluster's folder",
     "swarmbook.base.known": "a file of this package",
+    "swarmbook.base.titles": "a file of this package",
     "swarmbook.cli.listing": "writes parameters and inventories",
     "swarmbook.machines.rehearsal.account": "a lock on a file, within the rehearsal's own service",
     "swarmbook.notebook": "imports for a warm kernel",
