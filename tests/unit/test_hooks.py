@@ -188,7 +188,7 @@ def test_one_that_does_not_read_is_no_trouble(home: Path) -> None:
 @pytest.mark.parametrize(
     ("given", "words"),
     [
-        ("nowhere/program", "not there"),
+        ("nowhere/program", "not found"),
         ("plain", "not executable"),
         ("file:secret", "does not refer to a valid URL"),
         ("env:SWARMBOOK_TEST_NO_SUCH", "was not found"),

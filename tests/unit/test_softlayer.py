@@ -814,9 +814,9 @@ def test_the_steps(steps: Callable[..., Book], cloud: Cloud, home: Path) -> None
     assert "REHEARSAL: 2 cores" in price and "per hour" in price and "0.090" in price and "0.270" in price
     with pytest.raises(ConfirmationMissing) as caught:
         provision.machines(steps())
-    assert "3 items would be ordered" in str(
+    assert "3 items would be ordered" in str(caught.value) and "sw1: REHEARSAL: instance ordered, 0.090 an hour" in str(
         caught.value
-    ) and "sw1: REHEARSAL: instance ordered, 0.090 an hour" in str(caught.value)
+    )
     assert cloud.guests == {}
     made = provision.machines(steps(confirm="ORDER"))
     assert [(change.host, change.word) for change in made.changes] == [(name, "ORDER") for name in NAMES]

@@ -93,7 +93,7 @@ def test_init_writes_a_file_that_can_be_planned(tmp_path: Path) -> None:
     written = (book / "params" / "swarm.yaml").read_text()
     assert "# swarm.conf, line 4: mysql_root_password: root has no login" in written and yaml.safe_load(written)
     again = CliRunner().invoke(main, ["init", str(book), "--from", str(conf)])
-    assert again.exit_code == 2 and "is there already" in again.output
+    assert again.exit_code == 2 and "already exists" in again.output
 
 
 def test_what_is_wrong_in_it_is_told_and_nothing_is_written(tmp_path: Path) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import io
 from pathlib import Path
 
@@ -31,8 +32,12 @@ def test_an_error_names_the_file_unless_the_cluster_is_overridden(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
     Path("my lab.yaml").write_text("cluster: mine\n")
+    Path("notebooks").symlink_to(Path(__file__).resolve().parents[2] / "notebooks")
     done = CliRunner().invoke(main, ["verify", "my lab.yaml", *options])
-    assert done.exit_code == 2 and f"swarmbook run {shown}\n" in done.output, done.output
+    assert done.exit_code == 2 and f"swarmbook run {shown} " in done.output, done.output
+    [run] = tmp_path.glob("runs/*/2*")
+    for page in ("report.html", "05_verify_swarm.html"):
+        assert f"swarmbook run {shown} " in html.unescape((run / page).read_text("utf-8"))
     assert hints.with_file(HINT) == HINT, "the file applies to one command only"
 
 
