@@ -211,6 +211,7 @@ WITHIN = {
     "swarmbook.access.inventories.reading": "reads a list of hosts; what does not parse is one of its problems",
     "swarmbook.access.pki": "keys and certificates of the cluster's folder",
     "swarmbook.base.known": "a file of this package",
+    "swarmbook.base.titles": "a file of this package",
     "swarmbook.cli.listing": "writes parameters and inventories",
     "swarmbook.machines.rehearsal.account": "a lock on a file, within the rehearsal's own service",
     "swarmbook.notebook": "imports for a warm kernel",
@@ -549,7 +550,7 @@ def test_a_command_ends_with_one_message_whatever_was_raised() -> None:
         finally:
             main.commands.pop("breaks")
         assert done.exit_code == 3 and "Traceback" not in done.output, (error, done.output, done.exception)
-        for label in ("where:", "seen:", "next:"):
+        for label in ("where:", "actual:", "next:"):
             assert label in done.output, (error, done.output)
 
 

@@ -104,7 +104,7 @@ def test_a_step_is_held_to_the_plan_of_its_run(
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(tmp_path))
     book = Book("02", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
     Plan("lab", {}, {}, (PlannedStep("02", "making", (Change("sw1", MAKE),)),)).save(tmp_path / "plan.json")
-    with pytest.raises(PlanMismatch, match="this step was not begun"):
+    with pytest.raises(PlanMismatch, match="this step was not started"):
         making()(book)
     applied = []
     making(("sw2",), apply=lambda book, wanted, seen, changes: applied.extend(changes), verify=lambda wanted, seen: [])(
@@ -118,7 +118,7 @@ def test_a_word_is_wanted_for_what_costs(cluster: Cluster) -> None:
         return [Change("sw1", Action.ORDER, ("a machine",), Word.ORDER)]
 
     for word in ("", "DESTROY", "order"):
-        with pytest.raises(ConfirmationMissing, match="1 thing would be ordered") as caught:
+        with pytest.raises(ConfirmationMissing, match="1 item would be ordered") as caught:
             making(plan=order)(Book("01", Params(confirm=word), cluster=cluster))
         assert "sw1: a machine ordered" in str(caught.value)
     applied = []

@@ -55,21 +55,21 @@ def bucket(s3: str, monkeypatch: pytest.MonkeyPatch) -> str:
 
 def test_a_folder_elsewhere(runs: Path, tmp_path: Path) -> None:
     address = f"file://{tmp_path}/mnt/runs"
-    assert copied(runs, address, 60) == (True, f"runs in {address}: 2 runs copied, 2 runs there")
+    assert copied(runs, address, 60) == (True, f"runs in {address}: 2 runs copied, 2 runs in the store")
     there = tmp_path / "mnt" / "runs" / "lab"
     assert sorted(path.name for path in there.iterdir()) == [FIRST, SECOND, "index.html"]
     assert (there / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
     (runs / FIRST / "ledger.jsonl").write_text("another one\n")
     third = "2026-12-20T10-00-00Z"
     shutil.copytree(KEPT, runs / third)
-    assert copied(runs, address, 60)[1].endswith(": 1 run copied, 3 runs there")
+    assert copied(runs, address, 60)[1].endswith(": 1 run copied, 3 runs in the store")
     assert (there / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
     assert third in (there / "index.html").read_text()
 
 
 def test_a_bucket_with_a_lock(runs: Path, bucket: str) -> None:
     address = f"s3://{bucket}/audit"
-    assert copied(runs, address, 60)[1].endswith(": 2 runs copied, 2 runs there")
+    assert copied(runs, address, 60)[1].endswith(": 2 runs copied, 2 runs in the store")
     client = boto3.client("s3")
     key = f"audit/lab/{FIRST}/ledger.jsonl"
     version = client.list_object_versions(Bucket=bucket, Prefix=key)["Versions"][0]["VersionId"]
@@ -96,9 +96,7 @@ def test_plain_papermill_reads_and_writes_there_too(bucket: str, home: Path, roo
     client.upload_file(str(root / "notebooks" / "00_start_here.ipynb"), bucket, "book/00.ipynb")
     command = [sys.executable, "-m", "papermill", f"s3://{bucket}/book/00.ipynb", f"s3://{bucket}/out/00.ipynb"]
     done = subprocess.run(command, cwd=home, capture_output=True, text=True)
-    assert done.returncode == 1 and "Docker Engine for the machines" in done.stderr, (
-        "unit tests have no engine, and 00 says so"
-    )
+    assert done.returncode == 1 and "local Docker Engine" in done.stderr, "unit tests have no engine, and 00 says so"
     executed = json.loads(client.get_object(Bucket=bucket, Key="out/00.ipynb")["Body"].read())
     assert executed["metadata"]["papermill"]["output_path"] == f"s3://{bucket}/out/00.ipynb"
     assert any(cell.get("outputs") for cell in executed["cells"])
