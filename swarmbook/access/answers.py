@@ -36,8 +36,8 @@ def bound(session: requests.Session, most: int = MOST, whole_s: float = _WHOLE_S
             body += piece
             if len(body) > most or time.monotonic() > until:
                 response.close()
-                much = f"more than {most >> 20} MiB" if len(body) > most else f"no end after {whole_s:g} s"
-                raise requests.ConnectionError(f"an answer that is none: {much}")
+                much = f"more than {most >> 20} MiB" if len(body) > most else f"still incomplete after {whole_s:g} s"
+                raise requests.ConnectionError(f"the response exceeded a limit: {much}")
         response._content = bytes(body)  # where requests itself puts what it has read
 
     session.hooks["response"].append(read)

@@ -189,7 +189,7 @@ class Reader:
             Unwhole: It is not whole.
         """
         if not self._ended or self._held:
-            raise Unwhole(f"it ends in the middle, after {self._size:,} bytes and {len(self._files)} files")
+            raise Unwhole(f"the stream is truncated after {self._size:,} bytes and {len(self._files)} files")
         return Held(
             self._size,
             tuple(self._files),
@@ -216,7 +216,7 @@ class Reader:
             try:
                 info = tarfile.TarInfo.frombuf(head, "utf-8", "strict")
             except tarfile.TarError as error:
-                raise Unwhole(f"no file begins at byte {self._size:,} or before: {error}") from None
+                raise Unwhole(f"invalid tar header at or before byte {self._size:,}: {error}") from None
             if (
                 info.isreg()
                 and info.name == _INDEX
@@ -234,19 +234,19 @@ class Reader:
         while True:
             self._ended = True
             if any((yield _BLOCK)):
-                raise Unwhole("something follows behind its end")
+                raise Unwhole("unexpected data after the end of the stream")
 
     def _file(self, name: str, size: int) -> _Parse:
         if size < len(_MAGIC) or (yield len(_MAGIC)) != _MAGIC:
-            raise Unwhole(f"{name} does not begin as a binary log; it may be encrypted")
+            raise Unwhole(f"{name} has no binary log header; it may be encrypted")
         left, summed = size - len(_MAGIC), False
         while left:
             if left < _HEAD.size:
-                raise Unwhole(f"{name} ends within an event")
+                raise Unwhole(f"{name} ends in the middle of an event")
             head = yield _HEAD.size
             when, kind, server, length, _, _ = _HEAD.unpack(head)
             if not _HEAD.size + _SUM <= length <= left:
-                raise Unwhole(f"{name} has an event of {length:,} bytes where {left:,} are left")
+                raise Unwhole(f"{name} has an event of {length:,} bytes, but only {left:,} bytes remain")
             left -= length
             content = length - _HEAD.size
             if kind == _ENCRYPTED_KIND:
@@ -270,7 +270,7 @@ class Reader:
             if summed:
                 wanted = self._sum
                 if int.from_bytes((yield _SUM), "little") != wanted:
-                    raise Unwhole(f"the checksum of an event in {name} is another one")
+                    raise Unwhole(f"checksum mismatch in an event in {name}")
 
     def _event(self, kind: int, when: int, server: int, body: bytes) -> None:
         if kind == _GTID_KIND:

@@ -50,7 +50,9 @@ _IRREPLACEABLE, _GENERATED = ("pki/*/authority.json", "secrets/*-password", "sec
 #: Format of a cluster's folder. A newer one is refused.
 FORMAT = 1
 _FORMAT = Format(
-    "the cluster's folder", FORMAT, next="use that newer swarmbook for this cluster: pip install --upgrade swarmbook"
+    "the cluster directory",
+    FORMAT,
+    next="upgrade to a version that supports this cluster: pip install --upgrade swarmbook",
 )
 #: Ends the name of the file of a secret that was replaced and still holds.
 _EARLIER = ".earlier"
@@ -101,16 +103,16 @@ class Cluster:
         except ValueError as error:
             raise self._unreadable(str(error)) from None
         if not isinstance(data, dict) or "format" not in data:
-            raise self._unreadable("no format")
+            raise self._unreadable("the format field is missing")
         _FORMAT.require(data["format"], str(self.file), WorldError, Code.INVENTORY_NOT_READ)
         return data
 
     def _unreadable(self, seen: str) -> WorldError:
         return WorldError(
-            "the cluster's inventory is not readable",
+            "the cluster's inventory cannot be read",
             where=str(self.file),
             seen=seen,
-            next="restore the file, or remove the folder and run 01 again",
+            next="restore the file from a copy; or delete the cluster directory, then: swarmbook run PARAMS --only 01",
             code=Code.INVENTORY_NOT_READ,
         )
 
@@ -178,9 +180,9 @@ class Cluster:
         missing = [name for name in wanted if name not in have]
         if missing:
             raise OutOfOrder(
-                f"run 01 first: no machine for {', '.join(missing)}",
+                f"run phase 01 first: no machine exists for {', '.join(missing)}",
                 where=str(self.file),
-                wanted=f"one node each for {', '.join(wanted)}",
+                wanted=f"a machine for each of {', '.join(wanted)}",
                 seen=", ".join(have) or "no nodes",
                 next="swarmbook run PARAMS --only 01",
             )
@@ -196,11 +198,11 @@ class Cluster:
         if gone := self.leaving(wanted):
             names = ", ".join(gone)
             raise WorldError(
-                f"{subject(gone, 'is', 'are')} no longer in the parameters' nodes, and still in the cluster",
+                f"{subject(gone, 'is', 'are')} still in the cluster, but no longer listed in `nodes`",
                 where=str(self.file),
-                wanted="every node that was provisioned is named in `nodes`",
+                wanted="every provisioned node is listed in `nodes`",
                 seen=f"nodes: {', '.join(wanted)}",
-                next=f"swarmbook scale PARAMS, which lets {names} leave; or put {names} back into `nodes`",
+                next=f"add {names} to `nodes` again; or, to remove {names} from the cluster: swarmbook scale PARAMS",
                 code=Code.NODE_TAKEN_OUT,
             )
 
@@ -303,9 +305,9 @@ class Cluster:
                 continue
             if now != before.get(path):
                 raise LockHeld(
-                    "another run has made this file meanwhile; nothing was done",
+                    "another run created this file at the same time; nothing was changed",
                     where=str(target),
-                    next="run again: it goes on from what is there now",
+                    next="run the command again; it will use the existing file",
                 )
             private = (aside / path).stat().st_mode & 0o077 == 0
             (write_private if private else write_atomic)(target, content)
@@ -410,12 +412,12 @@ class Cluster:
         since = float(owner.get("since", time.time()))
         stamp = datetime.fromtimestamp(since, tz=timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
         return LockHeld(
-            f"the cluster {self.name} is being worked on",
+            f"the cluster {self.name} is locked by another run",
             where=str(self.folder / "lock"),
-            wanted="no other run",
+            wanted="no other run in progress",
             seen=f"{owner.get('user', '?')}@{owner.get('host', '?')}, process {owner.get('pid', '?')}: {owner.get('what', '?')}, "
             f"for {max(0.0, time.time() - since):.0f} s (since {stamp})",
-            next=f"wait for it, or look at the process: ps -fwwp {owner.get('pid', 'PID')}",
+            next=f"wait for that run to finish, or inspect its process: ps -fwwp {owner.get('pid', 'PID')}",
         )
 
 

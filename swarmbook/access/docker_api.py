@@ -90,7 +90,7 @@ class Engine:
             if not foreign(error):
                 raise
             raise EngineUnavailable(
-                f"the engine's API on {self.name} does not answer",
+                f"the Docker API on {self.name} does not respond",
                 where=self.name,
                 wanted=what,
                 seen=words(error),
@@ -269,7 +269,7 @@ class Engine:
             EngineUnavailable: The manager has said nothing in that time.
         """
         api = self.client.api
-        with self.asked("asking for the swarm"):
+        with self.asked("querying the swarm"):
             return bool(api._get(api._url("/swarm"), timeout=within_s).ok)
 
 
@@ -304,14 +304,14 @@ def connect(name: str, end: Endpoint, authority: Path, operator: Leaf, timeout_s
         _note_calls(client, name)
         _negotiate(client)
     except docker.errors.InvalidConfigFile as error:
-        raise settings_wrong(f"the engine's API on {name}", error) from None
+        raise settings_wrong(f"the Docker API on {name}", error) from None
     except Exception as error:
         if not foreign(error):
             raise
         raise EngineUnavailable(
-            f"the engine's API on {name} does not answer",
+            f"the Docker API on {name} does not respond",
             where=f"{name} ({end})",
-            wanted=f"Docker's API over mutual TLS, with a certificate of the engines' CA for {name}",
+            wanted=f"the Docker API over mutual TLS, with a certificate for {name} from the engine CA",
             seen=words(error),
             next="swarmbook run PARAMS --only 03",
         ) from None
@@ -330,7 +330,7 @@ def local_engine() -> Engine | None:
         _note_calls(client, _HERE)
         _ping(client)
     except docker.errors.InvalidConfigFile as error:
-        raise settings_wrong(f"the engine of {_HERE}", error) from None
+        raise settings_wrong(f"the Docker Engine on {_HERE}", error) from None
     except Exception as error:
         if not foreign(error):
             raise

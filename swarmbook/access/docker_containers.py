@@ -23,7 +23,7 @@ _LOOPBACK = "127.0.0.1"
 _ENDED_S = 30.0
 #: Of what a container has said.
 _LAST_LINES = 8
-_ENGINE_NEXT = "docker info, and look at what answers there"
+_ENGINE_NEXT = "check the Docker Engine: docker info"
 
 
 @dataclass(frozen=True)
@@ -324,7 +324,7 @@ def run_in(api: Any, name: str, command: Sequence[str]) -> tuple[int, bytes]:
         code = api.exec_inspect(id)["ExitCode"]
         return code is not None, -1 if code is None else int(code)
 
-    return wait_for(f"the end of {command[0]} in {name}", ended, timeout_s=_ENDED_S), b"".join(_frames(framed))
+    return wait_for(f"{command[0]} has exited in {name}", ended, timeout_s=_ENDED_S), b"".join(_frames(framed))
 
 
 def _frames(framed: bytes) -> Iterator[bytes]:

@@ -120,7 +120,7 @@ def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, by
                     for chunk in chunks:
                         archive += chunk
                         if len(archive) > _MOST:
-                            raise WorldError("a file is too large to be read", where=f"{image}: {path}")
+                            raise WorldError("the file is too large to read", where=f"{image}: {path}")
             except WorldError as error:
                 if error.code is not Code.NOT_FOUND:
                     raise
@@ -275,6 +275,6 @@ def build_image(
                     f"the image {tag} could not be built",
                     where=dockerfile,
                     seen="\n".join([*lines[-_TAIL:], words]),
-                    next="fix what the last lines report and run again: it continues from there",
+                    next="fix the error shown above and run again; the build resumes at the failed step",
                     code=recognise(words) or Code.BUILD_FAILED,
                 )

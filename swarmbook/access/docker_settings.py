@@ -42,10 +42,10 @@ def settings_wrong(what: str, error: Exception) -> EngineUnavailable:
 
     file = docker.utils.config.find_config_file() or "~/.docker/config.json"
     return EngineUnavailable(
-        f"{what}: Docker's settings of this user, or the credentials they lead to, cannot be used",
+        f"{what}: the current user's Docker configuration or credentials cannot be used",
         where=str(file),
-        wanted="settings that the docker command can read, and a credential helper that answers",
+        wanted="a valid Docker client configuration and a working credential helper",
         seen=words(error),
-        next=f"docker info, and fix {typed(file)}; without it: export DOCKER_CONFIG=$(mktemp -d)",
+        next=f"fix {typed(file)} and test it with docker info; to bypass the file: export DOCKER_CONFIG=$(mktemp -d)",
         code=Code.CREDENTIALS_REFUSED if type(error).__name__ == "StoreError" else Code.ENGINE_SETTINGS_NOT_READ,
     )

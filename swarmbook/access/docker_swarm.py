@@ -31,7 +31,7 @@ def unlock_key(engine: Engine) -> Secret:
     with understood(engine.name):
         key = str(found["UnlockKey"])
         if not _KEY.fullmatch(key):
-            raise ValueError("no unlock key")
+            raise ValueError("invalid unlock key")
         return Secret("unlock key", key)
 
 

@@ -26,7 +26,7 @@ def labels(found: Mapping[str, Any] | None) -> dict[str, str]:
     """
     read = {plain(str(key)): plain(str(value)) for key, value in (found or {}).items()}
     if len(read) > _MOST_LABELS or any(len(text) > _LONGEST_LABEL for pair in read.items() for text in pair):
-        raise ValueError(f"{len(read)} labels, or one of more than {_LONGEST_LABEL} characters")
+        raise ValueError(f"too many labels ({len(read)}), or a label longer than {_LONGEST_LABEL} characters")
     return read
 
 
@@ -250,7 +250,7 @@ class JoinTokens:
         """
         manager, worker = str(found["JoinTokens"]["Manager"]), str(found["JoinTokens"]["Worker"])
         if not (_TOKEN.fullmatch(manager) and _TOKEN.fullmatch(worker)):
-            raise ValueError("no join tokens")
+            raise ValueError("invalid join tokens")
         return cls(manager, worker)
 
     def of(self, role: Role) -> str:

@@ -111,11 +111,11 @@ def _prepare(path: Path) -> None:
     if not is_private(path.parent):
         about = path.parent.stat()
         raise WorldError(
-            "another user could replace the socket",
+            "the socket's directory is not private, so another user could replace the socket",
             where=str(path.parent),
-            wanted=f"a folder of user {os.getuid()} that no one else may write to",
+            wanted=f"a directory that is owned by user {os.getuid()} and not writable by others",
             seen=f"user {about.st_uid}, mode {about.st_mode & 0o7777:04o}",
-            next="set XDG_RUNTIME_DIR to a folder of your own",
+            next="set XDG_RUNTIME_DIR to a directory that you own",
         )
     with socket.socket(socket.AF_UNIX) as probe:
         try:
@@ -124,7 +124,7 @@ def _prepare(path: Path) -> None:
             path.unlink(missing_ok=True)  # of a process that was killed
             return
     raise WorldError(
-        "another process serves this engine already",
+        "another process is already forwarding this Docker Engine",
         where=str(path),
-        next=f"use that one: export DOCKER_HOST=unix://{typed(path)}",
+        next=f"use the existing socket: export DOCKER_HOST=unix://{typed(path)}",
     )

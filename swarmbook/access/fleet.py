@@ -111,7 +111,7 @@ def fan_out(work: Callable[[K], T], items: Mapping[str, K], at_once: int = _AT_O
         first = next(iter(failed.values()))
         if isinstance(first, SwarmbookError) and len(failed) > 1:
             others = ", ".join(list(failed)[1:])
-            first.where = f"{first.where or next(iter(failed))}; failed as well: {others}"
+            first.where = f"{first.where or next(iter(failed))}; also failed: {others}"
             further = [
                 f"{name}: {getattr(error, 'what', None) or repr(error)}" for name, error in list(failed.items())[1:]
             ]

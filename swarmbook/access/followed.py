@@ -25,7 +25,9 @@ def follow(root: Path, file: Path) -> str:
     write_atomic(root / _KEPT, f"{os.path.relpath(file, root)}\n")
     named = os.environ.get(VARIABLE, "")
     return (
-        "the notebooks follow it" if not named or root / named == file else f"the notebooks follow {VARIABLE}: {named}"
+        "the notebooks now use this file"
+        if not named or root / named == file
+        else f"the notebooks still use the file in {VARIABLE}: {named}"
     )
 
 

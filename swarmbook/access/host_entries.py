@@ -112,9 +112,9 @@ def _read(file: Path, entry: Entry, *, active: bool, never: bool, depth: int, by
     """
     if depth > _DEEPEST:
         raise unclear(
-            "files of the SSH configuration include each other without end",
+            "the SSH configuration files include each other in a loop",
             by,
-            next="take one of the Include lines away",
+            next="remove one of the Include lines",
         )
     unknown = ""  # why it cannot be known whether the lines count, in a block of which only running something tells
     for number, line in enumerate(_lines(file, by), 1):
@@ -152,11 +152,11 @@ def _take(entry: Entry, key: str, given: list[str], where: str, unknown: str) ->
 
 def _only_run(entry: Entry, where: str, unknown: str) -> UsageError:
     return unclear(
-        f"whether a line counts for {entry.name} is only known to who runs what its block asks for",
+        f"cannot determine whether this line applies to {entry.name}, because its Match condition is not supported",
         where,
-        wanted="a block of Host, or of Match with all, host, originalhost, user or localuser",
+        wanted="a Host block, or a Match block that uses only all, host, originalhost, user or localuser",
         seen=unknown,
-        next=f"write the line into a block `Host {entry.name}` before it",
+        next=f"add the line to a `Host {entry.name}` block above the Match block",
     )
 
 
@@ -217,7 +217,7 @@ def _lines(file: Path, by: str) -> list[str]:
         return file.read_text(encoding="utf-8", errors="surrogateescape").splitlines()
     except OSError as error:
         raise unclear(
-            "a file of the SSH configuration cannot be read",
+            "an SSH configuration file cannot be read",
             f"{file}, included by {by}" if by else str(file),
             seen=words(error),
             next=f"ls -l {typed(file)}; correct {'the Include line' if by else 'ssh_config in the parameters'}",
@@ -246,7 +246,7 @@ def _split(text: str, where: str) -> list[str]:
             else:
                 word += char
         if quote:
-            raise unclear("a quotation does not end", where, next=f"write the missing {quote} into that line")
+            raise unclear("a quoted string is not closed", where, next=f"add the missing {quote} to that line")
         found.append(word)
         rest = rest.lstrip()
     return found
@@ -278,10 +278,10 @@ def filled(said: Said, name: str, host: str, port: int, user: str, *, only: str 
             return os.environ[variable]
         if token is None or token not in known or (only and token not in only):
             raise unclear(
-                f"what {match[0]} stands for is not known",
+                f"the token {match[0]} is not supported here",
                 said.where,
                 seen=said.value,
-                next="write out what it stands for",
+                next="replace the token with its value",
             )
         return known[token]
 

@@ -123,7 +123,7 @@ class Host:
         user = tries.user
         logging.getLogger("paramiko.transport").setLevel(logging.CRITICAL)  # it logs tracebacks of refused handshakes
         where = f"{name} ({user}@{end})"
-        with border(f"{name} cannot be reached over SSH from here", where=where), door(end), logging_in:
+        with border(f"cannot connect to {name} over SSH", where=where), door(end), logging_in:
             return self._opened(name, end, tries, gateway, where)
 
     def _opened(self, name: str, end: Endpoint, tries: Tries, gateway: Any, where: str) -> Any:
@@ -152,7 +152,7 @@ class Host:
             with border(
                 "the file of pinned host keys cannot be read",
                 where=str(self._known_hosts),
-                next="restore it, or: swarmbook run PARAMS --only 01, which pins them again",
+                next="restore the file; or, to pin the host keys again: swarmbook run PARAMS --only 01",
             ):
                 pin(connection.client, self._known_hosts, end)
         try:
@@ -173,9 +173,9 @@ class Host:
             ) from None
         except FileNotFoundError as error:
             raise HostUnreachable(
-                "the cluster's SSH key is gone" if tries.own_key else f"the SSH key for {name} is gone",
+                "the cluster's SSH key is missing" if tries.own_key else f"the SSH key for {name} is missing",
                 where=str(error.filename),
-                next="restore it, or remove the cluster: swarmbook cancel PARAMS",
+                next="restore the key file from a copy; or, to delete the cluster: swarmbook cancel PARAMS",
                 code=Code.KEY_GONE,
             ) from None
         except paramiko.ssh_exception.IncompatiblePeer as error:
@@ -194,11 +194,11 @@ class Host:
                     code=Code.HOST_KEY_NOT_PINNED,
                 ) from None
             raise HostUnreachable(
-                f"{name} does not answer over SSH",
+                f"{name} does not respond over SSH",
                 where=where,
-                wanted=f"an SSH server within {connect_s:g} s",
+                wanted=f"a response from the SSH server within {connect_s:g} s",
                 seen=unanswered(error),
-                next="swarmbook run PARAMS --only 01, which starts stopped machines; or: swarmbook status PARAMS",
+                next="check the node: swarmbook status PARAMS; to start stopped machines: swarmbook run PARAMS --only 01",
             ) from None
         return connection
 
@@ -242,7 +242,7 @@ class Host:
 
     def _refuse_changes(self) -> None:
         if self._only_asked():
-            raise AssertionError(f"{self.name} is only asked now: a step that observes changes nothing")
+            raise AssertionError(f"{self.name} is read-only while a step observes; only probes are allowed")
 
     def _run(
         self,
@@ -267,14 +267,14 @@ class Host:
                 output = execute(channel, line, timeout_s + GRACE_S, most, marked.sent(command, flow.sent), strained)
             stage, output = marked.own(strained.rest(output) if strained else output)
             if output.exit == _NO_EXIT and not self.connection().transport.is_active():
-                raise EOFError("it was closed before the command ended")
+                raise EOFError("the connection closed before the command finished")
         except TooMuch:
             raise CommandFailed(
-                f"a command on {self.name} printed too much; it was cut off, and nothing was done with what it printed",
+                f"a command on {self.name} exceeded the output limit; its output was discarded",
                 where=f"{self.name}: {mask(command)[:500]}",
                 wanted=f"at most {most >> 10:,} KiB",
-                seen=f"more, after {time.monotonic() - started:.1f} s",
-                next=f"log in and look at what prints that: swarmbook ssh {self.name}",
+                seen=f"the limit was exceeded after {time.monotonic() - started:.1f} s",
+                next=f"log in and find the source of the output: swarmbook ssh {self.name}",
                 code=Code.OUTPUT_TOO_LONG,
             ) from None
         except TimeoutError:
@@ -284,7 +284,7 @@ class Host:
         except Exception as error:  # paramiko raises what it likes when a transport dies
             self.close()
             raise HostUnreachable(
-                f"the connection to {self.name} broke",
+                f"the connection to {self.name} was lost",
                 where=f"{self.name}: {mask(command)[:200]}",
                 seen=words(error),
                 next="run it again",
@@ -298,10 +298,10 @@ class Host:
             self._transcript.record(self.name, command, output.exit, seconds, output.stderr or output.stdout)
         if output.exit in (_NO_EXIT, *_ENDED):  # an empty answer would be taken for one: nothing there, nothing running
             raise CommandFailed(
-                f"a command on {self.name} was killed before it ended",
+                f"a command on {self.name} was killed before it finished",
                 where=f"{self.name}: {mask(command)[:500]}",
                 wanted="an exit code",
-                seen="ended by a signal",
+                seen="terminated by a signal",
                 next="run it again",
                 code=Code.COMMAND_KILLED,
             )
@@ -309,16 +309,12 @@ class Host:
             raise CommandFailed(
                 f"a command failed on {self.name}"
                 if output.exit != 124
-                else f"a command on {self.name} was ended after {timeout_s:g} s",
+                else f"a command on {self.name} timed out after {timeout_s:g} s",
                 where=f"{self.name}: {mask(command)[:500]}",
                 wanted="exit 0",
                 seen=f"exit {output.exit}\n{mask(output.stderr.strip() or output.stdout.strip())[-1500:]}",
-                next=f"log in and look: swarmbook ssh {self.name}"
-                + (
-                    "; a node that is only slow gets more time by wait_timeout in the parameters"
-                    if output.exit == 124
-                    else ""
-                ),
+                next=f"log in to investigate: swarmbook ssh {self.name}"
+                + ("; if the node is only slow, increase wait_timeout" if output.exit == 124 else ""),
                 code=Code.COMMAND_TIMED_OUT if output.exit == 124 else None,
             )
         return output

@@ -71,11 +71,11 @@ def held_by(agent: str) -> list[Held]:
         found = [Held(f"{key.get_name()} {base64.b64encode(key.blob).decode()}", key.comment) for key in keys]
     if not found:
         raise lacks_key(
-            "the ssh-agent holds no key",
+            "the SSH agent has no keys",
             agent,
             wanted="a key that your hosts accept",
             seen="no keys",
-            next="ssh-add, or ssh-add FILE for a key that has another name",
+            next="add your default key with ssh-add, or another key with ssh-add FILE",
         )
     return found
 
@@ -93,11 +93,11 @@ def _asked(agent: str) -> Iterator[Sequence[Any]]:
     path = os.environ.get(ENVIRONMENT, "") if agent == ENVIRONMENT else os.path.expanduser(agent)
     if not path:
         raise lacks_key(
-            "no ssh-agent is known here",
+            "no SSH agent was found",
             agent,
-            wanted="a shell that knows one",
-            seen=f"{ENVIRONMENT} is empty: cron, sudo and a new terminal do not know the agent of another one",
-            next='eval "$(ssh-agent)" && ssh-add; or name its socket: ssh_agent: PATH in the parameters',
+            wanted="an environment with an SSH agent",
+            seen=f"{ENVIRONMENT} is not set; cron, sudo and new terminals do not inherit it",
+            next='start an agent: eval "$(ssh-agent)" && ssh-add; or set ssh_agent to the path of an agent\'s socket',
         )
     with contextlib.closing(socket.socket(socket.AF_UNIX)) as connection:
         connection.settimeout(_AGENT_S)
@@ -108,11 +108,11 @@ def _asked(agent: str) -> Iterator[Sequence[Any]]:
             if not foreign(error):
                 raise
             raise lacks_key(
-                "the ssh-agent does not answer",
+                "the SSH agent does not respond",
                 agent,
                 wanted=f"an agent at {path}",
                 seen=words(error),
-                next='ssh-add -l shows whether one is there; a new one: eval "$(ssh-agent)" && ssh-add',
+                next='check the agent with ssh-add -l; to start a new agent: eval "$(ssh-agent)" && ssh-add',
             ) from None
         yield keys
 
@@ -164,15 +164,15 @@ class Tries:
                 except paramiko.SSHException as error:
                     if identity.public and re.search("agent|sign", str(error)):  # its owner was asked, and said no
                         raise lacks_key(
-                            "the ssh-agent did not sign",
+                            "the SSH agent did not sign the login request",
                             identity.agent,
-                            wanted=f"a signature of {in_words(identity)}",
+                            wanted=f"a signature by {in_words(identity)}",
                             seen=str(error),
-                            next="look whether the agent asks for something (ssh-add -c, a security key), then run again",
+                            next="check whether the agent is waiting for a confirmation (ssh-add -c) or a security key, then run again",
                         ) from None
                     raise
                 if more:
-                    raise paramiko.BadAuthenticationType("a key alone is not enough", more)
+                    raise paramiko.BadAuthenticationType("the server requires more than a key to log in", more)
                 self.accepted = identity
                 return []
         raise refused
@@ -188,10 +188,10 @@ class Tries:
         key = agents[identity.agent].get(identity.public.split()[1])
         if key is None:
             raise lacks_key(
-                "the ssh-agent does not hold the key any more",
+                "the key is no longer loaded in the SSH agent",
                 identity.agent,
                 wanted=in_words(identity),
-                seen=f"the agent does not hold it any more, but {many(len(agents[identity.agent]), 'other key')}",
-                next=f"ssh-add FILE, then look with ssh-add -l for {typed(print_of(identity.public))}",
+                seen=f"the agent has only {many(len(agents[identity.agent]), 'other key')}",
+                next=f"load the key with ssh-add FILE, and check that ssh-add -l lists {typed(print_of(identity.public))}",
             )
         return key

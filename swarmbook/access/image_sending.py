@@ -75,7 +75,9 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
                 if "error" in event:
                     failures[name] = str(event["error"])[:_MOST_WORDS]
                 if sent and time.monotonic() - sent[0] > _UNPACK_S:
-                    raise TimeoutError(f"it has all of the image, and is not done with it after {_UNPACK_S} s")
+                    raise TimeoutError(
+                        f"the engine received the image, but did not finish loading it within {_UNPACK_S} s"
+                    )
         except Exception as error:  # whatever it was, the reader must not be left waiting at a full queue
             failures[name] = words(error)
         for _ in chunks:  # an iterator that has met its end stays at its end
@@ -97,10 +99,10 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
     if failures:
         seen = "\n".join(f"{name}: {text}" for name, text in sorted(failures.items()))
         raise WorldError(
-            "an engine did not take an image",
+            "a Docker Engine failed to load an image",
             where=", ".join(sorted(failures)),
             seen=seen,
-            next=f"check the space: swarmbook ssh {min(failures)} df -h /var/lib/docker",
+            next=f"check the free disk space: swarmbook ssh {min(failures)} df -h /var/lib/docker",
             code=recognise(seen) or Code.IMAGE_NOT_TAKEN,
         )
 

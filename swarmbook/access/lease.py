@@ -67,15 +67,15 @@ class Lease:
                 answer = _first_line(self._channel, marked.begins)
         except Exception as error:  # paramiko raises what it likes, where sshd allows no further session, say
             raise HostUnreachable(
-                f"{host.name} did not say whether another run works on it",
+                f"cannot check whether another run holds the lock on {host.name}",
                 where=host.name,
-                wanted=f"one more session for bash and flock, and an answer within {_ANSWER_S:.0f} s",
+                wanted=f"an additional SSH session that runs bash and flock and responds within {_ANSWER_S:.0f} s",
                 seen=words(error),
-                next=f"swarmbook ssh {host.name} flock --version; then run it again",
+                next=f"check that flock is installed: swarmbook ssh {host.name} flock --version; then run again",
             ) from None
         said, _, who = answer.removeprefix("busy ").partition(" ")
         #: Who else holds it; None where we do.
-        self.holder: str | None = None if answer == "held" else line(who) or "a run that does not say its name"
+        self.holder: str | None = None if answer == "held" else line(who) or "an unidentified run"
         #: Whether the one who holds it worked from the same folder: as we do now, that run has ended.
         self.lost = self.holder is not None and bool(folder) and said == folder
         if self.holder is None:
@@ -103,9 +103,9 @@ def _first_line(channel: Any, begins: bytes) -> str:
     while b"\n" not in said.partition(begins)[2] and len(said) < _MOST:
         piece = channel.recv(1000)
         if not piece:
-            raise EOFError("it ended without an answer")
+            raise EOFError("the session closed without a response")
         said += piece
     answer = said.partition(begins)[2].partition(b"\n")[0].decode(errors="replace")
     if answer != "held" and not answer.startswith("busy "):
-        raise EOFError("it ended without an answer")
+        raise EOFError("the session closed without a response")
     return answer

@@ -114,11 +114,11 @@ class Reader:
             Broken: It is not whole.
         """
         if self._within or self._held or self._open or not self._files:
-            raise Broken(f"it ends in the middle, after {self._size:,} bytes and {self._files} whole files")
+            raise Broken(f"the stream is truncated after {self._size:,} bytes and {self._files} complete files")
         # It comes last: what broke off between two files lacks it.
         if not any(name.endswith("backup_info") for name in self._kept):
             raise Broken(
-                f"it breaks off after {self._files} whole files: what mariadb-backup says at the end is missing"
+                f"the stream is truncated after {self._files} complete files: the final metadata file of mariadb-backup is missing"
             )
         texts = {name: bytes(content).decode(errors="replace") for name, content in self._kept.items()}
         info = "\n".join(text for name, text in texts.items() if name.endswith("backup_info"))
@@ -140,12 +140,12 @@ class Reader:
             return _HEAD.size
         mark, _, kind, length = _HEAD.unpack_from(self._held)
         if mark != _MARK or kind not in _AFTER_PATH or not 0 < length <= _MOST_PATH:
-            raise Broken(f"no chunk begins at byte {self._size - len(self._held):,} or before")
+            raise Broken(f"invalid chunk header at or before byte {self._size - len(self._held):,}")
         need = _HEAD.size + int(length) + _AFTER_PATH[kind]
         if kind == b"R" and len(self._held) >= need:
             renamed = int.from_bytes(self._held[need - 4 : need], "little")
             if not 0 < renamed <= _MOST_PATH:
-                raise Broken(f"a file is renamed to a path of {renamed:,} bytes")
+                raise Broken(f"invalid path length in a rename: {renamed:,} bytes")
             need += renamed
         return need
 
@@ -158,7 +158,7 @@ class Reader:
         elif kind == b"P":
             self._left, _, self._wanted = _PAYLOAD.unpack_from(self._held, _HEAD.size + length)
             if self._left > _MOST_CHUNK:
-                raise Broken(f"a chunk of {self._left:,} bytes")
+                raise Broken(f"a chunk is too large: {self._left:,} bytes")
             self._open.add(self._path)
             self._sum, self._within = 0, True
             if not self._left:
@@ -175,4 +175,4 @@ class Reader:
         if not self._left:
             self._within = False
             if self._sum != self._wanted:
-                raise Broken(f"the checksum of a part of {name[:80]!r} is another one")
+                raise Broken(f"checksum mismatch in a chunk of {name[:80]!r}")

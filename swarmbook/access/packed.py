@@ -57,6 +57,6 @@ def unpacked(sink: Sink, garbled: Callable[[str], SwarmbookError]) -> Sink:
         try:
             unpacker.write(piece)
         except zstandard.ZstdError as error:
-            raise garbled(f"it cannot be unpacked: {error}") from None
+            raise garbled(f"decompression failed: {error}") from None
 
     return take

@@ -16,7 +16,7 @@ __all__ = ["put_all", "taking"]
 
 # A connection that breaks is an end of file over there: no file takes the old one's place before all have arrived whole.
 _TAKE = """(umask 022; mkdir -p @{folder}) && umask 077 && rm -f @{new} && head -c @{size} > @{new} || exit 1
-[ "$(stat -c %s @{new})" = @{size} ] || { rm -f @{new}; echo 'it did not arrive whole' >&2; exit 1; }
+[ "$(stat -c %s @{new})" = @{size} ] || { rm -f @{new}; echo 'the file was truncated in transit' >&2; exit 1; }
 chmod @{mode} @{new} || exit 1"""
 
 

@@ -101,7 +101,7 @@ class Probe(Generic[T]):
         """
         with understood(host):
             if len(output) > MOST_ANSWER:
-                raise ValueError(f"{len(output)} characters")
+                raise ValueError(f"the output is too long: {len(output)} characters")
             return self.read(read_facts(output))
 
 
@@ -129,10 +129,10 @@ def understood(host: str, next: str = "") -> Iterator[None]:
         ArithmeticError,
     ) as error:
         raise Refused(
-            f"the answer of {host} is not what it should be; nothing was done with it",
+            f"{host} returned an invalid response, which was discarded",
             where=host,
             seen=f"{type(error).__name__}: {str(error)[:300]}",
-            next=next or f"swarmbook ssh {host}, and look at what answers there",
+            next=next or f"log in to investigate: swarmbook ssh {host}",
             code=Code.ANSWER_REFUSED,
         ) from None
 
@@ -148,7 +148,7 @@ def read_facts(output: str) -> dict[str, list[str]]:
     for line in output.split("\n"):
         if line.startswith(" "):
             if current is None:
-                raise ValueError(f"a line of no fact: {line[:80]!r}")
+                raise ValueError(f"unexpected line: {line[:80]!r}")
             current.append(line[1:])
         elif line:
             current = found.setdefault(line.strip(), [])
@@ -160,7 +160,7 @@ def read_facts(output: str) -> dict[str, list[str]]:
 
 def _match(pattern: re.Pattern[str], text: str, what: str) -> str:
     if not pattern.fullmatch(text):
-        raise ValueError(f"no {what}: {text[:80]!r}")
+        raise ValueError(f"invalid {what}: {text[:80]!r}")
     return text
 
 
@@ -198,14 +198,14 @@ def device(text: str) -> str:
     """Parse the path of a device."""
     found = _match(_DEVICE, text, "device")
     if ".." in found.split("/"):
-        raise ValueError(f"no device: {text[:80]!r}")
+        raise ValueError(f"invalid device: {text[:80]!r}")
     return found
 
 
 def number(text: str | int, most: int = 1 << 62) -> int:
     """Parse a count or a size that is not negative."""
     if isinstance(text, float):
-        raise ValueError(f"no whole number: {text}")
+        raise ValueError(f"not an integer: {text}")
     value = int(text)
     if not 0 <= value <= most:
         raise ValueError(f"not between 0 and {most}: {value}")

@@ -40,12 +40,12 @@ _NOT_OURS = ("RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE
 _LOCKED = (11, r"already locked")
 #: Exit code (from 0.17 on), words, code of ours, what that is, what to do.
 _FAILURES = (
-    (12, r"wrong password|no key found", Code.REPOSITORY_PASSWORD, "the password is not that of the repository",
-     "give the one that it was made with: backup_password: file:PATH"),
-    (*_LOCKED, Code.REPOSITORY_LOCKED, "the repository is locked: another restic works on it, or one was killed",
-     "wait for it; where none works on it any more: restic -r REPOSITORY unlock"),
+    (12, r"wrong password|no key found", Code.REPOSITORY_PASSWORD, "the repository password is wrong",
+     "supply the password that the repository was created with: backup_password: file:PATH"),
+    (*_LOCKED, Code.REPOSITORY_LOCKED, "the repository is locked by a restic process that is still running or was killed",
+     "wait for that process; if no restic process is using the repository: restic -r REPOSITORY unlock"),
     (10, r"no such file or directory|does not exist|specified key does not exist|404 Not Found|unable to open config file|NoSuchBucket",
-     Code.REPOSITORY_NOT_THERE, "the repository is not there", "correct backup_repository, or mount or start what holds it"),
+     Code.REPOSITORY_NOT_THERE, "the repository was not found", "correct backup_repository, or mount or start the repository's storage"),
 )  # fmt: skip
 #: Nothing but the word that the file is not there: a number in an id, say, is no such word.
 _NO_CONFIG = re.compile(
@@ -105,19 +105,19 @@ class Restic:
         if code == 10 or (code == 1 and _NO_CONFIG.search(said)):
             return None
         if code != 0:
-            raise self._failed("it cannot be opened", code, said)
+            raise self._failed("the repository cannot be opened", code, said)
         try:
             rows = json.loads(out)
             return Contents(read_snapshots(rows), read_pieces(rows))
         except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
-            raise self._failed("its list of snapshots is not understood", 0, str(error)) from None
+            raise self._failed("the repository's snapshot list cannot be parsed", 0, str(error)) from None
 
     # -- what is done --------------------------------------------------------------------------------------------
 
     def make(self) -> None:
         """Make the repository."""
         if ":" not in self.repository:
-            with border("the folder of the repository cannot be made", where=self.repository):
+            with border("the repository directory cannot be created", where=self.repository):
                 Path(self.repository).mkdir(mode=0o700, parents=True, exist_ok=True)
         code, _, said = self._call("init")
         # Another cluster may have created it in the meantime.
@@ -139,7 +139,7 @@ class Restic:
         def once() -> str:
             code, _, said = self._call("check", "--with-cache")
             if any(code == known for known, *_ in _FAILURES) or re.search(f"{_FAILURES[0][1]}|{_LOCKED[1]}", said):
-                raise self._failed("it could not be checked", code, said)
+                raise self._failed("the repository could not be checked", code, said)
             return (said[-_SAID:] or f"exit code {code}") if code else ""
 
         return self.retrying(once)
@@ -160,7 +160,7 @@ class Restic:
                     self._call("unlock")
                     code, _, said = self._call("cat", "config")
                     if code != 0:
-                        raise self._failed("it cannot be opened", code, said)
+                        raise self._failed("the repository cannot be opened", code, said)
                 results.append(work())
             except WorldError as error:
                 if error.code is not Code.REPOSITORY_LOCKED:
@@ -208,11 +208,11 @@ class Restic:
         words = ["backup", "--stdin", "--stdin-filename", file, "--host", cluster, "--json", "--quiet"]
         tagged = [word for tag in tags for word in ("--tag", tag)]
         with self._started([*words, *tagged], stdin=subprocess.PIPE) as (process, out, err), _guarded(process) as guard:
-            taking = Intake(process, guard, lambda: self._failed("it does not take the backup in", process.poll() or 1, _read(err)))  # fmt: skip
+            taking = Intake(process, guard, lambda: self._failed("restic stopped accepting the backup data", process.poll() or 1, _read(err)))  # fmt: skip
             yield taking
             if taking.committed:
                 if process.returncode != 0:
-                    raise self._failed("it did not take the backup in", process.returncode, _read(err))
+                    raise self._failed("restic failed to store the backup", process.returncode, _read(err))
                 taking.id = _snapshot_id(_read(out))
 
     def stream(self, name: str, file: str) -> Iterator[bytes]:
@@ -248,7 +248,7 @@ class Restic:
         self, words: Sequence[str], stdin: int = subprocess.DEVNULL, stdout: int | None = None
     ) -> Iterator[tuple[subprocess.Popen[bytes], IO[bytes], IO[bytes]]]:
         with contextlib.ExitStack() as stack:
-            with border("restic does not start", where="here"):
+            with border("restic could not be started", where="here"):
                 out, err = (stack.enter_context(tempfile.TemporaryFile()) for _ in range(2))
                 read, write = os.pipe()
                 try:
@@ -279,11 +279,11 @@ class Restic:
             return process.wait(self._timeout_s)
         except subprocess.TimeoutExpired:
             raise WorldError(
-                "restic takes too long; it was ended",
+                "restic timed out and was stopped",
                 where=self.repository,
-                wanted=f"an answer within {self._timeout_s:g} s",
+                wanted=f"a response within {self._timeout_s:g} s",
                 seen="none",
-                next="run it again; or give it more time: backup_timeout",
+                next="run it again; if restic needs more time, increase backup_timeout",
                 code=Code.REPOSITORY_FAILED,
             ) from None
 
@@ -302,7 +302,7 @@ class Restic:
         self.retrying(once)
 
     def _failed(self, what: str, exit_code: int, said: str, code: Code = Code.REPOSITORY_FAILED) -> WorldError:
-        next_ = "read what restic says; restic -r REPOSITORY check looks at all of it"
+        next_ = "see the restic output above; to check the repository: restic -r REPOSITORY check"
         for number, words, known, meant, then in _FAILURES:
             if exit_code == number or (
                 exit_code == 1 and (code is Code.REPOSITORY_FAILED or number == _LOCKED[0]) and re.search(words, said)
@@ -310,9 +310,9 @@ class Restic:
                 code, what, next_ = known, meant, then
                 break
         return WorldError(
-            f"{what}; nothing was done with it" if code is Code.SNAPSHOT_DAMAGED else what,
+            f"{what}; it was not used" if code is Code.SNAPSHOT_DAMAGED else what,
             where=f"the repository {self.repository}",
-            wanted="restic ends well",
+            wanted="restic succeeds",
             seen=mask(said.strip()[-_SAID:]) or f"exit code {exit_code}",
             next=next_.replace("REPOSITORY", typed(self.repository)),
             code=code,
@@ -369,7 +369,7 @@ class Intake:
 @contextlib.contextmanager
 def _guarded(process: subprocess.Popen[bytes]) -> Iterator[subprocess.Popen[bytes]]:
     """Run :data:`_GUARD` for a restic process, in its own session so that it survives a signal to the process group."""
-    with border("restic does not start", where="here"):
+    with border("restic could not be started", where="here"):
         guard = subprocess.Popen(
             ["/bin/sh", "-c", _GUARD, "sh", str(process.pid)],
             stdin=subprocess.PIPE, stdout=process.stdin, stderr=subprocess.DEVNULL, start_new_session=True,
@@ -391,10 +391,10 @@ def _widen(pipe: IO[bytes] | None) -> None:
 
 def _not_here() -> WorldError:
     return WorldError(
-        "restic is not on this computer",
+        "restic is not installed on this computer",
         where="here",
-        wanted="the program restic, 0.14 or newer",
-        seen="no such program",
+        wanted="restic 0.14 or later",
+        seen="command not found",
         next="sudo apt-get install restic",
         code=Code.RESTIC_NOT_HERE,
     )

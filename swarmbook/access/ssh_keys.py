@@ -69,11 +69,10 @@ def read_private(path: Path) -> Any:
         return load(data, password=None)
     except (ValueError, TypeError, UnsupportedAlgorithm):  # its words may quote the file
         raise UsageError(
-            "this is no private SSH key that can be used without a passphrase",
+            "the file is not a private SSH key, or the key has a passphrase",
             where=str(path),
-            wanted="a private key without a passphrase: runs log in by themselves",
-            next=f"for your own hosts, let an agent hold it: ssh-add {typed(path)}, and ssh_agent: SSH_AUTH_SOCK in the parameters; "
-            "else leave ssh_key_file empty: swarmbook then creates a key for the cluster",
+            wanted="a private key without a passphrase, because runs log in unattended",
+            next=f"for your own hosts, run ssh-add {typed(path)} and set ssh_agent: SSH_AUTH_SOCK; otherwise leave ssh_key_file empty to generate a key for the cluster",
             code=Code.SSH_KEY_UNUSABLE,
         ) from None
 
@@ -284,9 +283,9 @@ def _unreachable(end: Endpoint, timeout_s: float, error: Exception, *, silent: b
     """
     seen = unanswered(error)
     return HostUnreachable(
-        "no SSH server shows a host key",
+        "no host key was received from the SSH server",
         where=str(end),
-        wanted=f"one within {timeout_s:g} s",
+        wanted=f"a host key within {timeout_s:g} s",
         seen=seen,
         next="run it again",
         code=Code.LOGIN_NOT_YET if silent else None,

@@ -59,9 +59,9 @@ def key_refused(name: str, user: str, end: Endpoint, tries: Tries, banner: str, 
     where, said = f"{name} ({user}@{end})", _words(banner)
     if not_yet(banner):
         return HostUnreachable(
-            f"{name} lets no one but root in yet",
+            f"{name} is still booting and accepts only root logins",
             where=where,
-            wanted="a machine that has started",
+            wanted="a machine that has finished booting",
             seen=said,
             next="run it again in a minute",
             code=Code.LOGIN_NOT_YET,
@@ -70,7 +70,7 @@ def key_refused(name: str, user: str, end: Endpoint, tries: Tries, banner: str, 
         return LoginRefused(
             f"the account {user} on {name} has expired",
             where=where,
-            wanted="an account that may log in",
+            wanted="an account that has not expired",
             seen=said,
             next=f"on that host, as root: chage -E -1 {user}",
             code=Code.LOGIN_RUNS_NOTHING,
@@ -80,40 +80,38 @@ def key_refused(name: str, user: str, end: Endpoint, tries: Tries, banner: str, 
         return LoginRefused(
             f"{name} does not accept the cluster's SSH key",
             where=where,
-            wanted=f"the key {tries.own}.pub in {user}'s authorized_keys, and a user whom its sshd lets in",
+            wanted=f"{tries.own}.pub in {user}'s authorized_keys, and an sshd that allows this user to log in",
             seen=seen,
-            next=f"restore {typed(tries.own)}; if it was changed on purpose: swarmbook run PARAMS --only 01",
+            next=f"restore {typed(tries.own)}; if you replaced the key on purpose: swarmbook run PARAMS --only 01",
         )
     return LoginRefused(
         f"{name} accepts none of the {tries.tried} keys that were tried",
         where=where,
-        wanted=f"one of these in {user}'s authorized_keys, and a user whom its sshd lets in: {tries}",
+        wanted=f"an sshd that allows {user} to log in, and one of these keys in that user's authorized_keys: {tries}",
         seen=seen,
-        next=f"ssh-copy-id -p {end.port} {user}@{end.host}, from where you still get in; or name the right key: ssh_key_file in the parameters, "
-        "or IdentityFile and IdentitiesOnly yes in its entry",
+        next=f"from a computer that can still log in: ssh-copy-id -p {end.port} {user}@{end.host}; or select the correct key with ssh_key_file, or with IdentityFile and IdentitiesOnly yes in your SSH configuration",
     )
 
 
 def another_host_key(name: str, user: str, end: Endpoint, wanted: str, seen: str, known_hosts: Path) -> HostKeyMismatch:
     """Return the error of a host that shows another key than before."""
     return HostKeyMismatch(
-        f"{name} shows another host key than the one pinned at first contact",
+        f"the host key of {name} differs from the key that was pinned on the first connection",
         where=f"{name} ({user}@{end})",
         wanted=wanted,
         seen=seen,
-        next=f"find out who answers at {end}; if the machine was reinstalled on purpose: "
-        f"ssh-keygen -f {typed(known_hosts)} -R '{known_name(end)}' && swarmbook run PARAMS --only 01",
+        next=f"verify which machine is at {end}; if you reinstalled the machine: ssh-keygen -f {typed(known_hosts)} -R '{known_name(end)}' && swarmbook run PARAMS --only 01",
     )
 
 
 def nothing_in_common(name: str, user: str, end: Endpoint, seen: str) -> LoginRefused:
     """Return the error of a server with which no algorithm is shared."""
     return LoginRefused(
-        f"{name} and this computer share no way of talking SSH",
+        f"{name} and this computer have no SSH algorithms in common",
         where=f"{name} ({user}@{end})",
-        wanted="a key exchange, a cipher and a host key (ed25519, ECDSA or RSA) that both know",
+        wanted="a key exchange, a cipher and a host key type (ed25519, ECDSA or RSA) that both sides support",
         seen=seen[:_MOST],
-        next=f"ssh -v -p {end.port} {user}@{end.host} lists what it offers; look at KexAlgorithms and HostKeyAlgorithms in its sshd_config",
+        next=f"check KexAlgorithms and HostKeyAlgorithms in the host's sshd_config; to list its algorithms: ssh -vv -p {end.port} {user}@{end.host}",
         code=Code.LOGIN_RUNS_NOTHING,
     )
 
@@ -122,7 +120,7 @@ def unanswered(error: Exception) -> str:
     """Say what became of a connection that got no answer, in words that lead somewhere."""
     said = str(error) or type(error).__name__
     if NO_GREETING in said:
-        return f"{said}: it took the connection and closed it, or said nothing; it starts, or has had too many logins or failures from here (MaxStartups, PerSourcePenalties)"
+        return f"{said}: the server accepted the connection but sent no banner; it may be starting, or limiting connections from this computer (MaxStartups, PerSourcePenalties)"
     return said
 
 
@@ -136,26 +134,26 @@ def runs_nothing(name: str, user: str, end: Endpoint, said: Output) -> LoginRefu
         said: What came instead.
     """
     words = _words(said.stdout, said.stderr)
-    again = f"swarmbook ssh {name} shows the same"
+    again = f"to reproduce the problem: swarmbook ssh {name}"
     if match := _ANOTHER_USER.search(words):
         what, next = (
-            f"{name} wants another user than {user}",
-            f"hosts: [{name}={match['user']}@{end}] in the parameters",
+            f"{name} requires a login as a user other than {user}",
+            f"set hosts: [{name}={match['user']}@{end}] in the parameters",
         )
     elif _EXPIRED_PASSWORD.search(words):
-        what = f"the password of {user} on {name} has expired, and nothing runs until it is changed"
-        next = f"ssh -t -p {end.port} {user}@{end.host}, which asks for a new one; or as root there: chage -M -1 -d $(date +%F) {user}"
+        what = f"the password of {user} on {name} has expired and must be changed before commands can run"
+        next = f"log in to set a new password: ssh -t -p {end.port} {user}@{end.host}; or, as root on that host: chage -M -1 -d $(date +%F) {user}"
     elif _NO_SHELL.search(words):
-        what = f"{user} on {name} has no shell"
+        what = f"{user} on {name} has no login shell"
         next = f"on that host, as root: chsh -s /bin/sh {user}; or log in as another user"
     else:
-        what = f"the login of {user} on {name} does not run what it is given"
-        next = f"a forced command (command=... in authorized_keys, ForceCommand in sshd_config), or a shell that runs none: {again}"
+        what = f"{user} can log in to {name}, but cannot run commands"
+        next = f"check for a restricted shell or a forced command (command=... in authorized_keys, ForceCommand in sshd_config); {again}"
     return LoginRefused(
         what,
         where=f"{name} ({user}@{end})",
         wanted="a shell that runs commands",
-        seen=words or f"nothing, exit {said.exit}",
+        seen=words or f"no output, exit {said.exit}",
         next=next,
         code=Code.LOGIN_RUNS_NOTHING,
     )
@@ -164,11 +162,11 @@ def runs_nothing(name: str, user: str, end: Endpoint, said: Output) -> LoginRefu
 def not_root(name: str, user: str, end: Endpoint, said: Output) -> WorldError:
     """Return the error of a user who runs commands, and may not become root."""
     return WorldError(
-        f"{user} may not become root on {name} without a password",
+        f"{user} cannot use sudo on {name} without a password",
         where=f"{name} ({user}@{end})",
-        wanted=f"sudo -n without a password: a file in /etc/sudoers.d with the line: {user} ALL=(ALL) NOPASSWD: ALL",
+        wanted=f"passwordless sudo, granted by this line in a file in /etc/sudoers.d: {user} ALL=(ALL) NOPASSWD: ALL",
         seen=_words(said.stderr, said.stdout) or f"exit {said.exit}",
-        next=f"ssh -t -p {end.port} {user}@{end.host} sudo visudo -f /etc/sudoers.d/{user}; or log in as root",
+        next=f"add that line: ssh -t -p {end.port} {user}@{end.host} sudo visudo -f /etc/sudoers.d/{user}; or log in as root",
         code=Code.SUDO_ASKS,
     )
 
@@ -176,10 +174,10 @@ def not_root(name: str, user: str, end: Endpoint, said: Output) -> WorldError:
 def forwarding_refused(name: str, user: str, end: Endpoint, seen: str) -> LoginRefused:
     """Return the error of an SSH server that forwards no connection for us."""
     return LoginRefused(
-        f"the SSH server of {name} forwards no connections",
+        f"the SSH server of {name} does not allow port forwarding",
         where=f"{name} ({user}@{end})",
-        wanted="AllowTcpForwarding yes (or local), no DisableForwarding, and no PermitOpen that leaves the cluster's ports out",
+        wanted="AllowTcpForwarding yes (or local), no DisableForwarding, and no PermitOpen that excludes the cluster's ports",
         seen=seen[:_MOST],
-        next=f"correct sshd_config (and restrict or no-port-forwarding in {user}'s authorized_keys) on {name}, then: systemctl reload ssh",
+        next=f"on {name}, correct sshd_config and remove restrict or no-port-forwarding from {user}'s authorized_keys, then: systemctl reload ssh",
         code=Code.FORWARDING_REFUSED,
     )

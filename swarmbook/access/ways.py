@@ -106,7 +106,7 @@ class Asked:
         file = self._path(self.config)
         entry = look_up(file, host, user)
         number = int(port) if port else self._port(entry)
-        user = user or _checked(entry.first("user"), _USER, "a user's name") or getpass.getuser()
+        user = user or _checked(entry.first("user"), _USER, "user name") or getpass.getuser()
         address = self._address(entry, file)
         files = tuple(
             Said(os.path.expanduser(filled(said, host, address, number, user)), said.where)
@@ -131,7 +131,7 @@ class Asked:
             return way
         if depth == _DEEPEST:
             raise unclear(
-                "jump hosts lead to each other without end",
+                "the jump hosts form a loop",
                 self.config or "ssh_jump",
                 seen=jump,
                 next="correct the ProxyJump lines",
@@ -156,11 +156,11 @@ class Asked:
         named = ENVIRONMENT if said.value in (ENVIRONMENT, f"${ENVIRONMENT}") else os.path.expanduser(said.value)
         if named != self._agent:
             raise unclear(
-                f"{entry.name} wants another agent than the parameters name",
+                f"the SSH configuration for {entry.name} specifies a different agent from ssh_agent",
                 said.where,
                 wanted=said.value,
                 seen=f"ssh_agent: {self.agent}",
-                next=f"ssh_agent: {said.value} in the parameters, or take the line away",
+                next=f"set ssh_agent: {said.value} in the parameters, or remove that line",
             )
         return named
 
@@ -170,7 +170,7 @@ class Asked:
         if said is None:
             return 22
         if not said.value.isdigit() or not 0 < int(said.value) < 65536:
-            raise unclear("this is no port", said.where, seen=said.value, next="correct that line")
+            raise unclear("invalid port", said.where, seen=said.value, next="correct that line")
         return int(said.value)
 
     @staticmethod
@@ -180,18 +180,18 @@ class Asked:
         canonical = entry.first("canonicalizehostname")
         if canonical is not None and canonical.value.lower() != "no":
             raise unclear(
-                f"which name {entry.name} has in the end is only known to ssh",
+                f"cannot resolve {entry.name}, because CanonicalizeHostname is not supported",
                 canonical.where,
                 wanted="CanonicalizeHostname no",
                 seen=canonical.value,
-                next=f"write `Host {entry.name}` with HostName and `CanonicalizeHostname no` before that line",
+                next=f"above that line, add a `Host {entry.name}` block with HostName and `CanonicalizeHostname no`",
             )
-        return _checked(Said(value, said.where if said is not None else str(file)), _HOST, "an address")
+        return _checked(Said(value, said.where if said is not None else str(file)), _HOST, "address")
 
 
 def _checked(said: Said | None, pattern: re.Pattern[str], what: str) -> str:
     if said is not None and not pattern.fullmatch(said.value):
-        raise unclear(f"this is not {what} that swarmbook takes", said.where, seen=said.value, next="correct that line")
+        raise unclear(f"invalid or unsupported {what}", said.where, seen=said.value, next="correct that line")
     return said.value if said is not None else ""
 
 
@@ -200,11 +200,11 @@ def _certificates(entry: Entry, files: Iterable[Said], fill: Callable[[Said], st
         beside = [f"{each.value}-cert.pub" for each in files]
         if said.value != "none" and os.path.expanduser(fill(said)) not in beside:
             raise unclear(
-                "a certificate that does not lie beside its key is not used",
+                "an SSH certificate must be stored next to its key",
                 said.where,
-                wanted=" or ".join(beside) or "an IdentityFile to which it belongs",
+                wanted=" or ".join(beside) or "an IdentityFile line for the certificate's key",
                 seen=said.value,
-                next="put it beside the key, under that name",
+                next="move the certificate next to its key, and name it KEY-cert.pub",
             )
 
 
@@ -218,11 +218,11 @@ def _jump(entry: Entry) -> str | None:
         match = _BY_SSH.fullmatch(" ".join(said.value.split()))
         if match is None:
             raise unclear(
-                f"{entry.name} is reached by a program of its own",
+                f"{entry.name} uses an unsupported ProxyCommand",
                 said.where,
                 wanted="ProxyJump, or ProxyCommand ssh -W %h:%p JUMP",
                 seen=f"ProxyCommand {said.value}",
-                next="write it as ProxyJump JUMP, where an SSH server is on the way",
+                next="if the proxy is an SSH server, replace the line with ProxyJump JUMP",
             )
         said = Said(match["last"] or match["first"], said.where)
     if said.value == "none":
@@ -232,7 +232,7 @@ def _jump(entry: Entry) -> str | None:
         match = _LOGIN.fullmatch(part)
         host = (match["six"] or match["host"]) if match is not None else ""
         if match is None or not _HOST.fullmatch(host) or not _USER.fullmatch(match["user"] or "u"):
-            raise unclear("this is no jump host", said.where, seen=said.value, next="correct that line")
+            raise unclear("invalid jump host", said.where, seen=said.value, next="correct that line")
     return ",".join(each)
 
 
@@ -249,11 +249,13 @@ def _refuse_unknown(entry: Entry, file: Path) -> None:
     except OSError as error:
         near = difflib.get_close_matches(entry.name, entry.names, 3)
         raise unclear(
-            f"no address is known for {entry.name}",
+            f"the address of {entry.name} cannot be resolved",
             entry.by or str(file),
-            wanted="HostName with its address" if entry.by else f"a block `Host {entry.name}` with HostName",
-            seen=str(error.strerror or error) + (f"; similar names there: {', '.join(near)}" if near else ""),
-            next=f"ssh -G -F {typed(file)} {entry.name} shows what ssh makes of it; add HostName, or correct hosts or ssh_jump in the parameters",
+            wanted="a HostName line with the host's address"
+            if entry.by
+            else f"a `Host {entry.name}` block with a HostName line",
+            seen=str(error.strerror or error) + (f"; similar names in the file: {', '.join(near)}" if near else ""),
+            next=f"add HostName, or correct hosts or ssh_jump in the parameters; to see the effective settings: ssh -G -F {typed(file)} {entry.name}",
         ) from None
 
 
@@ -292,29 +294,31 @@ def identities_of(way: Way, name: str) -> list[Identity]:
         elif not public:
             lacking.append(f"{path} ({said.where}): {reason}")
         elif way.agent:
-            lacking.append(f"{path} ({said.where}): the agent does not hold it")
+            lacking.append(f"{path} ({said.where}): not loaded in the agent")
         else:
-            lacking.append(f"{path} ({said.where}): it wants a passphrase, or is only the public part")
+            lacking.append(f"{path} ({said.where}): the key has a passphrase, or the file is only a public key")
     if not way.only:
         found += [one for each in held if (one := Identity(public=each, agent=way.agent)) not in found]
     if found:
         return found
     if problem is not None:
         raise problem
-    seen = "; ".join(lacking) or "none is named"
+    seen = "; ".join(lacking) or "no key is configured"
     if way.agent:
         raise lacks_key(
-            f"the ssh-agent holds no key for {name}",
+            f"the SSH agent has no key for {name}",
             way.agent,
-            wanted="one that is named: " + ", ".join(said.value for said in way.files) if way.files else "a key",
+            wanted="one of the configured keys: " + ", ".join(said.value for said in way.files)
+            if way.files
+            else "a key",
             seen=seen,
             next=f"ssh-add {typed(way.files[0].value)}" if way.files else "ssh-add",
         )
     raise UsageError(
-        f"no key is known with which {name} lets us in",
+        f"no usable SSH key was found for {name}",
         where=f"{name} ({way})",
-        wanted="a private key without a passphrase, or an agent that holds it",
+        wanted="a private key without a passphrase, or a key in an SSH agent",
         seen=seen,
-        next="ssh_key_file: FILE in the parameters, or IdentityFile in its entry; or ssh-add FILE, and ssh_agent: SSH_AUTH_SOCK in the parameters",
+        next="set ssh_key_file, or IdentityFile in your SSH configuration; or run ssh-add FILE and set ssh_agent: SSH_AUTH_SOCK",
         code=Code.SSH_KEY_UNUSABLE,
     )

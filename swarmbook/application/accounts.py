@@ -86,10 +86,10 @@ def drop(session: Session) -> None:
     foreign = sorted(str(table) for table, comment in found if comment != MARK)
     if foreign:
         raise ForeignData(
-            f"a table of the application's name is someone else's: {', '.join(foreign)}; none was removed",
-            where="the database of mariadb_database",
-            wanted=f"no such table, or one with the comment '{MARK}'",
-            next="rename it, then: swarmbook use PARAMS",
+            f"the sample application needs table names that are already in use: {', '.join(foreign)}; no table was dropped",
+            where="the database named by mariadb_database",
+            wanted=f"no table of that name, or a table with the comment '{MARK}'",
+            next="rename the listed tables, then: swarmbook use PARAMS",
         )
     for table in TABLES:
         session.ask(f"DROP TABLE IF EXISTS {table}")

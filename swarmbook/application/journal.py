@@ -124,7 +124,7 @@ def read(data: bytes, where: str) -> Journal:
         try:
             event = json.loads(line)
             if _line(event) != line or event["before"] != before or ended:
-                raise ValueError("it is not as it was written, or does not follow the line before")
+                raise ValueError("the line was modified, or does not follow the previous line")
             what, writer = str(event["what"]), int(event["writer"])
             if what == _BEGUN:
                 begun[int(event["number"])].append(Transfer(event["source"], event["target"], event["amount"]))
@@ -133,9 +133,9 @@ def read(data: bytes, where: str) -> Journal:
             ended = what == _END
         except (ValueError, KeyError, TypeError, RecursionError) as error:
             raise WorldError(
-                "the journal of a writer does not hold together, so nothing can be held against it",
+                "a writer's journal is corrupt, so its commits cannot be verified",
                 where=f"{where}, line {at}",
-                wanted="lines as they were written, each with the hash of the line before",
+                wanted="unmodified lines, each with the hash of the previous line",
                 seen=str(error),
                 next="swarmbook use PARAMS",
             ) from None

@@ -160,7 +160,7 @@ def log_in(where: str, host: str, port: int, login: Login, context: ssl.SSLConte
             write_timeout=PATIENCE_S,
         )
     except Exception as error:
-        raise _ours(error, f"{where} does not let the application in", where) from None
+        raise _ours(error, f"the application cannot log in to {where}", where) from None
     return Session(connection, where)
 
 
@@ -223,7 +223,9 @@ class Client:
     def _open(self) -> Session:
         def attempt() -> tuple[bool, Session | str]:
             if self.over:
-                raise Failed("no more is wanted", where="the application", seen="it was stopped", next="none")
+                raise Failed(
+                    "the application is shutting down", where="the application", seen="it was stopped", next="none"
+                )
             door = self._doors[self._at % len(self._doors)]
             try:
                 session = door.open()
@@ -243,7 +245,7 @@ class Client:
             return True, session
 
         found = wait_for(
-            "a way to the database",
+            "the database accepts a connection",
             attempt,
             timeout_s=2 * PATIENCE_S,
             where=", ".join(door.name for door in self._doors),

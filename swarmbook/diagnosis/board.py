@@ -210,7 +210,7 @@ def watch(params: Params, cluster: Cluster) -> None:
     from IPython.display import display
 
     handle: Any = display(
-        {"text/plain": "asking the nodes", "text/html": "<p>asking the nodes</p>"}, raw=True, display_id=True
+        {"text/plain": "querying the nodes", "text/html": "<p>querying the nodes</p>"}, raw=True, display_id=True
     )
     board = Board(params, cluster, lambda page, text: handle.update({"text/html": page, "text/plain": text}, raw=True))
     _boards.append(board)

@@ -41,7 +41,7 @@ _MOST_SAID = 32 << 20
 _MOST_SECTIONS = 300
 _LONGEST_LINE = 8000
 _LONGEST_NAME = 200
-_TRUNCATED = "[... {} characters left out ...]"
+_TRUNCATED = "[... {} characters omitted ...]"
 
 
 @dataclass(frozen=True)
@@ -101,7 +101,7 @@ def parse_since(text: str, now: datetime | None = None) -> datetime:
         moment = datetime.fromisoformat(text.strip().replace("Z", "+00:00"))
     except ValueError:
         raise UsageError(
-            f"--since {text} is not a time",
+            f"--since {text} is not a valid time",
             wanted="an age (90s, 30m, 2h, 1d) or a time (2026-11-25T02:57:37Z)",
             next="--since 2h",
         ) from None
@@ -142,7 +142,7 @@ def _sections(output: str, mark: str) -> list[Section]:
 def _whole_lines(text: str) -> str:
     """Leave out what no person reads, and no pattern should be tried on; logs.sh does so too, on a node that runs it as it is."""
     return "\n".join(
-        line if len(line) <= _LONGEST_LINE else f"[a line of {len(line)} characters left out]"
+        line if len(line) <= _LONGEST_LINE else f"[a line of {len(line)} characters omitted]"
         for line in text.rstrip("\n").split("\n")
     )
 
@@ -183,9 +183,9 @@ def _ask(host: Host, script: Script, mark: str) -> tuple[list[Section], str]:
     output = host.run(script, check=False, timeout_s=_NODE_S, quiet=True, most=_MOST_SAID)
     sections = _sections(output.stdout, mark)
     if output.exit == 124:
-        return sections, f"not everything came within {_NODE_S} s"
+        return sections, f"the output was still incomplete after {_NODE_S} s"
     if output.exit:
-        return sections, f"the script ended with exit {output.exit}: {mask(output.stderr.strip())[-300:]}"
+        return sections, f"the script exited with code {output.exit}: {mask(output.stderr.strip())[-300:]}"
     return sections, ""
 
 
@@ -197,7 +197,7 @@ def _states(book: Book) -> dict[str, str]:
         try:
             states.update(provider_for(book).states())
         except Exception as error:  # whatever it meets: this is asked because something is broken already
-            states[""] = f"cannot be asked: {(mask(plain(str(error))) or type(error).__name__).splitlines()[0]}"
+            states[""] = f"the query failed: {(mask(plain(str(error))) or type(error).__name__).splitlines()[0]}"
 
     # A thread of its own that is not joined: the provider may be what hangs.
     asking = threading.Thread(target=ask, daemon=True)
@@ -240,7 +240,7 @@ def collect(
     for name in names:
         if name not in every:
             raise UsageError(
-                f"no node {name} in cluster {book.cluster.name}",
+                f"cluster {book.cluster.name} has no node named {name}",
                 where=str(book.cluster.file),
                 wanted=", ".join(every),
                 next="swarmbook ls",
@@ -269,7 +269,7 @@ def collect(
             if not sections:
                 state = states.get(name) or states.get("") or "no such machine"
                 answers[name] = (
-                    [Section("node: does not answer", "", f"{trouble}\nthe provider says: {state}")],
+                    [Section("node: does not answer", "", f"{trouble}\nprovider status: {state}")],
                     trouble,
                 )
     when = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
@@ -294,13 +294,13 @@ def _answer(
     future: concurrent.futures.Future[tuple[list[Section], str]] | None, late: str
 ) -> tuple[list[Section], str]:
     if future is None:
-        return [], "it is not in the cluster's inventory: 01 has not made it"
+        return [], "the node is not in the cluster's inventory, because phase 01 has not created it"
     if not future.done():
         return [], late
     error = future.exception()
     if error is None:
         sections, trouble = future.result()
-        return sections, trouble or ("" if sections else "it gave nothing")
+        return sections, trouble or ("" if sections else "the node returned no output")
     if isinstance(error, SwarmbookError):
         return [], mask(
             f"{type(error).__name__}: {error.what}" + (f" ({error.seen.splitlines()[0]})" if error.seen else "")

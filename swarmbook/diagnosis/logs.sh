@@ -75,6 +75,6 @@ for folder in "$DATA" /var/lib/docker/volumes/*/_data; do
     done="$done $folder"
     export folder
     section "galera: data in $folder" 'ls -la "$folder" "$folder/data"; cat "$folder/data/grastate.dat"'
-    if [ -e "$folder/failed-start.log" ]; then section "galera: founding that failed, $folder" "tail -n $TAIL \"\$folder/failed-start.log\""; fi
+    if [ -e "$folder/failed-start.log" ]; then section "galera: failed bootstrap, $folder" "tail -n $TAIL \"\$folder/failed-start.log\""; fi
 done
 exit 0

@@ -43,8 +43,8 @@ def credentials() -> Credentials:
             "no credentials for EC2",
             where=place,
             wanted="AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a profile with both in ~/.aws/credentials",
-            seen="no secret key" if key else "no access key",
-            next='aws configure; or, where you log in by SSO or a role: eval "$(aws configure export-credentials --format env)"',
+            seen="the secret key is missing" if key else "the access key is missing",
+            next='aws configure; or, if you use SSO or a role: eval "$(aws configure export-credentials --format env)"',
             code=Code.CREDENTIALS_MISSING,
         )
     for each in filter(None, (secret, token)):
@@ -58,7 +58,7 @@ def _profile(file: Path, profile: str) -> dict[str, str]:
         parser.read(file, encoding="utf-8")
     except (OSError, UnicodeError, configparser.Error) as error:  # its words quote the file
         raise UsageError(
-            "the file of AWS's credentials cannot be read",
+            "the AWS credentials file cannot be read",
             where=str(file),
             seen=type(error).__name__,
             next="aws configure",

@@ -39,15 +39,15 @@ _LIMITED = ("RequestLimitExceeded", "Throttling")
 _NOT_TOLD = ("UnsupportedOperation", "InvalidAction", "UnknownOperation")
 #: What to do about a refusal, by how its code begins.
 _NEXT = {
-    "InvalidAMIID": "correct ec2_image in the parameters: each region has images of its own",
-    "InvalidInstanceType": "correct ec2_type in the parameters: not every region has every type",
-    "InvalidSubnet": "correct ec2_subnet or ec2_subnets in the parameters: a subnet belongs to one region",
-    "InvalidGroup": "correct ec2_security_groups in the parameters: they belong to the subnet's network",
-    "VcpuLimitExceeded": "ask AWS for a higher quota (Service Quotas, Amazon EC2), or name a smaller ec2_type; then run again",
-    "InstanceLimitExceeded": "ask AWS for a higher quota (Service Quotas, Amazon EC2), or name fewer nodes; then run again",
-    "Insufficient": "EC2 has none left there: name another ec2_type, or ec2_subnets in other zones; or run again later",
-    "UnauthorizedOperation": "let these credentials do it (docs/rented-machines.md lists what is needed), then run again",
-    "OperationNotPermitted": "is it protected from termination? aws ec2 modify-instance-attribute --no-disable-api-termination --instance-id ID",
+    "InvalidAMIID": "correct ec2_image in the parameters; image IDs differ between regions",
+    "InvalidInstanceType": "correct ec2_type in the parameters; some instance types are not available in every region",
+    "InvalidSubnet": "correct ec2_subnet or ec2_subnets in the parameters; the subnets must be in ec2_region",
+    "InvalidGroup": "correct ec2_security_groups in the parameters; the groups must be in the subnet's VPC",
+    "VcpuLimitExceeded": "request a higher quota from AWS (Service Quotas, Amazon EC2), or choose a smaller ec2_type; then run again",
+    "InstanceLimitExceeded": "request a higher quota from AWS (Service Quotas, Amazon EC2), or use fewer nodes; then run again",
+    "Insufficient": "EC2 has no capacity in that zone: choose another ec2_type, or ec2_subnets in other zones; or run again later",
+    "UnauthorizedOperation": "grant these credentials the permissions listed in docs/rented-machines.md, then run again",
+    "OperationNotPermitted": "if termination protection is on, turn it off: aws ec2 modify-instance-attribute --no-disable-api-termination --instance-id ID",
 }
 
 
@@ -61,7 +61,7 @@ def installed() -> str:
         import libcloud
     except ImportError as error:
         raise UsageError(
-            "the package that speaks to EC2 is not installed",
+            "the Python package for the EC2 provider is not installed",
             where="apache-libcloud",
             seen=str(error),
             next="pip install 'swarmbook[ec2]'",
@@ -92,7 +92,7 @@ class Ec2Api:
         self._address = urlsplit(self.endpoint)
         if self._address.scheme != "https" and self._address.hostname not in _HERE:
             raise UsageError(
-                "what this endpoint answers could be read and changed on the way",
+                "the endpoint does not use HTTPS, so its responses could be read or modified in transit",
                 where=f"ec2_endpoint {self.endpoint}",
                 wanted="https://",
                 next="correct ec2_endpoint",
@@ -214,7 +214,7 @@ class Ec2Api:
         found = self._items(what, action, asked, path)
         with self._understood():
             if not found:
-                raise ValueError(f"{what}: not in the answer")
+                raise ValueError(f"{what}: missing from the response")
             return lambda field: _text(found[0], field)
 
     def _items(self, what: str, action: str, asked: dict[str, str], path: str, *, optional: bool = False) -> list[Any]:
@@ -232,7 +232,7 @@ class Ec2Api:
         return self._ask(what, read)
 
     def _understood(self) -> contextlib.AbstractContextManager[None]:
-        return understood("EC2", f"look at what answers at {self.endpoint}; then run it again")
+        return understood("EC2", f"check that {self.endpoint} is the correct API endpoint, then run again")
 
     # -- writing -----------------------------------------------------------------------------------------------
 
@@ -303,40 +303,40 @@ class Ec2Api:
 
     def _uncertain(self, what: str, error: Exception) -> OrderUncertain:
         return OrderUncertain(
-            f"{what}: sent, and no answer came: whether it was done is unknown",
+            f"{what}: the request was sent but no response arrived, so its outcome is unknown",
             where=self.endpoint,
-            wanted=f"an answer within {self._timeout_s:g} s",
+            wanted=f"a response within {self._timeout_s:g} s",
             seen=_words(error),
-            next="check before you repeat anything: swarmbook plan PARAMS",
+            next="check the current state before you retry: swarmbook plan PARAMS",
         )
 
     def _translated(self, what: str, error: Exception, *, unanswered: bool, limited: bool) -> ProviderError:
         code, words = _code(error), _words(error)
         if code.startswith(_CREDENTIALS):
             return ProviderError(
-                "EC2 does not accept the credentials",
+                "EC2 rejected the credentials",
                 where=self.endpoint,
-                wanted=f"credentials that hold there and now; these are from {self._who.place}",
+                wanted=f"credentials that are valid for this endpoint and have not expired; these came from {self._who.place}",
                 seen=words,
-                next="aws sts get-caller-identity; is this computer's clock right?",
+                next="check this computer's clock, and test the credentials: aws sts get-caller-identity",
                 code=Code.CREDENTIALS_REFUSED,
             )
         if limited:
             return ProviderError(
-                f"{what}: too many calls",
+                f"{what}: the API rate limit was exceeded",
                 where=self.endpoint,
-                wanted="fewer calls of the whole account",
+                wanted="a lower request rate across the account",
                 seen=words,
-                next="run it again in a moment",
+                next="wait a few seconds and run again",
                 code=Code.RATE_LIMITED,
             )
         if unanswered:
             return ProviderError(
-                f"{what}: EC2 does not answer",
+                f"{what}: EC2 does not respond",
                 where=self.endpoint,
-                wanted=f"an answer within {self._timeout_s:g} s, in {len(_PAUSES_S) + 1} tries",
+                wanted=f"a response within {self._timeout_s:g} s, in {len(_PAUSES_S) + 1} attempts",
                 seen=words,
-                next=f"is there a region {self.region}? correct ec2_region or ec2_endpoint; or run it again",
+                next=f"check ec2_region ({self.region}) and ec2_endpoint, then run again",
             )
         return ProviderError(
             f"{what}: EC2 refused",
@@ -344,7 +344,7 @@ class Ec2Api:
             seen=words,
             next=next(
                 (then for begins, then in _NEXT.items() if code.startswith(begins)),
-                "fix what it reports, then run again",
+                "fix the error shown above, then run again",
             ),
             code=Code.PROVIDER_SAYS_NO,
         )

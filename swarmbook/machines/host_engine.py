@@ -34,9 +34,9 @@ def engine_there() -> Engine | None:
     engine = local_engine()
     if engine is None and (named := own_environment().get("DOCKER_HOST")):
         raise EngineUnavailable(
-            "the engine that DOCKER_HOST names does not answer",
+            "the Docker Engine at DOCKER_HOST does not respond",
             where=f"DOCKER_HOST={named}",
-            next="start it, or: unset DOCKER_HOST",
+            next="start that engine, or: unset DOCKER_HOST",
             code=Code.ENGINE_NOT_THERE,
         )
     return engine
@@ -59,9 +59,9 @@ def ensure_engine(timeout_s: float = 60) -> Engine:
         return engine
     if os.geteuid() != 0:
         raise EngineUnavailable(
-            "no Docker Engine is within reach",
+            "no Docker Engine is accessible",
             where="this computer",
-            next="start Docker (or join its group), or run as root on Debian or Ubuntu, where swarmbook installs it",
+            next="start Docker or join the docker group; or run as root on Debian or Ubuntu, where swarmbook installs Docker",
             code=Code.ENGINE_NOT_THERE,
         )
     if shutil.which("dockerd") is None:
@@ -83,10 +83,10 @@ def engine_outlook() -> Check:
         seen, ok = "answers", True
         engine.close()
     elif named := own_environment().get("DOCKER_HOST"):
-        seen, ok = f"what DOCKER_HOST names does not answer: {named}", False
+        seen, ok = f"the engine at DOCKER_HOST does not respond: {named}", False
     elif os.geteuid() != 0:
         seen, ok = (
-            "none that you have access to: start Docker, join its group, or run as root on Debian or Ubuntu",
+            "not accessible: start Docker, join the docker group, or run as root on Debian or Ubuntu",
             False,
         )
     elif shutil.which("dockerd"):
@@ -94,7 +94,7 @@ def engine_outlook() -> Check:
     elif shutil.which("apt-get"):
         seen, ok = "not there; 01 installs docker.io and starts it", True
     else:
-        seen, ok = "none, and no apt to install it with", False
+        seen, ok = "not installed, and apt is not available to install it", False
     return Check("here", "Docker Engine for the machines", "answers, or can be started", seen, ok)
 
 
@@ -112,11 +112,11 @@ def install_packages(names: list[str], timeout_s: float = 600) -> None:
     for command in (["apt-get", "update"], ["apt-get", "install", "-y", "--no-install-recommends", *names]):
         with doing("here", " ".join(command)):
             failed = wait_for(
-                "apt is free",
+                "the apt lock is free",
                 partial(_apt, command),
                 timeout_s=timeout_s,
                 where="this computer",
-                next="wait for that process, and run again",
+                next="wait for the process that holds the lock, then run again",
                 code=Code.PACKAGES_LOCKED,
                 works=True,
             )
@@ -125,7 +125,7 @@ def install_packages(names: list[str], timeout_s: float = 600) -> None:
                 f"{' '.join(names)} could not be installed",
                 where=" ".join(command),
                 seen=failed,
-                next=f"fix apt, or install {' '.join(names)} by hand, and run again",
+                next=f"fix apt, or install {' '.join(names)} manually, then run again",
             )
 
 
@@ -176,7 +176,7 @@ def _start(timeout_s: float) -> Engine:
 
 
 def _answering(probe: Callable[[], tuple[bool, Engine | None]], timeout_s: float, next: str) -> Engine:
-    engine = wait_for("the Docker Engine answers", probe, timeout_s=timeout_s, where="this computer", next=next)
+    engine = wait_for("the Docker Engine responds", probe, timeout_s=timeout_s, where="this computer", next=next)
     assert engine is not None
     return engine
 
@@ -194,7 +194,7 @@ def stop_own_engine(timeout_s: float = 30) -> bool:
     if Path(f"/proc/{pid}/comm").exists() and Path(f"/proc/{pid}/comm").read_text().strip() == "dockerd":
         os.kill(pid, 15)
         wait_for(
-            "the Docker Engine stops",
+            "the Docker Engine has stopped",
             lambda: (_gone(pid), pid),
             timeout_s=timeout_s,
             where=f"process {pid}",

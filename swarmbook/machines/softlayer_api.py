@@ -83,10 +83,10 @@ class SoftLayerApi:
             username, api_key = USERNAME, rehearsal_key
             if not rehearsal_key:
                 raise UsageError(
-                    "no rehearsal of this folder is served there, and a real key is never sent to this computer itself",
+                    "the endpoint is a local address, but no rehearsal server of this project runs there; a real API key is never sent to a local address",
                     where=f"sl_endpoint {self.endpoint}",
-                    wanted="the key of a rehearsal, in a file that `swarmbook rehearse --serve` writes in this folder",
-                    next="sl_endpoint: rehearsal, which needs no process beside it",
+                    wanted="the key file that `swarmbook rehearse --serve` writes in this project directory",
+                    next="set sl_endpoint: rehearsal, which needs no separate server",
                     code=Code.CREDENTIALS_MISSING,
                 )
         if not username or not api_key:
@@ -121,7 +121,9 @@ class SoftLayerApi:
 
     def offering(self) -> Offering:
         """Return what can be ordered."""
-        found = self._read("what can be ordered", lambda: self._client.call("Virtual_Guest", "getCreateObjectOptions"))
+        found = self._read(
+            "the available order options", lambda: self._client.call("Virtual_Guest", "getCreateObjectOptions")
+        )
         with self._understood():
             places = [entry["template"]["datacenter"]["name"] for entry in found.get("datacenters", ())]
             systems = [entry["template"]["operatingSystemReferenceCode"] for entry in found.get("operatingSystems", ())]
@@ -169,7 +171,7 @@ class SoftLayerApi:
             return [Instance.from_json(entry) for entry in found]
 
     def _understood(self) -> contextlib.AbstractContextManager[None]:
-        return understood("SoftLayer", f"look at what answers at {self.endpoint}; then run it again")
+        return understood("SoftLayer", f"check that {self.endpoint} is the correct API endpoint, then run again")
 
     # -- writing: never tried twice ----------------------------------------------------------------------------
 
@@ -209,7 +211,7 @@ class SoftLayerApi:
 
     def power_on(self, id: int) -> None:
         """Switch an instance on."""
-        self._write(f"switching instance {id} on", lambda: self._client.call("Virtual_Guest", "powerOn", id=id))
+        self._write(f"powering on instance {id}", lambda: self._client.call("Virtual_Guest", "powerOn", id=id))
 
     def cancel(self, id: int) -> None:
         """Cancel an instance, with all that is on it."""
@@ -237,11 +239,11 @@ class SoftLayerApi:
                 raise
             if _unanswered(error):
                 raise OrderUncertain(
-                    f"{what}: sent, and no answer came: whether it was done is unknown",
+                    f"{what}: the request was sent but no response arrived, so its outcome is unknown",
                     where=self.endpoint,
-                    wanted=f"an answer within {self._timeout_s:g} s",
+                    wanted=f"a response within {self._timeout_s:g} s",
                     seen=_words(error),
-                    next="check before you repeat anything: swarmbook plan PARAMS, or: slcli vs list",
+                    next="check the current state before you retry: swarmbook plan PARAMS, or: slcli vs list",
                 ) from None
             raise self._translated(what, error) from None
 
@@ -249,7 +251,7 @@ class SoftLayerApi:
         text, words = str(error), _words(error)
         if "Invalid API token" in text or str(getattr(error, "faultCode", "")) == "401":
             return ProviderError(
-                "SoftLayer does not accept the credentials",
+                "SoftLayer rejected the credentials",
                 where=self.endpoint,
                 wanted="the user name and API key of the account",
                 seen=words,
@@ -258,19 +260,19 @@ class SoftLayerApi:
             )
         if _rate_limited(error):
             return ProviderError(
-                f"{what}: too many calls",
+                f"{what}: the API rate limit was exceeded",
                 where=self.endpoint,
-                wanted="at most 50 a second for the whole account",
+                wanted="at most 50 requests per second across the account",
                 seen=words,
-                next="run it again in a moment",
+                next="wait a few seconds and run again",
                 code=Code.RATE_LIMITED,
             )
         if _unanswered(error):
-            tries = f"{len(_PAUSES_S) + 1} tries"
+            tries = f"{len(_PAUSES_S) + 1} attempts"
             return ProviderError(
-                f"{what}: SoftLayer does not answer",
+                f"{what}: SoftLayer does not respond",
                 where=self.endpoint,
-                wanted=f"an answer within {self._timeout_s:g} s, in {tries}",
+                wanted=f"a response within {self._timeout_s:g} s, in {tries}",
                 seen=words,
                 next="run it again",
             )
@@ -278,7 +280,7 @@ class SoftLayerApi:
             f"{what}: SoftLayer refused",
             where=self.endpoint,
             seen=words,
-            next="fix what it reports, then run again",
+            next="fix the error shown above, then run again",
             code=Code.PROVIDER_SAYS_NO,
         )
 

@@ -19,7 +19,7 @@ def said(text: object) -> str:
     """Read a text of the service's; users of the account choose many of them."""
     read = plain(str(text))
     if len(read) > _LONGEST:
-        raise ValueError(f"a text of {len(read)} characters: {read[:80]!r}")
+        raise ValueError(f"text too long ({len(read)} characters): {read[:80]!r}")
     return read
 
 
@@ -27,7 +27,7 @@ def dollars(text: object) -> float:
     """Read a price."""
     value = float(str(text))
     if not 0 <= value < 1e7:
-        raise ValueError(f"no price: {value}")
+        raise ValueError(f"invalid price: {value}")
     return value
 
 
@@ -38,7 +38,7 @@ def _whole(id: object) -> int:
 def _bounded(found: object) -> list[Any]:
     listed: list[Any] = list(found or ())  # type: ignore[call-overload]
     if len(listed) > _MOST:
-        raise ValueError(f"{len(listed)} things of one instance")
+        raise ValueError(f"too many entries for one instance: {len(listed)}")
     return listed
 
 

@@ -196,9 +196,9 @@ class Change:
 
     def __post_init__(self) -> None:
         if not isinstance(self.action, Action):
-            raise TypeError(f"no action: {self.action!r}")
+            raise TypeError(f"not an Action: {self.action!r}")
         if isinstance(self.things, str) or not all(isinstance(thing, str) for thing in self.things):
-            raise TypeError(f"things are a tuple of texts: {self.things!r}")
+            raise TypeError(f"things must be a tuple of strings: {self.things!r}")
         object.__setattr__(self, "things", tuple(self.things))
 
     def is_part_of(self, other: Change) -> bool:
@@ -255,7 +255,7 @@ class Todo:
 
     def __exit__(self, kind: object, error: object, trace: object) -> None:
         if kind is None and self._left:
-            raise AssertionError(f"planned and not applied: {', '.join(sorted(self._left))}")
+            raise AssertionError(f"planned but not applied: {', '.join(sorted(self._left))}")
 
     def __iter__(self) -> Iterator[Action]:
         return iter(self._left)
@@ -265,4 +265,4 @@ def refuse_unknown(changes: Iterable[Change], handled: Mapping[Action, object]) 
     """Fail before anything is touched when a change has an action that its step does not know how to apply."""
     unknown = {change.action for change in changes} - set(handled)
     if unknown:
-        raise AssertionError(f"planned and cannot be applied: {', '.join(sorted(unknown))}")
+        raise AssertionError(f"planned, but the step cannot apply it: {', '.join(sorted(unknown))}")

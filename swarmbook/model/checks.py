@@ -211,7 +211,7 @@ class CheckTable(Table):
             CheckFailed: Names every failed check; its code is the first one that says more than that.
         """
         if self.failed:
-            seen = "\n".join(f"{c.host}: {c.name}: wanted {c.wanted}, seen {c.seen}" for c in self.failed[:20])
+            seen = "\n".join(f"{c.host}: {c.name}: expected {c.wanted}, actual {c.seen}" for c in self.failed[:20])
             count = (
                 f"{len(self.failed)} of {many(len(self.checks), 'check')} failed"
                 if len(self.checks) > 1

@@ -28,7 +28,7 @@ class Format:
     what: str
     newest: int
     oldest: int = 1
-    next: str = "use the swarmbook that wrote it"
+    next: str = "use the version of swarmbook that wrote it"
 
     def refusal(self, found: object) -> str:
         """Say in one line why a file cannot be read; empty if it can.
@@ -38,7 +38,7 @@ class Format:
         """
         number = self.oldest if found is None else found
         if not isinstance(number, int) or isinstance(number, bool):
-            return f"{self.what} has no format that swarmbook ever wrote: {found!r:.40}"
+            return f"{self.what} has an invalid format number: {found!r:.40}"
         if number > self.newest:
             return f"{self.what} was written by a newer swarmbook: format {number}, this one reads up to {self.newest}"
         if number < self.oldest:

@@ -45,7 +45,7 @@ __all__ = [
 FILE = "ledger.jsonl"
 #: Format of ledger and manifest.
 #: Of 2 on, a run names the run before it, and what was deployed.
-RUN_FORMAT = Format("the run", 2, next="use that newer swarmbook")
+RUN_FORMAT = Format("the run", 2, next="upgrade to a version that supports this run: pip install --upgrade swarmbook")
 FORMAT = RUN_FORMAT.newest
 #: What the first line has in place of the hash of the line before.
 START = "0" * 64
@@ -120,7 +120,7 @@ class Ledger:
                 self._write(cleaned)
         except OSError as error:
             raise WorldError(
-                "the ledger of the run could not be written",
+                "the run's ledger could not be written",
                 where=str(self.path),
                 seen=error.strerror or repr(error),
                 next=f"df -h {typed(self.path.parent)}",
@@ -280,19 +280,25 @@ def read_run(folder: Path) -> Chain:
         chain = read_chain(data)
     except OSError as error:
         raise UsageError(
-            "this is not a run folder", where=str(folder), wanted=f"a folder with {FILE}", seen=error.strerror
+            "this is not a run directory",
+            where=str(folder),
+            wanted=f"a directory that contains {FILE}",
+            seen=error.strerror,
         ) from None
     except BrokenChain as error:
         raise UsageError(
-            "the ledger does not fit", where=str(path), seen=str(error), next=f"swarmbook audit {typed(folder)}"
+            "the ledger's hash chain is broken",
+            where=str(path),
+            seen=str(error),
+            next=f"swarmbook audit {typed(folder)}",
         ) from None
     if not chain.run:
         raise UsageError(
-            "the ledger does not say which run this is", where=str(path), next=f"swarmbook audit {typed(folder)}"
+            "the ledger does not identify its run", where=str(path), next=f"swarmbook audit {typed(folder)}"
         )
     if not _is_sealed_one(folder, chain):
         raise UsageError(
-            "the ledger is not the one that was sealed: truncated, or changed",
+            "the ledger was truncated or modified after the run was sealed",
             where=str(path),
             next=f"swarmbook audit {typed(folder)}",
         )
@@ -360,11 +366,13 @@ def _event(raw: bytes, line: int, number: int, before: str) -> dict[str, Any]:
     except (ValueError, KeyError, TypeError, RecursionError):
         whole = False
     if not whole:
-        raise BrokenChain(f"line {line} was changed: it is not as swarmbook writes it")
+        raise BrokenChain(f"line {line} was changed: it is not in the format that swarmbook writes")
     if event.get("seq") != number:
         raise BrokenChain(
-            f"line {line} is out of order, or lines before it are missing: event {event.get('seq')} where event {number} belongs"
+            f"line {line} is out of order, or earlier lines are missing: found event {event.get('seq')}, expected event {number}"
         )
     if event.get("prev") != before:
-        raise BrokenChain(f"line {max(1, line - 1)} was changed: line {line} holds another hash of it")
+        raise BrokenChain(
+            f"line {max(1, line - 1)} was changed: its hash does not match the hash recorded in line {line}"
+        )
     return dict(event)

@@ -93,11 +93,11 @@ def found(host: str, kind: Kind, name: str, version: str, *, id: str = "", origi
     digest = _DIGEST.fullmatch(id)
     if not all(_WORD.fullmatch(word) for word in (name, version, origin or "x")) or bool(id) != bool(digest):
         raise WorldError(
-            f"the answer of {host} is not what it should be; nothing was done with it",
+            f"{host} returned an invalid response, which was discarded",
             where=host,
-            wanted=f"name and version of what is deployed ({kind.name.lower()})",
+            wanted=f"the name and version of the deployed software ({kind.name.lower()})",
             seen=repr((name, version, id, origin))[:300],
-            next=f"swarmbook ssh {host}, and look at what answers there",
+            next=f"log in to investigate: swarmbook ssh {host}",
             code=Code.ANSWER_REFUSED,
         )
     return Material(host, kind, name, version, digest[1] if digest else "", origin)

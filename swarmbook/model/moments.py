@@ -127,7 +127,7 @@ class Way:
 class Why(str, Enum):
     """Why a target cannot be restored."""
 
-    NO_BACKUP = "no backup is from before it"
+    NO_BACKUP = "it is earlier than every backup"
     NO_GTID = "the backup before it has no GTID, because binary logging was off"
     AFTER_THE_END = "it is after the end of the archive"
     GAP = "it is after a gap in the archive"

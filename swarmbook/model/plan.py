@@ -278,11 +278,11 @@ def read_plan(path: Path) -> Plan:
         raise
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise UsageError(
-            "this is not a plan", where=str(path), seen=repr(error)[:200], next="swarmbook plan PARAMS --out FILE"
+            "the file is not a plan", where=str(path), seen=repr(error)[:200], next="swarmbook plan PARAMS --out FILE"
         ) from None
     if plan.canonical() != raw:
         raise UsageError(
-            "the plan is not as swarmbook wrote it",
+            "the plan was modified after swarmbook wrote it",
             where=str(path),
             seen=f"its digest would be {plan.digest}",
             next="swarmbook plan PARAMS --out FILE",

@@ -43,7 +43,7 @@ class Component:
             ValueError: It is none, or names no version.
         """
         if not (found := _PURL.fullmatch(purl)):
-            raise ValueError(f"no package URL with a version: {purl[:200]}")
+            raise ValueError(f"not a package URL with a version: {purl[:200]}")
         return cls(purl, unquote(found["name"]), unquote(found["version"]))
 
     @classmethod

@@ -153,13 +153,13 @@ def tagged(rows: Any, mark: str) -> Iterator[tuple[str, datetime, Mapping[str, s
         ValueError: It is no list of snapshots.
     """
     if not isinstance(rows, list):
-        raise ValueError("no list of snapshots")
+        raise ValueError("invalid snapshot list")
     for row in rows:
         if mark not in (row.get("tags") or ()):
             continue
         name = str(row["id"])
         if not _ID.fullmatch(name):
-            raise ValueError(f"no id of a snapshot: {name[:80]!r}")
+            raise ValueError(f"invalid snapshot ID: {name[:80]!r}")
         tags = dict(str(tag)[:_TAG].split("=", 1) for tag in row["tags"] if "=" in str(tag))
         yield name, _time(str(row["time"])), {key: plain(value) for key, value in tags.items()}
 
@@ -188,7 +188,7 @@ def _time(text: str) -> datetime:
     """Read a time as restic writes it, with nanoseconds and the offset of the one who made it."""
     found = _TIME.fullmatch(text)
     if not found:
-        raise ValueError(f"no time: {text[:80]!r}")
+        raise ValueError(f"invalid time: {text[:80]!r}")
     *parts, fraction, sign, hours, minutes = found.groups()
     away = timedelta(hours=int(hours or 0), minutes=int(minutes or 0)) * (-1 if sign == "-" else 1)
     year, month, day, hour, minute, second = map(int, parts)

@@ -69,10 +69,10 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
     for key in ("nodes", "galera_nodes", "wipe_disks"):
         names: list[str] = getattr(p, key)
         for twice in sorted({n for n in names if names.count(n) > 1}):
-            yield Mistake(0, key, f"{twice} is named twice", "name each node once")
+            yield Mistake(0, key, f"{twice} is listed twice", "list each node once")
     for key in ("galera_nodes", "wipe_disks"):
         for stranger in [n for n in getattr(p, key) if n not in p.nodes and "nodes" not in bad]:
-            yield Mistake(0, key, f"{stranger} is not in nodes ({', '.join(p.nodes)})", "name a node of the cluster")
+            yield Mistake(0, key, f"{stranger} is not in nodes ({', '.join(p.nodes)})", "use a name from nodes")
     if p.consul_version and p.consul_source == "debian":
         yield Mistake(
             0,
@@ -86,8 +86,8 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "sl_domain",
-            "the softlayer provider needs a domain for its instances",
-            "a domain such as example.com; it need not be registered",
+            "the softlayer provider requires a domain for its instances",
+            "use a domain such as example.com; it does not need to be registered",
         )
     if p.provider == "ec2" and "provider" not in bad:
         yield from _check_ec2(p, bad)
@@ -95,8 +95,8 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "sl_os",
-            f"{p.sl_os}: CentOS is discontinued, and the book supports Debian and Ubuntu",
-            "a current one, such as UBUNTU_24_64",
+            f"{p.sl_os}: CentOS is discontinued; use Debian or Ubuntu",
+            "use a current release, such as UBUNTU_24_64",
         )
     if p.sl_public_vlan and p.sl_public_vlan == p.sl_private_vlan:
         yield Mistake(
@@ -113,7 +113,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             0,
             "storage_driver",
             f"{p.storage_driver} on the layout {p.storage_layout}: devicemapper and lvm-thin require each other",
-            "storage_driver: devicemapper for lvm-thin (engines before 25); overlay2 for every other layout",
+            "use storage_driver: overlay2 with a layout other than lvm-thin; devicemapper was removed in Docker 25",
         )
     elif (
         p.storage_driver == "btrfs" and p.storage_layout == "lvm-xfs" and not bad & {"storage_layout", "storage_driver"}
@@ -121,8 +121,8 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "storage_driver",
-            "the btrfs driver works on btrfs only, and the layout is lvm-xfs",
-            "storage_driver: overlay2, or storage_layout: lvm-btrfs",
+            "the btrfs driver requires a btrfs file system, but the layout is lvm-xfs",
+            "set storage_driver: overlay2, or storage_layout: lvm-btrfs",
         )
     if p.without:  # what is left of an odd number may be even
         pass
@@ -131,7 +131,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "swarm_managers",
-            f"{p.swarm_managers} managers: raft needs a majority, and an even number survives no more failures than the odd number below it",
+            f"{p.swarm_managers} managers: Raft requires a majority, so use 1, 3, 5 or 7; an even number tolerates no more failures than the odd number below it",
             f"use {lower}" + (f" or {lower + 2}" if lower < 7 else ""),
         )
     elif p.swarm_managers > len(set(p.nodes)) and "nodes" not in bad:
@@ -139,15 +139,15 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "swarm_managers",
-            f"{many(p.swarm_managers, 'manager')}, but {many(len(set(p.nodes)), 'node')}",
-            f"use {fitting}, or name more nodes",
+            f"{many(p.swarm_managers, 'manager')}, but only {many(len(set(p.nodes)), 'node')}",
+            f"use {fitting}, or add nodes",
         )
     if p.certificate_renew_days >= p.certificate_days and "certificate_days" not in bad:
         yield Mistake(
             0,
             "certificate_renew_days",
             "a certificate would be renewed on every run",
-            f"use less than certificate_days ({p.certificate_days})",
+            f"use a value below certificate_days ({p.certificate_days})",
         )
     subnets: dict[str, Any] = {}
     for key in ("overlay_subnet", "swarm_address_pool"):
@@ -159,7 +159,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "swarm_address_pool",
-            f"{p.swarm_address_pool} is smaller than the /24 each network takes from it",
+            f"{p.swarm_address_pool} is smaller than the /24 that each network needs",
             "a /16, say",
         )
     if (
@@ -171,18 +171,23 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             0,
             "overlay_subnet",
             f"{p.overlay_subnet} overlaps swarm_address_pool {p.swarm_address_pool}",
-            "choose two that do not share an address",
+            "choose ranges that do not overlap",
         )
     for network in p.mariadb_clients:
         try:
             ipaddress.IPv4Network(network)
         except ValueError as error:
-            yield Mistake(0, "mariadb_clients", str(error), "IPv4 networks such as [10.1.0.0/16]; one address: /32")
+            yield Mistake(
+                0,
+                "mariadb_clients",
+                str(error),
+                "use IPv4 networks such as [10.1.0.0/16]; for a single address, use /32",
+            )
     if p.overlay_encrypted == "always" and p.overlay_mtu % 4:
         yield Mistake(
             0,
             "overlay_mtu",
-            f"{p.overlay_mtu}: the engine rounds the MTU of an encrypted overlay down to a multiple of 4",
+            f"{p.overlay_mtu}: Docker rounds the MTU of an encrypted overlay down to a multiple of 4",
             f"use {p.overlay_mtu - p.overlay_mtu % 4}",
         )
     yield from _check_ports(p, bad)
@@ -200,12 +205,15 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "mariadb_data_path",
-            f"{p.mariadb_data_path} is the system's, or an engine's",
-            "a folder for data, such as /srv/mariadb",
+            f"{p.mariadb_data_path} is reserved for the system or for Docker",
+            "use a dedicated data directory, such as /srv/mariadb",
         )
     if p.mariadb_cluster_name == "consul":
         yield Mistake(
-            0, "mariadb_cluster_name", "'consul' is the name of Consul's own stack", "choose another, such as galera"
+            0,
+            "mariadb_cluster_name",
+            "'consul' is reserved for the Consul stack",
+            "choose another name, such as galera",
         )
     yield from _check_moment(p, bad)
     yield from _check_standby(p, bad)
@@ -213,20 +221,28 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
     for key in ("mariadb_user", "mariadb_admin"):
         if getattr(p, key) in _RESERVED_USERS:
             yield Mistake(
-                0, key, f"{getattr(p, key)} is a login of the server's, or of the book's", "another name, such as app"
+                0,
+                key,
+                f"{getattr(p, key)} is an account name that MariaDB or swarmbook reserves",
+                "choose another name, such as app",
             )
     if p.mariadb_admin and p.mariadb_admin == p.mariadb_user:
-        yield Mistake(0, "mariadb_admin", "it is mariadb_user too", "two names: an application is no administrator")
+        yield Mistake(
+            0,
+            "mariadb_admin",
+            "it is the same as mariadb_user",
+            "use separate accounts for the application and the administrator",
+        )
     if p.mariadb_database.lower() in _RESERVED_SCHEMAS:
         yield Mistake(
             0,
             "mariadb_database",
-            f"{p.mariadb_database} is the server's, or the book's own",
-            "another name, such as app",
+            f"{p.mariadb_database} is a database name that MariaDB or swarmbook reserves",
+            "choose another name, such as app",
         )
     if bool(p.mariadb_user) != bool(p.mariadb_database) and "mariadb_database" not in bad:
         yield Mistake(
-            0, "mariadb_user", "mariadb_user and mariadb_database go together", "give both, or leave both empty"
+            0, "mariadb_user", "mariadb_user and mariadb_database must be set together", "set both, or leave both empty"
         )
 
 
@@ -235,8 +251,8 @@ def _check_ec2(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "ec2_image",
-            "the ec2 provider needs the id of an image",
-            "Debian's for your region: https://wiki.debian.org/Cloud/AmazonEC2Image",
+            "the ec2 provider requires an image ID",
+            "find the Debian image for your region at https://wiki.debian.org/Cloud/AmazonEC2Image",
         )
     if p.ec2_subnet and p.ec2_subnets:
         yield Mistake(0, "ec2_subnets", "ec2_subnet is set as well", "move its value into ec2_subnets")
@@ -244,7 +260,7 @@ def _check_ec2(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "ec2_security_groups",
-            "security groups belong to a network, and no subnet of it is named",
+            "security groups require a subnet, which determines their VPC",
             "set ec2_subnets or ec2_subnet; to list the subnets: aws ec2 describe-subnets",
         )
 
@@ -261,8 +277,8 @@ def _check_moment(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "restore_to",
-            f"two moments: that of the snapshot {p.restore_snapshot}, and {p.restore_to}",
-            "one of both; for a moment, 27 finds the snapshot itself",
+            f"both restore_snapshot ({p.restore_snapshot}) and restore_to ({p.restore_to}) are set",
+            "set only one of them; with restore_to, the snapshot is chosen automatically",
         )
 
 
@@ -271,9 +287,19 @@ def _check_standby(p: Params, bad: set[str]) -> Iterator[Mistake]:
     if not p.standby_of or "standby_of" in bad:
         return
     if not p.mariadb_binlog_days and "mariadb_binlog_days" not in bad:
-        yield Mistake(0, "mariadb_binlog_days", "0, and a standby goes on by the GTIDs in its binary log", "1 or more")
+        yield Mistake(
+            0,
+            "mariadb_binlog_days",
+            "a standby requires binary logs, because it resumes replication from their GTIDs",
+            "set it to 1 or more",
+        )
     if not p.with_endpoint and "with_endpoint" not in bad:
-        yield Mistake(0, "with_endpoint", "false, and a standby's members elect who follows", "true")
+        yield Mistake(
+            0,
+            "with_endpoint",
+            "a standby requires the endpoint, because the elected writer is the member that replicates",
+            "true",
+        )
 
 
 def _check_names(p: Params, bad: set[str]) -> Iterator[Mistake]:
@@ -283,15 +309,15 @@ def _check_names(p: Params, bad: set[str]) -> Iterator[Mistake]:
         name for name in dict.fromkeys(p.members()) if name in roles and not bad & {"nodes", "galera_nodes"}
     ]:
         yield Mistake(
-            0, "galera_nodes" if p.galera_nodes else "nodes", f"the member on {stranger} would have the endpoint's name, {p.mariadb_cluster_name}-{stranger}", "another name for the node"
+            0, "galera_nodes" if p.galera_nodes else "nodes", f"the member on {stranger} would have the same name as the endpoint, {p.mariadb_cluster_name}-{stranger}", "rename the node"
         )  # fmt: skip
     # What watches has services of these names in its stack, and a member is found by the end of its service's name.
     watchers = ("prometheus", "node-exporter", "mysqld-exporter")
     for stranger in [name for name in dict.fromkeys(p.nodes) if name in watchers and "nodes" not in bad]:
-        yield Mistake(0, "nodes", f"{stranger} is the name of a service that watches", "another name for the node")
+        yield Mistake(0, "nodes", f"{stranger} is reserved for a monitoring service", "rename the node")
     if p.mariadb_cluster_name.endswith(tuple(f"-{each}" for each in (*roles, "endpoint", "watch"))):
         yield Mistake(
-            0, "mariadb_cluster_name", f"{p.mariadb_cluster_name} could be a name of another database's endpoint, or of what watches it", "another one, such as galera"
+            0, "mariadb_cluster_name", f"{p.mariadb_cluster_name} could conflict with the endpoint or monitoring services of another database", "choose another name, such as galera"
         )  # fmt: skip
 
 
@@ -312,7 +338,7 @@ def _check_ports(p: Params, bad: set[str]) -> Iterator[Mistake]:
         if not port or key in bad:
             continue
         if port in taken:
-            yield Mistake(0, key, f"{port} is the port of {taken[port]} on every node", "a port of its own")
+            yield Mistake(0, key, f"{port} is already used by {taken[port]} on every node", "choose an unused port")
         else:
             taken[port] = key
 
@@ -327,9 +353,8 @@ def _check_size(p: Params, subnet: ipaddress.IPv4Network) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "overlay_subnet",
-            f"{subnet} has {max(subnet.num_addresses - 2, 0)} addresses, and {wanted} are needed: one for each member, {('two', 'three', 'four', 'five')[each - 2]} for each "
-            f"node, one for the gateway{', two for what watches' if p.with_watch else ''}",
-            f"a /{fitting} or larger",
+            f"{subnet} has {max(subnet.num_addresses - 2, 0)} addresses, but {wanted} are required: one for each member, {('two', 'three', 'four', 'five')[each - 2]} for each node, one for the gateway{', two for monitoring' if p.with_watch else ''}",
+            f"use a /{fitting} or larger",
         )
 
 
@@ -339,19 +364,17 @@ def _check_hosts(p: Params, bad: set[str]) -> Iterator[Mistake]:
         names = [entry.partition("=")[0] for entry in entries]
         ends = [entry.partition("=")[2] for entry in entries]
         for twice in sorted({n for n in names if names.count(n) > 1}):
-            yield Mistake(0, key, f"{twice} is listed twice", "one entry for each node")
+            yield Mistake(0, key, f"{twice} is listed twice", "use one entry for each node")
         for twice in sorted({end for end in ends if ends.count(end) > 1}):
             yield Mistake(
                 0,
                 key,
                 f"{' and '.join(n for n, end in zip(names, ends) if end == twice)} are both {twice}",
-                "give each node a host of its own",
+                "use a separate host for each node",
             )
         if "nodes" not in bad:
             for stranger in [n for n in names if n not in (*p.nodes, *p.without)]:
-                yield Mistake(
-                    0, key, f"{stranger} is not in nodes ({', '.join(p.nodes)})", "name a node of the cluster"
-                )
+                yield Mistake(0, key, f"{stranger} is not in nodes ({', '.join(p.nodes)})", "use a name from nodes")
             lacking = [n for n in p.nodes if n not in names]
             if key == "hosts" and lacking and "hosts" not in bad:
                 yield Mistake(
@@ -364,11 +387,11 @@ def _check_hosts(p: Params, bad: set[str]) -> Iterator[Mistake]:
         try:
             ipaddress.IPv4Address(entry.partition("=")[2])
         except ValueError:
-            yield Mistake(0, "private_addresses", f"{entry}: not an IPv4 address", "such as sw1=10.0.0.11")
+            yield Mistake(0, "private_addresses", f"{entry}: not an IPv4 address", "use an entry such as sw1=10.0.0.11")
     if not (p.ssh_key_file or p.ssh_config or p.ssh_agent) and "ssh_key_file" not in bad:
         yield Mistake(
             0,
             "ssh_key_file",
-            "your hosts accept a key that you have, and no key is named",
-            "the private key they accept, such as ~/.ssh/id_ed25519; or ssh_agent: SSH_AUTH_SOCK, or ssh_config: ~/.ssh/config",
+            "the generic provider requires an SSH key that your hosts accept",
+            "set it to a private key, such as ~/.ssh/id_ed25519; or set ssh_agent: SSH_AUTH_SOCK, or ssh_config: ~/.ssh/config",
         )

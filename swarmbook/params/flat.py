@@ -13,8 +13,7 @@ __all__ = ["RETIRED", "read_flat"]
 
 #: Parameters of earlier versions: what to do about them. In a record they are passed over.
 RETIRED = {
-    "mariadb_root_password": "remove the line: root is let in by the socket of its member alone (swarmbook ssh NODE docker exec ...); "
-    "for an administrator over the network, set mariadb_admin",
+    "mariadb_root_password": "remove the line: root can log in only through the member's local socket (swarmbook ssh NODE docker exec ...); for remote administration, set mariadb_admin",
 }
 
 
@@ -25,16 +24,20 @@ def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         # What it quotes may be a secret that was put where a reference belongs: an alias, to YAML, when it begins with `*`.
-        problem = re.sub(r" '..+'", "", getattr(error, "problem", None) or "it does not parse")
+        problem = re.sub(r" '..+'", "", getattr(error, "problem", None) or "syntax error")
         return (
             {},
             {},
-            [Mistake((mark.line + 1) if mark else 1, "(file)", f"not YAML: {problem}", "one 'name: value' a line")],
+            [
+                Mistake(
+                    (mark.line + 1) if mark else 1, "(file)", f"not YAML: {problem}", "write one 'name: value' per line"
+                )
+            ],
         )
     if root is None:
         return {}, {}, []
     if not isinstance(root, yaml.MappingNode):
-        return {}, {}, [Mistake(1, "(file)", "not a mapping", "one 'name: value' a line")]
+        return {}, {}, [Mistake(1, "(file)", "not a mapping", "write one 'name: value' per line")]
     values: dict[str, Any] = {}
     lines: dict[str, int] = {}
     mistakes: list[Mistake] = []
@@ -42,7 +45,7 @@ def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]
     for key_node, value_node in root.value:
         key, line = str(key_node.value), key_node.start_mark.line + 1
         if key in lines:
-            mistakes.append(Mistake(line, key, f"given twice (first in line {lines[key]})", "keep one of the two"))
+            mistakes.append(Mistake(line, key, f"given twice (first on line {lines[key]})", "keep one of the two"))
             continue
         lines[key] = line
         try:
@@ -52,7 +55,7 @@ def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]
                 Mistake(
                     line,
                     key,
-                    "not readable as a value",
+                    "the value cannot be parsed",
                     "use plain scalars and lists only; put quotes around text that starts with a special character",
                 )
             )

@@ -34,7 +34,7 @@ def read_given(given: Iterable[str]) -> tuple[dict[str, Any], list[Mistake]]:
         name, equals, text = one.partition("=")
         if not equals:
             shown = name if name in Params.model_fields else "NAME=VALUE"  # else it may be any text, a secret too
-            mistakes.append(_mistake(shown, "no value was given", f"such as {OPTION} wait_timeout=600"))
+            mistakes.append(_mistake(shown, "no value was given", f"use NAME=VALUE, such as {OPTION} wait_timeout=600"))
         elif name in values:
             mistakes.append(_mistake(name, "given twice", "keep one of the two"))
         else:
@@ -46,7 +46,7 @@ def read_given(given: Iterable[str]) -> tuple[dict[str, Any], list[Mistake]]:
             except Exception:  # PyYAML lets ValueError and others through
                 del values[name]
                 mistakes.append(
-                    _mistake(name, "not readable as a value", f"a list is written as {OPTION} '{name}=[a, b]'")
+                    _mistake(name, "the value cannot be parsed", f"a list is written as {OPTION} '{name}=[a, b]'")
                 )
     return values, mistakes
 

@@ -66,7 +66,7 @@ LocalPath = Annotated[
     str,
     kind(
         r"^([\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)?$",
-        "a path of letters, digits, blanks and _ . / ~ @ % + , : = -",
+        "a path of letters, digits, spaces and _ . / ~ @ % + , : = -",
         4096,
     ),
 ]
@@ -75,7 +75,7 @@ Repository = Annotated[
     str,
     kind(
         r"^(sftp:([A-Za-z_][A-Za-z0-9_.-]*@)?[A-Za-z0-9][A-Za-z0-9.-]*:[A-Za-z0-9_./~-]+|rest:https?://[A-Za-z0-9][A-Za-z0-9.-]*(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?|s3:(https?://)?[A-Za-z0-9][A-Za-z0-9.-]*(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]+)|[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,= -]*)?$",
-        "a folder of this computer, sftp:[USER@]HOST:PATH, rest:URL or s3:URL/BUCKET without credentials, or empty",
+        "a local directory, sftp:[USER@]HOST:PATH, rest:URL or s3:URL/BUCKET without credentials, or empty",
         1024,
     ),
 ]
@@ -92,7 +92,7 @@ Kept = Annotated[
     str,
     kind(
         "^([1-9][0-9]{0,3} (last|hourly|daily|weekly|monthly|yearly)(, [1-9][0-9]{0,3} (last|hourly|daily|weekly|monthly|yearly)){0,5})?$",
-        "what is kept, such as 7 daily, 4 weekly, or empty",
+        "a retention policy such as 7 daily, 4 weekly, or empty",
         120,
     ),
 ]
@@ -170,14 +170,14 @@ SubnetId = Annotated[str, kind("^subnet-[0-9a-f]{8,17}$", "the id of a subnet su
 SecurityGroup = Annotated[
     str, kind("^sg-[0-9a-f]{8,17}$", "the id of a security group such as sg-0123456789abcdef0", 20)
 ]
-MachineType = Annotated[str, kind(r"^[a-z][a-z0-9-]*\.[a-z0-9-]+$", "a type of instance such as t3.medium", 40)]
-SystemUser = Annotated[str, kind("^[a-z_][a-z0-9_-]*$", "a user of the system such as admin", 32)]
+MachineType = Annotated[str, kind(r"^[a-z][a-z0-9-]*\.[a-z0-9-]+$", "an instance type such as t3.medium", 40)]
+SystemUser = Annotated[str, kind("^[a-z_][a-z0-9_-]*$", "a system user name such as admin", 32)]
 SystemCode = Annotated[str, kind("^[A-Za-z0-9_]+$", "a reference code such as UBUNTU_22_64", 64)]
 Label = Annotated[
     str, kind("^([A-Za-z0-9_.@][A-Za-z0-9_.@-]*)?$", "a label of letters, digits and _ . @ -, or empty", 128)
 ]
 Database = Annotated[
-    str, kind("^([A-Za-z][A-Za-z0-9_]{0,63})?$", "a database's name of letters, digits and underscores, or empty", 64)
+    str, kind("^([A-Za-z][A-Za-z0-9_]{0,63})?$", "a database name of letters, digits and underscores, or empty", 64)
 ]
 #: As a server lists it; what its own words for a table may hold besides is rare.
 Table = Annotated[
@@ -192,7 +192,7 @@ Setting = Annotated[
     ),
 ]
 User = Annotated[
-    str, kind("^([a-z][a-z0-9_]{0,31})?$", "a user's name of lowercase letters, digits and underscores, or empty", 32)
+    str, kind("^([a-z][a-z0-9_]{0,31})?$", "a user name of lowercase letters, digits and underscores, or empty", 32)
 ]
 #: What can be replaced; see :data:`swarmbook.model.phases.ROTATIONS`.
 #: YAML takes what is not quoted for a number.

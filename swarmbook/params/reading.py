@@ -55,7 +55,7 @@ def load_params(path: str | Path, *, names_cluster: bool = False, given: Iterabl
         raise ParameterError(
             f"the parameter file cannot be read: {error.strerror}",
             where=str(path),
-            next="name an existing file, such as params/lab.yaml",
+            next="specify an existing file, such as params/lab.yaml",
             code=Code.PARAMETERS_NOT_READ,
         ) from None
     except UnicodeDecodeError as error:
@@ -74,10 +74,19 @@ def load_params(path: str | Path, *, names_cluster: bool = False, given: Iterabl
     if "mariadb_settings" in values:
         values["mariadb_settings"] = as_entries(values["mariadb_settings"])
     if not values and not mistakes:
-        mistakes.append(Mistake(1, "cluster", "the file says nothing", "name the cluster at least: cluster: lab"))
+        mistakes.append(
+            Mistake(
+                1, "cluster", "the file contains no parameters", "set at least the cluster name, such as cluster: lab"
+            )
+        )
     elif names_cluster and "cluster" not in values:
         mistakes.append(
-            Mistake(1, "cluster", "no cluster is named, and this command destroys", "name it: cluster: lab")
+            Mistake(
+                1,
+                "cluster",
+                "a destructive command requires an explicit cluster name",
+                "set the cluster name, such as cluster: lab",
+            )
         )
     params, more = _validate(values)
     mistakes += [
@@ -149,7 +158,7 @@ def differing(kept: Params, given: Params, named: Iterable[str] = ()) -> str:
     """List what two sets of parameters differ in, a line each; what is of one run alone is compared only if it is ``named``."""
     passed_over = _OF_ONE_RUN - set(named)
     old, new = kept.model_dump(exclude=passed_over), given.model_dump(exclude=passed_over)
-    return "\n".join(f"{name}: {old[name]!r} then, {new[name]!r} now" for name in old if old[name] != new[name])
+    return "\n".join(f"{name}: was {old[name]!r}, now {new[name]!r}" for name in old if old[name] != new[name])
 
 
 def _raise(mistakes: list[Mistake], source: str) -> None:
@@ -157,10 +166,10 @@ def _raise(mistakes: list[Mistake], source: str) -> None:
         return
     found = "\n".join(f"{_place(m)}: {m.what}\n    fix: {m.fix}" for m in sorted(mistakes))
     raise ParameterError(
-        f"{many(len(mistakes), 'mistake')} in the parameters; nothing was touched",
+        f"{many(len(mistakes), 'mistake')} in the parameters; nothing was changed",
         where=source,
         seen=found,
-        next="correct what is listed above and run again",
+        next="correct the errors listed above and run again",
     )
 
 
@@ -201,13 +210,13 @@ def _near(key: str, given: str) -> str:
         return ""
     if (near := near_name(name)) == name or (key in ("hosts", "private_addresses") and not rest):
         return ""
-    return f"{near}{equals}{rest}; the name is the book's own for this node, and the host's hostname may stay as it is"
+    return f"{near}{equals}{rest}; this name is used only by swarmbook, so the host can keep its hostname"
 
 
 def _mistake(key: str, item: Any) -> Mistake:
     if item["type"] == "extra_forbidden":
         if key in RETIRED:
-            return Mistake(0, key, "a parameter of earlier versions", RETIRED[key])
+            return Mistake(0, key, "this parameter is no longer supported", RETIRED[key])
         close = difflib.get_close_matches(key, Params.model_fields, n=1)
         return Mistake(
             0, key, "no such parameter", f"did you mean {close[0]}?" if close else "`swarmbook params` lists them all"

@@ -38,10 +38,10 @@ _NAMES = {
 _NUMBERS = {"sl_cpu", "sl_memory", "sl_os_disk", "sl_docker_disk", "sl_public_vlan", "sl_private_vlan"}
 #: Settings that have no counterpart, and why.
 _LEFT_OUT = {
-    "mysql_root_password": "root has no login over the network; the password itself is not repeated here",
-    "sst_password": "state transfer goes by certificates; the password itself is not repeated here",
+    "mysql_root_password": "root cannot log in over the network; the password was not copied",
+    "sst_password": "state transfers authenticate with certificates; the password was not copied",
     "machine_opts": "docker-machine is not used",
-    "sl_extra_args": "slcli is not used; what it said is not repeated here",
+    "sl_extra_args": "slcli is not used; the arguments were not copied",
 }
 
 
@@ -76,13 +76,13 @@ def parameters_of(text: str, cluster: str) -> Taken:
         words = _words(match[2], said) if match else None
         if match is None or words is None:
             if not statement.lstrip().startswith("export "):
-                notes.append(f"line {number}: no setting, and not run")
+                notes.append(f"line {number}: not a setting; ignored")
             continue
         name = match[1]
         if name in _LEFT_OUT:
             notes.append(f"line {number}: {name}: {_LEFT_OUT[name]}")
         elif name not in _NAMES and name not in ("nodelist", "sl_disk_type"):
-            notes.append(f"line {number}: {name}: no parameter")
+            notes.append(f"line {number}: {name}: no equivalent parameter")
         said[name] = words if name == "nodelist" else " ".join(words)
     values: dict[str, Any] = {"cluster": cluster, "provider": "softlayer"}
     nodes = said.get("nodelist")
@@ -144,8 +144,8 @@ def rendered(taken: Taken, source: str) -> str:
         source: Name of the file that it came from.
     """
     head = [
-        f"# Taken from {source}, the settings of the 2016 walkthrough. This file is yours: check it, then plan it.",
-        "# Every parameter, its default and its meaning: swarmbook params",
+        f"# Converted from {source}, the settings of the 2016 walkthrough. Review this file, then run swarmbook plan on it.",
+        "# To list all parameters with their defaults and descriptions: swarmbook params",
         *(f"# {source}, {note}" for note in taken.notes),
     ]
     return "\n".join(head) + "\n" + yaml.safe_dump(dict(taken.values), sort_keys=False, allow_unicode=True)

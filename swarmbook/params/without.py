@@ -30,10 +30,10 @@ def left_out(params: Params, names: Iterable[str]) -> Params:
     gone = list(dict.fromkeys(names))
     if strangers := [name for name in gone if name not in params.nodes]:
         raise UsageError(
-            f"{subject(strangers, 'is', 'are')} no node of the cluster",
+            f"{subject(strangers, 'is', 'are')} not in the cluster",
             where="--without",
             wanted=", ".join(params.nodes),
-            next="name one of these",
+            next="specify one of these nodes",
         )
     managers = [name for name in params.managers() if name not in gone]
     members = [name for name in params.members() if name not in gone]
@@ -42,7 +42,7 @@ def left_out(params: Params, names: Iterable[str]) -> Params:
             f"no {'member' if managers else 'manager'} would be left",
             where=f"--without {' --without '.join(gone)}",
             wanted=f"one of {', '.join(params.members() if managers else params.managers())}",
-            next="leave out fewer nodes",
+            next="skip fewer nodes",
         )
     return params.model_copy(
         update={

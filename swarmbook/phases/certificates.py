@@ -48,7 +48,7 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
 def _in_words(days: int, unit: str = "") -> str:
     """Say how many days are left, or how long ago it was."""
     if days < 0:
-        return f"ended {many(-days - 1, 'day')} ago" if days < -1 else "ended within the last day"
+        return f"expired {many(-days - 1, 'day')} ago" if days < -1 else "expired within the last day"
     return many(days, unit) if unit else str(days)
 
 
@@ -79,7 +79,9 @@ def summary(cluster: Cluster) -> str:
             parts.append(
                 f"{purpose.value} {first}its CA {_in_words(days_left((folder / 'ca.pem').read_bytes()), 'day')}"
             )
-    return ("; ".join(parts) or "none yet") + (". What has ended, a run renews: swarmbook run PARAMS" if ended else "")
+    return ("; ".join(parts) or "none yet") + (
+        ". To renew the expired certificates: swarmbook run PARAMS" if ended else ""
+    )
 
 
 def _leaves(folder: Path) -> list[Path]:

@@ -54,7 +54,7 @@ def of_run(folder: Path) -> Work:
         record = from_chain(folder, read_chain(path.read_bytes()))
     except BrokenChain as error:
         raise WorldError(
-            "the ledger of this run does not hold together",
+            "the hash chain of this run's ledger is broken",
             where=str(path),
             seen=str(error),
             next=f"swarmbook audit {typed(folder)}",

@@ -49,9 +49,9 @@ def notebook_file(root: Path, number: str) -> Path:
     path = root / "notebooks" / PHASES[number].file
     if not path.exists():
         raise UsageError(
-            "a notebook is not there",
+            "a notebook was not found",
             where=str(path),
-            next="run from the folder of the book, or name it: export SWARMBOOK_HOME=FOLDER",
+            next="change to the project directory, or: export SWARMBOOK_HOME=DIRECTORY",
             code=Code.BOOK_NOT_HERE,
         )
     return path

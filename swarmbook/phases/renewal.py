@@ -120,7 +120,7 @@ class Renew(Step[Mapping[str, Ends], Wanted]):
 
     def verify(self, wanted: Wanted, seen: Mapping[str, Ends]) -> list[Check]:
         return [
-            Check(host, f"certificate of {_name(host, holder)}", "has not ended", f"ended {seen[host][holder]:%Y-%m-%d}", False)
+            Check(host, f"certificate of {_name(host, holder)}", "has not ended", f"expired {seen[host][holder]:%Y-%m-%d}", False)
             for host, holders in wanted.files.items()
             for holder in holders
         ] or [Check("cluster", "certificates in use", "none has ended", "none has ended", True)]  # fmt: skip
@@ -164,7 +164,7 @@ def _holder(folder: str, data_path: str) -> Holder:
     if data_path and folder.startswith(f"{data_path}/"):
         return Holder(folder, name(folder.removeprefix(f"{data_path}/")))
     if not (found := _VOLUME.fullmatch(folder)):
-        raise ValueError(f"no member's data: {folder[:80]!r}")
+        raise ValueError(f"not a member's data directory: {folder[:80]!r}")
     return Holder(folder, name(found[1]))
 
 
@@ -248,7 +248,7 @@ def _wait(book: Book, services: Mapping[str, Sequence[str]], timeout_s: float) -
         return not late, "; ".join(late)
 
     wait_for(
-        "what has new certificates is well",
+        "the services with renewed certificates are healthy",
         well,
         timeout_s=timeout_s,
         where=", ".join(services),

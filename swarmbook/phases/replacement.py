@@ -56,9 +56,9 @@ class Discard(Step[Others, Params]):
         strangers = [name for name in names if name not in book.params.nodes]
         if strangers:
             raise UsageError(
-                f"there is no node {', '.join(strangers)}",
+                f"unknown node: {', '.join(strangers)}",
                 where="replace",
-                wanted=f"some of {', '.join(book.params.nodes)}",
+                wanted=f"one or more of {', '.join(book.params.nodes)}",
                 next="swarmbook replace PARAMS NODE",
                 code=Code.NODE_UNKNOWN,
             )
@@ -88,9 +88,9 @@ class Discard(Step[Others, Params]):
             return []
         if not any(member.synced for member in seen.members.values()):
             raise WorldError(
-                f"no member would be left without {', '.join(wanted.replace)}",
+                f"replacing {', '.join(wanted.replace)} would leave no Synced member",
                 where=", ".join(seen.members) or "the other nodes",
-                wanted="a Synced member elsewhere",
+                wanted="a Synced member on another node",
                 seen="; ".join(f"{name}: {member.state}" for name, member in seen.members.items()) or "none",
                 next="swarmbook status PARAMS",
                 code=Code.MEMBERS_NOT_SYNCED,
@@ -98,11 +98,11 @@ class Discard(Step[Others, Params]):
         ready = [name for name, is_ready in seen.managers.items() if is_ready and name not in wanted.replace]
         if len(ready) * 2 <= len(seen.managers):
             raise WorldError(
-                f"the swarm would lose its majority without {', '.join(wanted.replace)}",
+                f"the swarm would lose quorum without {', '.join(wanted.replace)}",
                 where="swarm",
-                wanted=f"more than half of {len(seen.managers)} managers ready elsewhere",
+                wanted=f"more than half of the {len(seen.managers)} managers ready on other nodes",
                 seen=f"ready: {', '.join(ready) or 'none'}",
-                next="replace fewer at once, or bring the others back first: swarmbook status PARAMS",
+                next="replace fewer nodes at a time, or bring the other managers back first; to list them: swarmbook status PARAMS",
             )
         return [Change(name, Action.REMOVE, (thing,), Word.CANCEL) for name, thing in seen.parts]
 

@@ -102,10 +102,10 @@ def two_stages(book: Book) -> list[str]:
     if Authority.there(folder := book.cluster.pki_folder / Purpose.DATABASE.value):
         authority = Authority(folder, "")
         if authority.stage is Stage.INTRODUCED:
-            said.append(f"database: give the database's clients {authority.file}")
+            said.append(f"database: give the database clients the CA bundle in {authority.file}")
     name = _password_of(book)
     if book.cluster.earlier(name):
-        said.append(f"password: give the application {book.cluster.secrets_folder / name}")
+        said.append(f"password: give the application the new password in {book.cluster.secrets_folder / name}")
     return said
 
 
@@ -117,7 +117,7 @@ def _chosen(book: Book) -> Sequence[str]:
     for name in chosen:
         if why := _why_not(book, name):
             raise UsageError(
-                f"{name} is not replaced: {why}", where=f"cluster {book.cluster.name}", next=_INSTEAD[name]
+                f"{name} cannot be rotated: {why}", where=f"cluster {book.cluster.name}", next=_INSTEAD[name]
             )
     return chosen
 
@@ -126,24 +126,24 @@ def _why_not(book: Book, name: str) -> str:
     """Say why something cannot be replaced here; nothing where it can."""
     params = book.params
     if name == "password" and not params.mariadb_user:
-        return "there is no mariadb_user"
+        return "mariadb_user is not set"
     if name == "watch-password" and not params.with_watch:
         return "with_watch is off"
     if name == "unlock-key" and not params.swarm_autolock:
         return "swarm_autolock is off"
     yours = {"password": params.mariadb_password, "gossip-key": params.consul_gossip_key}.get(name, "generate")
     if yours != "generate":
-        return f"it is yours ({yours})"
+        return f"you supply its value ({yours})"
     if name == "gossip-key" and params.without:
-        return f"Consul has all agents replace it or none, and some are left out: {', '.join(params.without)}"
+        return f"Consul must rotate the key on all agents at once, but these nodes are skipped: {', '.join(params.without)}"
     return ""
 
 
 _INSTEAD = {
-    "password": "put another one where the parameter leads to, then: swarmbook run PARAMS brings it in",
+    "password": "put a new password in that variable or file, then: swarmbook run PARAMS",
     "watch-password": "set with_watch: true, then: swarmbook run PARAMS",
     "unlock-key": "set swarm_autolock: true, then: swarmbook run PARAMS",
-    "gossip-key": "put another one where the parameter leads to, or wait until all nodes are there; then: swarmbook run PARAMS",
+    "gossip-key": "put a new key in the variable or file that consul_gossip_key names, or wait until all nodes are available; then: swarmbook run PARAMS",
 }
 
 
@@ -154,7 +154,7 @@ def _authority(book: Book, name: str) -> bool:
     purpose = Purpose(name)
     if not Authority.there(book.cluster.pki_folder / name):
         raise OutOfOrder(
-            f"there is no authority to replace: {name}",
+            f"the {name} CA does not exist yet, so it cannot be rotated",
             where=str(book.cluster.pki_folder),
             next="swarmbook run PARAMS",
             code=Code.CLUSTER_NOT_THERE,

@@ -35,11 +35,11 @@ class raises:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> bool:
-        assert error is not None, f"nothing was raised, where {self._code} was expected"
+        assert error is not None, f"expected the error {self._code}, but nothing was raised"
         if not isinstance(error, SwarmbookError):
             return False
-        assert error.code is self._code, f"{error.code} was raised, where {self._code} was expected: {error}"
+        assert error.code is self._code, f"expected the error {self._code}, but {error.code} was raised: {error}"
         missing = [name for name in self._names if name not in str(error)]
-        assert not missing, f"the error does not name {', '.join(missing)}: {error}"
+        assert not missing, f"the error does not mention {', '.join(missing)}: {error}"
         self.value = error
         return True

@@ -59,7 +59,7 @@ class ProviderContract:
         made = next(change.action for change in changes)
         assert made in NEW_NODE
         assert [(change.host, change.action) for change in changes] == [("n1", made), ("n2", made)]
-        assert changes == provider.plan(["n1", "n2"], provider.machines()), "a plan is the same twice"
+        assert changes == provider.plan(["n1", "n2"], provider.machines()), "planning twice must give the same plan"
         assert all(sentence(change) for change in changes)
         assert provider.machines() == [] and provider.doomed() == []
         assert set(provider.states()) <= {""}
@@ -74,14 +74,16 @@ class ProviderContract:
         assert [node.name for node in nodes] == names
         for node in nodes:
             assert node.id and node.private_address and node.ssh.host and node.ssh.port, node
-            assert len(node.host_key.split()) == 2, "a type and a key, pinned before the first login"
+            assert len(node.host_key.split()) == 2, (
+                "the host key must be a type and a key, pinned before the first login"
+            )
         for values in (
             {n.id for n in nodes},
             {n.private_address for n in nodes},
             {n.ssh for n in nodes},
             {n.host_key for n in nodes},
         ):
-            assert len(values) == len(nodes), "no two machines share it"
+            assert len(values) == len(nodes), "the value must be unique to each machine"
         world.keep("one", nodes)
 
         again = world.make("one")  # another process, later
@@ -89,19 +91,23 @@ class ProviderContract:
         assert {name: found[name].state for name in names} == dict.fromkeys(names, "running")
         assert {name: found[name].id for name in names} == {node.name: node.id for node in nodes}
         assert again.plan(names, list(found.values())) == []
-        assert again.wait(names) == nodes, "nothing has changed, so nothing differs"
+        assert again.wait(names) == nodes, "unchanged machines must give the same nodes"
         assert set(names) <= set(again.states())
         again.provision([])
         assert again.wait(names) == nodes
 
-        assert world.make("two").machines() == [] and world.make("two").doomed() == [], "another cluster's are not seen"
+        assert world.make("two").machines() == [] and world.make("two").doomed() == [], (
+            "another cluster's machines must not be listed"
+        )
         if world.theirs:
-            assert again.doomed() == [] and again.destroy() == [], "what belongs to the user is not removed"
+            assert again.doomed() == [] and again.destroy() == [], "the user's own hosts must not be removed"
             assert again.wait(names) == nodes
             return
         doomed = again.doomed()
-        assert all(any(name in thing for thing in doomed) for name in names), "what will be removed is named"
-        assert again.destroy(), "it names what it has removed"
+        assert all(any(name in thing for thing in doomed) for name in names), (
+            "every resource to be removed must be listed"
+        )
+        assert again.destroy(), "destroy() must list what it removed"
         after = world.make("one")
         assert after.machines() == [] and after.doomed() == [] and after.destroy() == []
 
@@ -116,20 +122,20 @@ class ProviderContract:
         one, two = world.make("one"), world.make("two")
         for provider, name in ((one, "n1"), (two, "m3")):
             mine = [machine.name for machine in provider.machines() if machine.name in ("n1", "m3")]
-            assert mine == [name], "another cluster's are not seen"
+            assert mine == [name], "another cluster's machines must not be listed"
             assert provider.plan([name], provider.machines()) == []
             assert set(provider.states()) & {"n1", "m3"} == {name}
             if not world.theirs:
                 named = {each for each in ("n1", "m3") for thing in provider.doomed() if each in thing}
-                assert named == {name}, "no other order will be removed"
+                assert named == {name}, "only this cluster's machines may be listed for removal"
         one.destroy()
-        assert unharmed(), "a stranger's machine was touched"
+        assert unharmed(), "an unrelated machine was modified"
         (other,) = [machine for machine in two.machines() if machine.name == "m3"]
-        assert (other.id, other.state) == (nodes["two"][0].id, "running"), "another cluster's machine was touched"
+        assert (other.id, other.state) == (nodes["two"][0].id, "running"), "another cluster's machine was modified"
         assert world.make("two").wait(["m3"]) == nodes["two"]
         assert world.make("one").doomed() == []
         two.destroy()
-        assert unharmed(), "a stranger's machine was touched"
+        assert unharmed(), "an unrelated machine was modified"
 
     def test_one_more_is_made_alone(self, world: World) -> None:
         provider = world.make("one")
@@ -153,9 +159,11 @@ class ProviderContract:
         parts = provider.parts(["n2"])
         if world.theirs:
             provider.remove(["n2"])
-            assert parts == [] and provider.wait(names) == [first, second], "what belongs to the user is not removed"
+            assert parts == [] and provider.wait(names) == [first, second], "the user's own hosts must not be removed"
             return
-        assert parts and all(name == "n2" and "n2" in thing for name, thing in parts), "what will be removed is named"
+        assert parts and all(name == "n2" and "n2" in thing for name, thing in parts), (
+            "every resource to be removed must be listed"
+        )
         assert {thing for _, thing in parts} <= set(provider.doomed()) and provider.parts(["n3"]) == []
         provider.remove(["n2"])
         after = world.make("one")
@@ -176,13 +184,13 @@ class ProviderContract:
         changes = provider.plan(["n1"], [machine])
         assert [(change.host, change.action) for change in changes] == [
             ("n1", Action.AWAIT_MACHINE if world.theirs else Action.START_MACHINE)
-        ], "never made again"
+        ], "a stopped machine must not be recreated"
         provider.provision(changes)
         if world.theirs:
             try:
-                raise AssertionError(f"not waited for: {provider.wait(['n1'])}")
+                raise AssertionError(f"wait() returned for a stopped host: {provider.wait(['n1'])}")
             except WaitTimeout as error:
-                assert "n1" in error.what and error.next, "it says which, and who starts it"
+                assert "n1" in error.what and error.next, "the error must name the host and explain how to start it"
             world.start("one", "n1")
         (after,) = provider.wait(["n1"])
         assert (after.id, after.host_key, after.private_address) == (before.id, before.host_key, before.private_address)

@@ -52,7 +52,9 @@ class _Inventory:
     def add(self, group: str, name: str, line: int, variables: Variables) -> None:
         hosts = self.group(group).hosts
         if name in hosts:
-            self.problems.append(Problem(line, f"{name} is named twice (first in line {hosts[name]})", "name it once"))
+            self.problems.append(
+                Problem(line, f"{name} is listed twice (first on line {hosts[name]})", "remove the duplicate")
+            )
             return
         hosts[name] = line
         known = self.hosts.setdefault(name, {})
@@ -60,7 +62,7 @@ class _Inventory:
             if key in known and known[key][0] != value:
                 before, at = known[key]
                 self.problems.append(
-                    Problem(line, f"{name}: {key} is {value} here and {before} in line {at}", "keep one of the two")
+                    Problem(line, f"{name}: {key} is {value} here, but {before} on line {at}", "keep one of the two")
                 )
         self.hosts[name] = {**variables, **known}
 
@@ -92,7 +94,7 @@ class _Inventory:
         connection, at = said.get("ansible_connection", ("ssh", line))
         if connection not in ("ssh", "smart", "paramiko", "paramiko_ssh", "ansible.builtin.ssh"):
             self.problems.append(
-                Problem(at, f"{name} is reached by {connection}", "only hosts that SSH reaches can be used")
+                Problem(at, f"{name} uses the connection type {connection}", "only SSH connections are supported")
             )
         jump = ""
         for arguments, at in (said[key] for key in _ARGUMENTS if key in said):
@@ -100,14 +102,12 @@ class _Inventory:
                 jump = match["jump"]
             elif "Proxy" in arguments:
                 self.problems.append(
-                    Problem(
-                        at, f"{name}: the way through a proxy is not understood: {arguments}", "write it as -J HOST"
-                    )
+                    Problem(at, f"{name}: unsupported proxy option: {arguments}", "specify the jump host as -J HOST")
                 )
         for ours, (value, at) in values.items():
             if "{{" in value:
                 self.problems.append(
-                    Problem(at, f"{name}: what {value} stands for is not known", f"write out its {ours}, or use `ansible-inventory --list --yaml --export`")
+                    Problem(at, f"{name}: the template {value} cannot be evaluated", f"give its {ours} as a literal value, or use `ansible-inventory --list --yaml --export`")
                 )  # fmt: skip
         # A name with a dot is an address; one without is only what the inventory calls it.
         address = values["address"][0] or (name if re.search(r"[.:]", name) else "")
@@ -128,18 +128,20 @@ def read_ini(text: str) -> Reading:
             group, kind = section["group"].strip(), section["kind"] or ""
             inventory.group(group)
             if kind not in ("", "vars", "children"):
-                inventory.problems.append(Problem(line, f"[{group}:{kind}] is no section", "use :vars or :children"))
+                inventory.problems.append(
+                    Problem(line, f"[{group}:{kind}] is not a valid section", "use :vars or :children")
+                )
             continue
         if kind == "vars":
             name, equals, value = written.partition("=")
             if not equals:
-                inventory.problems.append(Problem(line, "no variable", "write NAME=VALUE"))
+                inventory.problems.append(Problem(line, "not a variable assignment", "write NAME=VALUE"))
             inventory.group(group).variables[name.strip()] = (value.strip().strip("'\""), line)
             continue
         try:
             first, *rest = shlex.split(written, comments=True)
         except ValueError as error:
-            inventory.problems.append(Problem(line, f"not readable: {error}", "end the quotation"))
+            inventory.problems.append(Problem(line, f"syntax error: {error}", "add the closing quote"))
             continue
         if kind == "children":
             inventory.group(group).children.append(first)
@@ -147,7 +149,11 @@ def read_ini(text: str) -> Reading:
             continue
         if strangers := [word for word in rest if "=" not in word]:
             inventory.problems.append(
-                Problem(line, f"{strangers[0]!r} is no variable", "write one host a line, then NAME=VALUE")
+                Problem(
+                    line,
+                    f"{strangers[0]!r} is not a variable assignment",
+                    "write one host per line, followed by NAME=VALUE pairs",
+                )
             )
             continue
         variables = {name: (value, line) for name, _, value in (word.partition("=") for word in rest)}
@@ -170,7 +176,7 @@ def _expanded(pattern: str, line: int, problems: list[Problem]) -> Iterator[str]
     else:
         between = []
     if not between:
-        problems.append(Problem(line, f"{match[0]} is no range", "such as [01:03] or [a:c]"))
+        problems.append(Problem(line, f"{match[0]} is not a valid range", "use a range such as [01:03] or [a:c]"))
     for each in between:
         yield from _expanded(pattern[: match.start()] + each + pattern[match.end() :], line, problems)
 
@@ -206,7 +212,7 @@ def _read_group(inventory: _Inventory, name: str, node: yaml.Node) -> None:
                 _read_group(inventory, child.value, below)
         else:
             inventory.problems.append(
-                Problem(line, f"{key.value} is nothing that a group has", "hosts, vars or children; hosts belong under hosts:")
+                Problem(line, f"{key.value} is not a valid key in a group", "use hosts, vars or children; list hosts under hosts:")
             )  # fmt: skip
 
 
@@ -223,14 +229,14 @@ def _entries(node: Any, problems: list[Problem], of: str) -> list[tuple[Any, Any
     if node is None or (isinstance(node, yaml.ScalarNode) and node.value in ("", "null", "~")):
         return []
     if not isinstance(node, yaml.MappingNode):
-        problems.append(Problem(node.start_mark.line + 1, f"{of}: not a mapping", "one 'NAME:' a line"))
+        problems.append(Problem(node.start_mark.line + 1, f"{of}: not a mapping", "write one 'NAME:' per line"))
         return []
     seen: Mapping[str, int] = {}
     for key, _ in node.value:
         line = key.start_mark.line + 1
         if key.value in seen:
             problems.append(
-                Problem(line, f"{key.value} is named twice (first in line {seen[key.value]})", "name it once")
+                Problem(line, f"{key.value} is listed twice (first on line {seen[key.value]})", "remove the duplicate")
             )
         seen = {key.value: line, **seen}
     return [(key, value) for key, value in node.value]

@@ -35,13 +35,19 @@ def read_outputs(text: str, only: str = "") -> Reading:
     outputs = {key.value: {k.value: value for k, value in _pairs(node)} for key, node in _pairs(root)}
     values = {name: output["value"] for name, output in outputs.items() if "value" in output}
     if not values:
-        return [], [Problem(1, "there is no output", "tofu output -json > FILE")]
+        return [], [Problem(1, "the file contains no outputs", "tofu output -json > FILE")]
     able = [name for name, node in values.items() if _could_be(node)]
     wanted = only or ("hosts" if "hosts" in values else able[0] if len(able) == 1 else "")
     if wanted not in values:
-        several = f"{', '.join(able)} could" if able else f"no address in {', '.join(values)}"
-        what = f"there is no output {only}" if only else f"which output holds the hosts is not clear: {several}"
-        return [], [Problem(1, what, "name it: --only OUTPUT; such as { sw1 = server.sw1.public_ip }")]
+        several = f"the candidates are {', '.join(able)}" if able else f"no addresses in {', '.join(values)}"
+        what = (
+            f"there is no output named {only}" if only else f"cannot determine which output lists the hosts: {several}"
+        )
+        return [], [
+            Problem(
+                1, what, "select an output with --only OUTPUT; it must be a map such as { sw1 = server.sw1.public_ip }"
+            )
+        ]
     return _hosts(values[wanted])
 
 
@@ -60,7 +66,9 @@ def _hosts(node: Any) -> Reading:
     elif isinstance(node, yaml.SequenceNode):
         named = [("", value, value.start_mark.line + 1) for value in node.value]
     else:
-        return [], [Problem(node.start_mark.line + 1, "this output holds no hosts", "a map of names and addresses")]
+        return [], [
+            Problem(node.start_mark.line + 1, "this output contains no hosts", "use a map of names to addresses")
+        ]
     said: dict[str, Any]
     for name, value, line in named:
         if isinstance(value, yaml.ScalarNode):
@@ -75,7 +83,7 @@ def _hosts(node: Any) -> Reading:
         if name:
             found.append(Listed(name, line, **said))
         else:
-            problems.append(Problem(line, "a host without a name", "an output that is a map: { sw1 = ADDRESS }"))
+            problems.append(Problem(line, "a host has no name", "use a map as the output: { sw1 = ADDRESS }"))
     return found, problems
 
 

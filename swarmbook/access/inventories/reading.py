@@ -50,7 +50,7 @@ def read_hosts(path: Path, *, format: str = "", only: str = "") -> dict[str, Any
     try:
         text = path.read_text(encoding="utf-8-sig")
     except (OSError, UnicodeDecodeError) as error:
-        raise UsageError("the list of hosts cannot be read", where=str(path), seen=words(error), next="name an inventory, outputs, an SSH configuration or a table") from None  # fmt: skip
+        raise UsageError("the list of hosts cannot be read", where=str(path), seen=words(error), next="specify an Ansible inventory, OpenTofu or Terraform outputs, an SSH configuration or a table") from None  # fmt: skip
     format = format or _format_of(path, text)
     try:
         if format == "outputs":
@@ -60,16 +60,16 @@ def read_hosts(path: Path, *, format: str = "", only: str = "") -> dict[str, Any
             found = [h for h in found if not only or only in h.groups or fnmatch.fnmatchcase(h.name, only)]
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
-        found, problems = [], [Problem(mark.line + 1 if mark else 1, "it does not parse", f"is it {format}? else name another --format")]  # fmt: skip
+        found, problems = [], [Problem(mark.line + 1 if mark else 1, "syntax error", f"if the file's format is not {format}, specify the format with --format")]  # fmt: skip
     if not found and not problems:
-        problems = [Problem(1, f"it names no host{f' that is {only}' if only else ''}", f"is it {format}? else name another --format")]  # fmt: skip
+        problems = [Problem(1, f"the file lists no host{' that matches ' + only if only else ''}", f"if the file's format is not {format}, specify the format with --format")]  # fmt: skip
     values = _parameters(found, problems, by_name=format == "ssh")
     if problems:
         raise UsageError(
-            f"{many(len(problems), 'line')} of the list cannot be used; nothing was written",
+            f"{many(len(problems), 'line')} of the host list cannot be used; nothing was written",
             where=str(path),
             seen="\n".join(f"line {p.line}: {p.what}\n    fix: {p.fix}" for p in sorted(set(problems))),
-            next="correct these lines, or leave hosts out: --only NAME",
+            next="correct these lines, or select hosts with --only NAME",
         )
     return {**values, **({"ssh_config": str(path)} if format == "ssh" else {})}
 
@@ -103,20 +103,24 @@ def _parameters(found: Iterable[Listed], problems: list[Problem], *, by_name: bo
     addresses: dict[tuple[str, str], str] = {}
     for host in found:
         if not host.name:
-            problems.append(Problem(host.line, "a host without a name", "give it one"))
+            problems.append(Problem(host.line, "a host has no name", "give the host a name"))
             continue
         name = near_name(host.name)
         if name in hosts:
-            problems.append(Problem(host.line, f"{host.name}: {name} is named twice (first in line {hosts[name].line})", "give each host a name of its own"))  # fmt: skip
+            problems.append(Problem(host.line, f"{host.name}: the name {name} is used twice (first on line {hosts[name].line})", "give each host a unique name"))  # fmt: skip
             continue
         hosts[name] = host
         if not host.address:
-            problems.append(Problem(host.line, f"{host.name} has no address", "say where SSH reaches it, such as ansible_host=203.0.113.11"))  # fmt: skip
+            problems.append(Problem(host.line, f"{host.name} has no address", "add its SSH address, such as ansible_host=203.0.113.11"))  # fmt: skip
             continue
         end = (host.address, host.port or "22")
         if end in addresses and not by_name:
             problems.append(
-                Problem(host.line, f"{host.name} has the address of {addresses[end]}", "one name for each host")
+                Problem(
+                    host.line,
+                    f"{host.name} has the same address as {addresses[end]}",
+                    "list each host under one name only",
+                )
             )
         addresses.setdefault(end, host.name)
         entry = {"nodes": [name], "hosts": [_entry(name, host)], "private_addresses": _private(name, host)}
@@ -132,7 +136,7 @@ def _parameters(found: Iterable[Listed], problems: list[Problem], *, by_name: bo
         said = {getattr(host, field): host for host in hosts.values()}
         if len(said) > 1:
             other = list(said.values())[1]
-            problems.append(Problem(other.line, f"{other.name} has another {field} than the hosts before it", "write both into an SSH configuration, and read that: --from ~/.ssh/config"))  # fmt: skip
+            problems.append(Problem(other.line, f"{other.name} has a different {field} from the preceding hosts", "put the per-host settings in an SSH configuration and import that file: --from ~/.ssh/config"))  # fmt: skip
         elif any(said):
             values[parameter] = next(iter(said))
     return values

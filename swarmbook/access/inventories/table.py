@@ -29,7 +29,11 @@ def read_table(text: str) -> Reading:
     at = {ours: next((header.index(t) for t in theirs if t in header), None) for ours, theirs in _COLUMNS.items()}
     if at["name"] is None or at["address"] is None:
         seen = ", ".join(header) or "nothing"
-        return [], [Problem(1, f"no columns name and address; seen: {seen}", "name the columns in the first line")]
+        return [], [
+            Problem(
+                1, f"the columns name and address are required; found: {seen}", "put the column names on the first line"
+            )
+        ]
     found = []
     for row in rows:
         cells: dict[str, Any] = {

@@ -93,9 +93,9 @@ def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "") -> 
     if shutil.which("mmdebstrap") is None:
         if os.geteuid() != 0 or shutil.which("apt-get") is None:
             raise EngineUnavailable(
-                "the base image can neither be pulled nor bootstrapped",
+                "the base image cannot be pulled or built locally",
                 where="this computer",
-                next=f"pull debian:{suite}-slim by hand, or apt-get install mmdebstrap",
+                next=f"docker pull debian:{suite}-slim; or, to build it locally: apt-get install mmdebstrap",
             )
         install_packages(["mmdebstrap"])
     # require_builder has checked the emulation; mmdebstrap's own check needs another package.
@@ -112,12 +112,12 @@ def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "") -> 
         if done.returncode != 0:
             tail = "\n".join(done.stderr.strip().splitlines()[-5:])
             raise WorldError(
-                "the base image could not be bootstrapped",
+                "the base image could not be built with mmdebstrap",
                 where=f"mmdebstrap {suite}",
                 seen=tail,
                 next="check the mirror in /etc/apt/sources.list"
                 if os.geteuid() == 0
                 # Without these it finds no way to make files that belong to root.
-                else "apt-get install uidmap, which lets mmdebstrap work without root; or once as root: swarmbook images PARAMS --refresh",
+                else "to build without root: apt-get install uidmap; or run once as root: swarmbook images PARAMS --refresh",
             )
         import_image(engine, tar, tag, f"{LABEL}=base", architecture)

@@ -48,11 +48,11 @@ def _all(folder: Path) -> dict[str, str]:
         return {str(name): str(tag) for name, tag in found["images"].items()}
     except (ValueError, KeyError, TypeError, AttributeError):
         raise WorldError(
-            "the file that names the cluster's images cannot be read",
+            "the file that lists the cluster's images cannot be read",
             where=str(path),
             wanted='{"images": {NAME: TAG}}',
             seen=text[:200],
-            next=f"remove {typed(path)}: the next run takes the images that were built last, and changes services to them",
+            next=f"rm {typed(path)}; the next run then updates the services to the most recently built images",
         ) from None
 
 

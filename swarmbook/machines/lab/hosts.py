@@ -33,7 +33,7 @@ def _machines(params: Params, root: Path) -> Machines:
 def _logins(params: Params) -> Mapping[str, Login]:
     if params.provider != "generic":
         raise UsageError(
-            "the parameters name no hosts to create",
+            "lab hosts can be created only for the generic provider",
             wanted="provider: generic",
             seen=f"provider: {params.provider}",
             next="swarmbook lab-hosts params/generic.yaml",
@@ -42,8 +42,8 @@ def _logins(params: Params) -> Mapping[str, Login]:
     for name, login in logins.items():
         if login.end.host != "127.0.0.1":
             raise UsageError(
-                f"{name} is not on this computer", where=f"hosts: {name}={login}", wanted="127.0.0.1 and a free port", seen=login.end.host,
-                next="swarmbook creates no such hosts: they are yours already; swarmbook run PARAMS",
+                f"the address of {name} is not on this computer", where=f"hosts: {name}={login}", wanted="127.0.0.1 and a free port", seen=login.end.host,
+                next="remote hosts must already exist; to deploy to them: swarmbook run PARAMS",
             )  # fmt: skip
     return logins
 
@@ -103,7 +103,7 @@ def _give_user(machines: Machines, name: str, user: str, timeout_s: float) -> No
         )
         return done.output.strip().endswith("done"), done.output
 
-    wait_for(f"{name} to have the user {user}", given, timeout_s=timeout_s, where=machines.container(name))
+    wait_for(f"the user {user} exists on {name}", given, timeout_s=timeout_s, where=machines.container(name))
 
 
 def take_down(params: Params, root: Path) -> list[str]:

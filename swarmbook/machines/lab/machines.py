@@ -90,11 +90,11 @@ class Machines:
         # A folder that is gone cannot claim its lab; otherwise a deleted clone would leave machines that cannot be removed.
         if other != str(self.folder) and Path(other).is_dir():
             raise ForeignData(
-                f"a lab named {self.cluster} exists already and belongs to another folder",
+                f"a lab named {self.cluster} already exists and belongs to another directory",
                 where=self.network,
                 wanted=str(self.folder),
                 seen=other,
-                next="give this one another name (`cluster:` in the parameters), or remove the other one from its own folder",
+                next="change `cluster` in the parameters, or delete the other lab from its own project directory",
                 code=Code.LAB_OF_ANOTHER_FOLDER,
             )
 
@@ -117,9 +117,9 @@ class Machines:
                 continue  # another lab took it in between
             return True
         raise WorldError(
-            "the engine gives no subnet for the lab's network",
+            "Docker did not assign a subnet to the lab's network",
             where=self.network,
-            next="docker network ls; then run again",
+            next="check for unused networks with docker network ls, remove them, and run again",
         )
 
     def addresses(self, names: list[str]) -> dict[str, str]:
@@ -197,7 +197,9 @@ class Machines:
                 return False, error.seen or ""
             return True, ""
 
-        wait_for(f"free ports for {spec.name}", made, timeout_s=_PORTS_S, where=spec.name, code=Code.LAB_PORT_TAKEN)
+        wait_for(
+            f"free ports are found for {spec.name}", made, timeout_s=_PORTS_S, where=spec.name, code=Code.LAB_PORT_TAKEN
+        )
 
     def _create(self, spec: ContainerSpec, authorized_key: str) -> None:
         made = self._containers.create(spec)
@@ -363,11 +365,11 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
             self._containers.remove(made)
         if code != 0:  # without its file, nothing could find the loop device again
             raise WorldError(
-                f"the loop device of {volume} cannot be detached, so the disk stays",
+                f"the loop device of {volume} cannot be detached, so the volume was not removed",
                 where=volume,
                 wanted="lab-machine detach: exit 0",
                 seen=f"exit {code}",
-                next="losetup --list shows it; then run again",
+                next="find the device with losetup --list and detach it, then run again",
             )
 
 

@@ -49,7 +49,7 @@ def with_images(machines: Machines, machine: str, images: Sequence[str]) -> str:
         containers.remove_volume(name)
     if engine.has_image(tag):
         return tag
-    with doing("here", f"packing {' '.join(images)} for the lab's machines"):
+    with doing("here", f"preloading {' '.join(images)} into the lab's machine image"):
         containers.create_volume(volume, labels)
         spec = ContainerSpec(
             machine,
@@ -64,7 +64,7 @@ def with_images(machines: Machines, machine: str, images: Sequence[str]) -> str:
                 containers.put(helper, _FOLDER, archive)
             containers.start(helper)
             if containers.wait(helper, _PACK_S) != 0:
-                raise WorldError("the images cannot be packed for the lab's machines", where=engine.name, seen=containers.said(helper))  # fmt: skip
+                raise WorldError("the images cannot be preloaded into the lab's machine image", where=engine.name, seen=containers.said(helper))  # fmt: skip
             # The helper's own labels name the lab that needed it first.
             own = {**dict.fromkeys(labels, ""), LABEL: "node-with-images", RECIPE: recipe}
             commit_image(engine, helper, tag, like=machine, labels=own)

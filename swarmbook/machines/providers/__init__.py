@@ -44,4 +44,4 @@ def provider_for(book: Book) -> Provider:
         from swarmbook.machines.providers.ec2 import Ec2Provider
 
         return Ec2Provider(book)
-    raise UsageError(f"there is no provider {book.params.provider}", next="swarmbook params")
+    raise UsageError(f"unknown provider: {book.params.provider}", next="swarmbook params")

@@ -43,10 +43,10 @@ def until_all_run(
         late = [f"{name}: {lacking}" for name, lacking in seen.items() if lacking]
         if late:
             took = time.monotonic() - started
-            progress.show(f"{len(seen) - len(late)} of {len(seen)} run after {took:.0f} s; {'; '.join(late)}")
+            progress.show(f"{len(seen) - len(late)} of {len(seen)} running after {took:.0f} s; {'; '.join(late)}")
         return not late, "\n".join(late)
 
-    wait_for("instances to run with their addresses", look, timeout_s=timeout_s, where=where, next=next)
+    wait_for("all instances are running and have their addresses", look, timeout_s=timeout_s, where=where, next=next)
 
 
 def host_key(
@@ -83,7 +83,7 @@ def host_key(
 
     return str(
         wait_for(
-            f"{name} to answer over SSH",
+            f"{name} responds over SSH",
             look,
             timeout_s=timeout_s,
             where=str(end),

@@ -130,11 +130,11 @@ class Ec2Provider:
         for instance in self._living():
             if instance.node in found:
                 raise WorldError(
-                    f"there are two instances called {instance.node}",
+                    f"two instances are named {instance.node}",
                     where=self._api.endpoint,
-                    wanted="one a node",
+                    wanted="one instance per node",
                     seen=f"{found[instance.node].id} and {instance.id}",
-                    next="look at both, and end the surplus one: aws ec2 terminate-instances --instance-ids ID",
+                    next="compare the two instances, and terminate the duplicate: aws ec2 terminate-instances --instance-ids ID",
                     code=Code.INSTANCE_TWICE,
                 )
             found[instance.node] = instance
@@ -150,12 +150,11 @@ class Ec2Provider:
         if others:
             ids = " ".join(each.id for each in others)
             raise ForeignData(
-                f"there are instances of a cluster {self._book.cluster.name} that were ordered with another SSH key or another tool",
+                f"instances tagged as cluster {self._book.cluster.name} already exist, but were created with another SSH key or another tool",
                 where=f"{self._api.endpoint}, region {self._api.region}",
-                wanted=f"the key pair {self._key_name}, or none of that cluster",
+                wanted=f"instances with the key pair {self._key_name}, or no instances of this cluster",
                 seen=", ".join(f"{each.id} ({each.node}): {each.key or 'no key pair'}" for each in others),
-                next=f"choose another name for `cluster`; if they are copies: aws ec2 delete-tags --tags Key={CLUSTER} --resources {ids}; "
-                f"if they are yours and their key is lost: aws ec2 terminate-instances --instance-ids {ids}",
+                next=f"choose another name for `cluster`; if the instances are copies: aws ec2 delete-tags --tags Key={CLUSTER} --resources {ids}; if they are yours and their key is lost: aws ec2 terminate-instances --instance-ids {ids}",
             )
 
     # -- what it would be, and the plan ------------------------------------------------------------------------
@@ -342,7 +341,7 @@ class Ec2Provider:
             progress,
             timeout_s=self._book.params.wait_timeout,
             where=self._api.endpoint,
-            next="run again to go on waiting; why one ended: aws ec2 describe-instances --instance-ids ID; to give up: swarmbook cancel PARAMS",
+            next="run again to keep waiting; to see why an instance was terminated: aws ec2 describe-instances --instance-ids ID; to delete the cluster: swarmbook cancel PARAMS",
         )
         return found
 
@@ -354,12 +353,12 @@ class Ec2Provider:
             ended: Id of one of its name that has ended: EC2 takes some orders and ends them at once, for want of a disk, say.
         """
         if instance is None:
-            return f"{ended} has ended" if ended else "not there"
+            return f"{ended} was terminated" if ended else "not found"
         if instance.state != "running":
             return f"{instance.id} is {instance.state}"
         if self._address(instance):
             return ""
-        return f"{instance.id} runs, but has no {self._book.params.ec2_ssh_interface} address"
+        return f"{instance.id} is running, but has no {self._book.params.ec2_ssh_interface} address"
 
     def _node(self, instance: Instance, known: Node | None, progress: Progress) -> Node:
         """Return what the phases need to know. The host key is pinned once; a public address may be another one after each start."""
@@ -389,20 +388,25 @@ class Ec2Provider:
             end,
             progress,
             timeout_s=self._book.params.wait_timeout,
-            next="does a security group of it let this computer in at port 22? is that address reachable from here (ec2_ssh_interface)? then run again",
+            next="check that a security group allows port 22 from this computer, and that the address selected by ec2_ssh_interface is reachable; then run again",
         )
-        started, found = time.monotonic(), "it has no host keys: the one that was shown is trusted"
+        started, found = (
+            time.monotonic(),
+            "the console shows no host keys, so the key from the first connection is trusted",
+        )
         try:
-            written: str = self._wait_for(f"{instance.node}'s console", writes, timeout_s=self._console_s)
+            written: str = self._wait_for(
+                f"the console of {instance.node} shows its host keys", writes, timeout_s=self._console_s
+            )
             if key.split()[1] not in "".join(written.split()):
                 raise HostKeyMismatch(
-                    f"what answers for {instance.node} has another host key than {instance.node}",
+                    f"the SSH server at the address of {instance.node} presented a host key that is not on the instance's console; nothing was sent to it",
                     where=str(end),
-                    wanted=f"one of those on the console of {instance.id}: {' '.join(written.split())}",
+                    wanted=f"one of the keys on the console of {instance.id}: {' '.join(written.split())}",
                     seen=key,
-                    next=f"nothing was sent to it. Who answers there? aws ec2 get-console-output --latest --instance-id {instance.id}",
+                    next=f"verify which machine is at this address; to read the console: aws ec2 get-console-output --region {self._api.region} --latest --instance-id {instance.id}",
                 )
-            found = "it has the host key that was shown"
+            found = "the console confirms the host key"
         except WaitTimeout:
             pass
         command = (

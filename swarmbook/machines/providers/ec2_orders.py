@@ -87,13 +87,13 @@ class Orders:
         """Wait for the instance of an order whose answer was lost."""
 
         def look() -> tuple[bool, str]:
-            return any(instance.token == token for instance in self._listed()), "not there"
+            return any(instance.token == token for instance in self._listed()), "not found"
 
         try:
-            self._wait_for(f"{spec.node} to show itself", look, timeout_s=self._settle_s)
+            self._wait_for(f"{spec.node} appears in the account", look, timeout_s=self._settle_s)
         except WaitTimeout:
-            error.wanted = f"an answer, or the instance in the account within {self._settle_s:g} s"
-            error.next = "it may still appear, and be charged. Run it again: that looks first, and sends the same order, which EC2 takes once"
+            error.wanted = f"a response, or the instance in the account within {self._settle_s:g} s"
+            error.next = "the instance may still appear and be billed; it is safe to run again, because EC2 ignores a repeated order"
             raise error from None
 
     def start(self, instance: Instance, timeout_s: float) -> None:
@@ -103,7 +103,9 @@ class Orders:
             state = next((each.state for each in self._listed() if each.id == instance.id), "gone")
             return state != "stopping", state
 
-        self._wait_for(f"{instance.node} ({instance.id}) to stop, so that it can be started", look, timeout_s=timeout_s)
+        self._wait_for(
+            f"{instance.node} ({instance.id}) has stopped, so that it can be started", look, timeout_s=timeout_s
+        )
         self._api.start(instance.id)
 
     def end(self, instance: Instance, timeout_s: float, progress: Progress) -> None:
@@ -122,9 +124,9 @@ class Orders:
         self._api.terminate(instance.id)
         (self._folder / instance.node).unlink(missing_ok=True)
         self._wait_for(
-            f"{instance.node} ({instance.id}) to end",
+            f"{instance.node} ({instance.id}) is terminated",
             look,
             timeout_s=timeout_s,
             where=self._api.endpoint,
-            next=f"it may still be charged: aws ec2 describe-instances --instance-ids {instance.id}; then run it again",
+            next=f"the instance may still be billed; check it: aws ec2 describe-instances --instance-ids {instance.id}; then run again",
         )

@@ -26,7 +26,6 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import HostUnreachable, LoginRefused, OutOfOrder, UsageError, WaitTimeout, WorldError
 from swarmbook.base.files import write_private
 from swarmbook.base.wait import wait_for
-from swarmbook.base.words import subject
 from swarmbook.book.book import Book
 from swarmbook.machines.providers.base import Found, Offer, Provider
 from swarmbook.machines.providers.own_keys import key_checks, ways_of
@@ -62,7 +61,7 @@ class About:
 def _about(said: Facts) -> About:
     id = "".join(said["id"]).strip()
     if id and not re.fullmatch(r"[0-9a-f]{32}", id):
-        raise ValueError(f"no machine id: {id[:80]!r}")
+        raise ValueError(f"invalid machine ID: {id[:80]!r}")
     return About(id, tuple(address(line) for line in said["has"]), tuple(address(line) for line in said["source"]))
 
 
@@ -101,7 +100,7 @@ class GenericProvider(Provider):
         try:
             return key_checks(self._book)
         except (UsageError, WorldError) as error:
-            wanted = error.wanted or "a private key without a passphrase, or an agent that holds it"
+            wanted = error.wanted or "a private key without a passphrase, or a key in an SSH agent"
             return [Check("here", "SSH key", wanted, f"{error.where}: {error.what}", False)]
 
     def offers(self, names: Sequence[str]) -> list[Offer]:
@@ -128,12 +127,12 @@ class GenericProvider(Provider):
     def states(self) -> dict[str, str]:
         def one(node: Node) -> str:
             if node.jump is not None:
-                return f"a host of yours behind {node.jump.ssh}"
+                return f"your own host, behind the jump host {node.jump.ssh}"
             try:
                 with socket.create_connection((node.ssh.host, node.ssh.port), 3):
-                    return f"a host of yours; something listens at {node.ssh}"
+                    return f"your own host; {node.ssh} accepts connections"
             except OSError as error:
-                return f"a host of yours; nothing listens at {node.ssh} ({error.strerror or error})"
+                return f"your own host; {node.ssh} does not accept connections ({error.strerror or error})"
 
         return fan_out(one, self._known(), HOSTS_AT_ONCE)
 
@@ -192,18 +191,18 @@ class GenericProvider(Provider):
                 if error.code is Code.LOGIN_NOT_YET and not (starting and NO_GREETING in seen):
                     starting[:] = [seen]
                 elif starting:
-                    seen = f"{starting[0]}; and now: {seen}"
-                progress.show(f"{name}: no answer for {time.monotonic() - started:.0f} s ({seen})")
+                    seen = f"{starting[0]}; now: {seen}"
+                progress.show(f"{name}: no response for {time.monotonic() - started:.0f} s ({seen})")
                 return False, seen
 
         login = self._ways[name].login
         try:
             wait_for(
-                f"{name} to answer over SSH",
+                f"{name} responds over SSH",
                 look,
                 timeout_s=self._book.params.wait_timeout,
                 where=f"{name} ({login})",
-                next="it is your host, and only you can start it: start it, then run again",
+                next="start the host yourself, then run again",
                 first_s=self._first_s,
                 slowest_s=self._slowest_s,
                 code=Code.HOST_OFF,
@@ -211,7 +210,9 @@ class GenericProvider(Provider):
         except WaitTimeout as error:
             if starting:
                 error.code = Code.LOGIN_NOT_YET
-                error.next = "its start takes long: look at its console (systemctl list-jobs), or raise wait_timeout in the parameters"
+                error.next = (
+                    "the host is slow to boot: run systemctl list-jobs on its console, or increase wait_timeout"
+                )
             raise
         return met[0]
 
@@ -260,7 +261,7 @@ class GenericProvider(Provider):
                 if error.code is not Code.LOGIN_REFUSED or not all(each.own for each in identities or [node.identity]):
                     raise
                 by = f"-o ProxyJump={node.jump.user}@{node.jump.ssh} " if node.jump is not None else ""
-                error.next = f"ssh-copy-id {by}-i {self._book.cluster.key_file}.pub -p {node.ssh.port} {node.user}@{node.ssh.host}; or name another ssh_key_file"
+                error.next = f"ssh-copy-id {by}-i {self._book.cluster.key_file}.pub -p {node.ssh.port} {node.user}@{node.ssh.host}; or set ssh_key_file to another key"
                 raise
             finally:
                 host.close()
@@ -297,22 +298,22 @@ class GenericProvider(Provider):
         except LoginRefused:
             raise
         except HostUnreachable as error:
-            error.what = f"{name} does not answer over SSH"
+            error.what = f"{name} does not respond over SSH"
             if error.code is not Code.LOGIN_NOT_YET:
                 error.code = Code.JUMP_OR_ADDRESS_WRONG
             error.where = f"{name} ({login})"
-            error.next = f"is the address right, and reachable from here? ssh -p {login.end.port} {login.user}@{login.end.host}; correct hosts or ssh_jump{', or the entry in ' + self._book.params.ssh_config if self._book.params.ssh_config else ''}"
+            error.next = f"test the connection: ssh -p {login.end.port} {login.user}@{login.end.host}; if the address is wrong, correct hosts or ssh_jump{', or the entry in ' + self._book.params.ssh_config if self._book.params.ssh_config else ''}"
             raise
 
     def _ask(self, host: Host, login: Login) -> About:
         about = host.ask(ABOUT)
         if not about.id:
             raise WorldError(
-                f"{host.name} has no machine id",
+                f"{host.name} has no machine ID",
                 where=f"{host.name}: /etc/machine-id",
-                wanted="a Linux with systemd",
+                wanted="a Linux system with systemd",
                 seen="nothing",
-                next="systemd-machine-id-setup on that host",
+                next="on that host, as root: systemd-machine-id-setup",
                 code=Code.MACHINE_ID_MISSING,
             )
         return about
@@ -330,11 +331,11 @@ class GenericProvider(Provider):
         found = next((candidate for candidate in candidates if candidate in has), None)
         if found is None:
             raise WorldError(
-                f"it is unknown at which address the other nodes reach {name}",
+                f"cannot determine the address that the other nodes should use to reach {name}",
                 where=f"{name} ({login})",
-                wanted="an IPv4 address of its own, which is in the parameters or which it sends from",
+                wanted="an IPv4 address of the host that is either given in the parameters or used as its source address",
                 seen=", ".join(has) or "no IPv4 address",
-                next=f"name it: private_addresses: [{name}=ADDRESS] in the parameters",
+                next=f"set private_addresses: [{name}=ADDRESS] in the parameters",
                 code=Code.ADDRESS_UNKNOWN,
             )
         return found
@@ -362,13 +363,13 @@ class GenericProvider(Provider):
         try:
             carrying = [name for name, carries in fan_out(one, self._known(), HOSTS_AT_ONCE).items() if carries]
         except (HostUnreachable, WaitTimeout) as error:
-            error.next = f"start it; if it is gone for good: rm -r {self._book.cluster.folder}"
+            error.next = f"start the host; if it is permanently lost: rm -r {self._book.cluster.folder}"
             raise
         if carrying:
             raise OutOfOrder(
-                f"run 90 first: {subject(carrying, 'still carries', 'still carry')} the cluster",
+                f"run phase 90 first: the cluster is still installed on {', '.join(carrying)}",
                 where=", ".join(carrying),
-                wanted="hosts as they were before the book: 91 removes no host of yours, and forgets how to reach them",
+                wanted="hosts from which the cluster has been removed, because phase 91 only deletes the local files needed to reach them",
                 seen=f"{' or '.join(_OURS)} exists",
                 next="swarmbook destroy PARAMS",
                 code=Code.CLUSTER_STILL_THERE,

@@ -60,21 +60,20 @@ class LabProvider(Provider):
             WorldError: It is not the one on which they were made, or a node of a cluster.
         """
         about, kept = engine.about(), self._engine_file.read_text().strip() if self._engine_file.exists() else ""
-        where = own_environment().get("DOCKER_HOST") or "this computer's socket"
+        where = own_environment().get("DOCKER_HOST") or "the local Docker socket"
         if kept and about.id != kept:
             raise WorldError(
-                "this is not the engine on which the lab's machines were made; nothing was touched",
+                "the lab's machines were created on a different Docker Engine; nothing was changed",
                 where=where,
                 wanted=f"engine {kept}",
                 seen=f"engine {about.id}",
-                next="unset DOCKER_HOST, or set it to that engine; if that engine is gone for good, and the machines with it: "
-                f"rm {typed(self._engine_file)}",
+                next=f"unset DOCKER_HOST, or set it to the original engine; if that engine and its machines are permanently lost: rm {typed(self._engine_file)}",
             )
         if not kept and {label.partition("=")[0] for label in about.labels} >= _NODE_LABELS:
             raise WorldError(
-                "this engine is a node of a cluster that swarmbook has built; no lab is made in it",
+                "this Docker Engine is a node of a swarmbook cluster, so a lab cannot be created on it",
                 where=where,
-                wanted="an engine of a computer",
+                wanted="a Docker Engine that is not a cluster node",
                 seen=", ".join(about.labels),
                 next="unset DOCKER_HOST DOCKER_TLS_VERIFY DOCKER_CERT_PATH",
             )
@@ -127,7 +126,7 @@ class LabProvider(Provider):
     def states(self) -> dict[str, str]:
         engine = local_engine()
         if engine is None:
-            return {"": "no Docker Engine answers here, so nothing is known of the machines"}
+            return {"": "the local Docker Engine does not respond, so the state of the machines is unknown"}
         machines = Machines(engine, self._book.cluster.name, self._book.cluster.folder).all()
         return {machine.name: f"container {machine.id} is {machine.state}" for machine in machines}
 
@@ -153,7 +152,7 @@ class LabProvider(Provider):
             there = {machine.name for machine in self._machines.all()}
             if gone := sorted(change.host for change in changes if change.host not in there):
                 raise WorldError(
-                    f"the engine of this computer has no machine for {', '.join(gone)}; nothing was made",
+                    f"the local Docker Engine has no machine for {', '.join(gone)}; nothing was created",
                     where="this computer",
                     wanted=f"containers of the cluster {self._book.cluster.name}",
                     seen=", ".join(sorted(there)) or "none",
@@ -215,7 +214,7 @@ class LabProvider(Provider):
         try:
             return with_images(self._machines, image, list(tags.values()))
         except WorldError as error:  # an engine whose data lie on a file system without overlays, say
-            said = f"{error.seen or ''}\n{error.what}; 03 sends them"
+            said = f"{error.seen or ''}\n{error.what}; phase 03 will send the images instead"
             self._book.transcript.record("here", "lab-machine pack", 1, time.monotonic() - began, said)
             return image
 
@@ -236,10 +235,10 @@ class LabProvider(Provider):
         machines = None if engine is None else self._on(engine)
         if machines is None and (self._book.cluster.nodes or self._engine_file.exists()):
             raise EngineUnavailable(
-                "no engine says what is left of the lab's machines; nothing was touched",
+                "the lab's machines cannot be listed, because no Docker Engine responds; nothing was changed",
                 where=own_environment().get("DOCKER_HOST") or "this computer",
-                wanted="the engine on which they were made",
-                next="start it (systemctl start docker), or unset DOCKER_HOST; an engine that swarmbook had started: swarmbook run PARAMS --only 01",
+                wanted="the Docker Engine on which the machines were created",
+                next="run systemctl start docker, or unset DOCKER_HOST; if swarmbook had started the engine: swarmbook run PARAMS --only 01",
                 code=Code.ENGINE_NOT_THERE,
             )
         return machines

@@ -50,7 +50,7 @@ def key_checks(book: Book) -> list[Check]:
             whose = hosts.setdefault("; or ".join(keys), [])
             if whom not in whose:
                 whose.append(whom)
-    wanted = "a private key without a passphrase, or one that an agent holds"
+    wanted = "a private key without a passphrase, or a key in an SSH agent"
     one = len(hosts) == 1
     return [
         Check("here", "SSH key" if one else f"SSH key for {', '.join(whose)}", wanted, seen, True)

@@ -122,11 +122,11 @@ class SoftLayerProvider:
             if instance.hostname in found:
                 ids = f"{found[instance.hostname].id} and {instance.id}"
                 raise WorldError(
-                    f"there are two instances called {instance.hostname}",
+                    f"two instances are named {instance.hostname}",
                     where=self._api.endpoint,
-                    wanted="one a node",
+                    wanted="one instance per node",
                     seen=f"ids {ids}",
-                    next=f"compare both (slcli vs detail ID) and cancel the surplus one: slcli vs cancel {instance.id}",
+                    next=f"compare the two instances with slcli vs detail ID, and cancel the duplicate: slcli vs cancel {instance.id}",
                     code=Code.INSTANCE_TWICE,
                 )
             found[instance.hostname] = instance
@@ -202,7 +202,7 @@ class SoftLayerProvider:
         for instance in self._instances():
             if instance.hostname in p.nodes and instance.domain == p.sl_domain and not self._is_ours(instance):
                 raise ForeignData(
-                    f"there is an instance {instance.fqdn} that is not this cluster's",
+                    f"the instance {instance.fqdn} already exists and does not belong to this cluster",
                     where=f"{self._api.endpoint}, id {instance.id}",
                     wanted=f"the tag {self._tag} and the cluster's SSH key, or no instance of that name",
                     seen=f"tags: {', '.join(instance.tags) or 'none'}",
@@ -314,14 +314,14 @@ class SoftLayerProvider:
             progress,
             timeout_s=self._book.params.sl_wait_timeout,
             where=self._api.endpoint,
-            next="run again to go on waiting; details: slcli vs detail ID; to give up: swarmbook cancel PARAMS",
+            next="run again to keep waiting; for details: slcli vs detail ID; to delete the cluster: swarmbook cancel PARAMS",
         )
         return found
 
     def _lacks(self, instance: Instance | None) -> str:
         """Say, for a person, what an instance still lacks; empty for nothing."""
         if instance is None:
-            return "not there"
+            return "not found"
         state = self._state(instance)
         if state in (MachineState.RUNNING, MachineState.UNTAGGED):
             return ""
@@ -329,7 +329,9 @@ class SoftLayerProvider:
             return str(state)
         if instance.transaction or not instance.provisioned:
             return f"id {instance.id}, {instance.transaction or 'not provisioned yet'}"
-        return f"id {instance.id}, runs, but has no {'private' if not instance.private_address else 'public'} address"
+        return (
+            f"id {instance.id} is running, but has no {'private' if not instance.private_address else 'public'} address"
+        )
 
     def _node(self, instance: Instance, known: Node | None, progress: Progress) -> Node:
         """Return what the phases need to know. The host key is fetched once and pinned; from then on the pin counts."""
@@ -345,7 +347,7 @@ class SoftLayerProvider:
             end,
             progress,
             timeout_s=self._book.params.wait_timeout,
-            next="is that address reachable from here (sl_ssh_interface: private needs the account's VPN)? then run again",
+            next="check that this computer can reach the address (sl_ssh_interface: private requires the account's VPN), then run again",
         )
         return Node(instance.hostname, id, instance.private_address, address, end, key, disk=_DOCKER_DISK, tunnel=True)
 
@@ -356,11 +358,11 @@ class SoftLayerProvider:
         found = [thing for _, thing in self.parts([instance.hostname for instance in named])]
         if named and not found:  # they may be this cluster's, with its folder lost; never report them as gone
             raise ForeignData(
-                f"the instances of a cluster {self._book.cluster.name} were ordered with another SSH key; nothing was removed",
+                f"the instances of cluster {self._book.cluster.name} were ordered with another SSH key; nothing was removed",
                 where=self._api.endpoint,
                 wanted=f"instances ordered with {self._book.cluster.key_file}",
                 seen=", ".join(f"{instance.fqdn} (id {instance.id})" for instance in named),
-                next="in the folder that created them: swarmbook cancel PARAMS; if they are yours and that folder is lost: slcli vs cancel ID",
+                next="in the project directory that created them: swarmbook cancel PARAMS; if they are yours and that directory is lost: slcli vs cancel ID",
             )
         return sorted(found) + [
             self._shown(f"SSH key {key.label} (id {key.id}) in the account") for key in self._key.own()

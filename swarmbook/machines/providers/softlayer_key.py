@@ -53,7 +53,7 @@ class RegisteredKey:
                 where=f"{self._api.endpoint}, SSH key {key.id}",
                 wanted=f"{fingerprint(public)} (of {self._cluster.key_file}.pub)"
                 if public
-                else "no key of that label: the cluster has no key yet",
+                else "no key with that label, because the cluster has no key yet",
                 seen=key.fingerprint,
                 next=f"choose another sl_ssh_key_label, or restore the cluster's key; if that key is no longer needed: slcli sshkey remove {key.id}",
             )
@@ -76,9 +76,7 @@ class RegisteredKey:
                 ours = fingerprint(self._public())
                 for key in self._api.keys(""):
                     if key.fingerprint == ours:
-                        error.next = (
-                            f"the account has this key as {key.label}: sl_ssh_key_label: {key.label} in the parameters"
-                        )
+                        error.next = f"the key is already registered under another label; set sl_ssh_key_label: {key.label} in the parameters"
             raise
 
     def own(self) -> list[AccountKey]:

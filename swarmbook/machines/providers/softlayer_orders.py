@@ -79,7 +79,7 @@ class Orders:
         try:
             return self._api.order(spec, [key_id])
         except OrderUncertain as error:
-            outcome = f"no answer; looked for as {spec.fqdn}"
+            outcome = f"no response; searched the account for {spec.fqdn}"
             return self._find(spec, before, error)
         except ProviderError as error:
             exit_code, outcome = 1, error.seen or error.what
@@ -106,10 +106,10 @@ class Orders:
             return found is not None, found
 
         try:
-            found = self._wait_for(f"{spec.fqdn} to show itself", look, timeout_s=self._settle_s)
+            found = self._wait_for(f"{spec.fqdn} appears in the account", look, timeout_s=self._settle_s)
         except WaitTimeout:
-            error.wanted = f"an answer, or the instance in the account within {self._settle_s:g} s"
-            error.next = f"it may still appear, and be charged: slcli vs list --hostname {spec.hostname}; then run it again, which looks first"
+            error.wanted = f"a response, or the instance in the account within {self._settle_s:g} s"
+            error.next = f"the instance may still appear and be billed; check with slcli vs list --hostname {spec.hostname}; the next run also checks before it orders"
             raise error from None
         assert found is not None
         return found.id
@@ -132,7 +132,7 @@ class Orders:
             return True, ""
 
         self._wait_for(
-            f"tagging instance {id}",
+            f"instance {id} is tagged",
             attempt,
             timeout_s=timeout_s,
             where=self._api.endpoint,
@@ -174,11 +174,11 @@ class Orders:
             return False, seen
 
         self._wait_for(
-            f"{instance.fqdn} (id {instance.id}) to be cancelled",
+            f"{instance.fqdn} (id {instance.id}) is cancelled",
             look,
             timeout_s=timeout_s,
             where=self._api.endpoint,
-            next=f"it may still be charged: slcli vs detail {instance.id}; then: swarmbook cancel PARAMS",
+            next=f"the instance may still be billed; check it: slcli vs detail {instance.id}; then: swarmbook cancel PARAMS",
         )
 
 

@@ -60,7 +60,7 @@ class Account:
             ValueError: It is none, or a newer one.
         """
         if data.get("format") != _FORMAT:
-            raise ValueError(f"format {data.get('format')}, wanted {_FORMAT}")
+            raise ValueError(f"format {data.get('format')}, expected {_FORMAT}")
         faults = FaultPlan()
         for entry in data["faults"]:
             faults.add(Fault(**{key: value for key, value in entry.items() if key != "left"}), entry["left"])
@@ -104,7 +104,7 @@ class AccountFile:
             return Account(last=1_000_000 + int(time.time()) % 10_000_000 * 20, up_s=self._up_s)
         except (ValueError, TypeError, KeyError) as error:
             raise ValueError(
-                f"REHEARSAL: {self.path} is no account: {error}. Remove the file, and with it the account."
+                f"REHEARSAL: {self.path} is not a valid account file: {error}. Delete the file to reset the simulated account."
             ) from None
 
     def _write(self, account: Account) -> None:

@@ -216,4 +216,4 @@ class Catalog:
         for item in self.items:
             if (item.category, item.value) == (category, value):
                 return item
-        raise ServiceError("SoftLayer_Exception_Public", f"REHEARSAL: nothing on offer for {category} {value!r}.")
+        raise ServiceError("SoftLayer_Exception_Public", f"REHEARSAL: {category} {value!r} is not offered.")

@@ -161,7 +161,7 @@ class Cloud:
             raise refusal(fault)
         handler = self._handlers.get(call.name)
         if handler is None:
-            raise ServiceError("SoftLayer_Exception", f"REHEARSAL: {call.name} is not rehearsed.", 404)
+            raise ServiceError("SoftLayer_Exception", f"REHEARSAL: {call.name} is not simulated.", 404)
         with self._held():
             value = handler(call)
         if fault is not None and fault.kind == "lost-answer":
@@ -223,7 +223,7 @@ class Cloud:
         try:
             body = base64.b64decode(text.split()[1], validate=True)
         except (IndexError, binascii.Error):
-            raise ServiceError("SoftLayer_Exception_Public", "REHEARSAL: this is no public SSH key.") from None
+            raise ServiceError("SoftLayer_Exception_Public", "REHEARSAL: invalid public SSH key.") from None
         digest = hashlib.md5(body, usedforsecurity=False).hexdigest()
         fingerprint = ":".join(digest[at : at + 2] for at in range(0, 32, 2))
         if any(key["fingerprint"] == fingerprint for key in self.keys.values()):

@@ -76,7 +76,7 @@ class Fault:
         unknown = given.keys() - {field.name for field in dataclasses.fields(cls)} | given.keys() & {"kind"}
         if kind not in KINDS or unknown or len(given) != len(rest):
             raise ValueError(
-                f"{text!r}: wanted KIND[,on=NAME][,times=N][,seconds=S], where KIND is one of {', '.join(KINDS)}"
+                f"{text!r}: expected KIND[,on=NAME][,times=N][,seconds=S], where KIND is one of {', '.join(KINDS)}"
             )
         return cls(
             kind,  # type: ignore[arg-type]

@@ -94,7 +94,7 @@ def _reaches(book: Book, found: Contents, log: Written) -> list[Reach]:
     own = [each for each in every if (each.base.history, each.source) == (log.history, log.source)]
     if not own or own[-1].end > max(log.used, log.number):
         raise OutOfOrder(
-            "the archive has no backup to build on",
+            "the archive requires a base backup, and none is usable",
             where=place_of_backups(book),
             wanted="a backup taken with binary logging on, since the cluster was created, restored or forced to recover",
             seen=f"the archive reaches GTID {log.source}-{own[-1].end}, but the cluster is at {log.source}-{log.used}"

@@ -102,7 +102,7 @@ def source_among(says: Mapping[str, Says], members: int, writer: str) -> str:
     able = [node for node, one in says.items() if one.reader and (node != writer or members == 1)]
     if not able:
         raise WorldError(
-            "no member is Synced from which a backup may be taken",
+            "no Synced member is available to take the backup from",
             where=", ".join(says),
             wanted="a member that is Synced" + ("" if members == 1 else " and not the writer"),
             seen="; ".join(

@@ -298,9 +298,9 @@ def _whole(node: str, reader: Reader) -> About:
 
 def _failed(node: str, said: str) -> WorldError:
     return WorldError(
-        f"the backup of the member on {node} failed; there is no snapshot of it",
+        f"the backup of the member on {node} failed; no snapshot was saved",
         where=node,
-        wanted="mariadb-backup ends with: completed OK!",
+        wanted='mariadb-backup finishes with "completed OK!"',
         seen=mask(said.strip()[-_LAST_WORDS:]) or "nothing",
         next=f"swarmbook logs PARAMS {node}; then: swarmbook backup PARAMS",
         code=Code.BACKUP_FAILED,

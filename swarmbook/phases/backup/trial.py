@@ -97,7 +97,7 @@ def read_tables(facts: Facts) -> Read:
         ValueError: A fact is not what it should be.
     """
     if max(len(facts["checked"]), len(facts["sums"])) > _MOST:
-        raise ValueError("more tables than are read")
+        raise ValueError("too many tables")
     failed = _FAILED in (*facts["checked"], *facts["sums"])
     tables = {"the remaining tables": "a statement failed before they were read"} if failed else {}
     checked, summed = ([each for each in facts[key] if each not in ("", _FAILED)] for key in ("checked", "sums"))
@@ -166,7 +166,7 @@ def prove(book: Book) -> Table | list[Check]:
     snapshot = chosen(found.snapshots, "latest", owner_of(book))
     if snapshot is None:
         raise OutOfOrder(
-            "there is no backup that could be tried",
+            "there is no backup to run a test restore on",
             where=restic.repository,
             wanted="a snapshot of this cluster",
             next="swarmbook backup PARAMS",

@@ -75,7 +75,7 @@ def begin(book: Book, server: str) -> str:
         return True, ""
 
     wait_for(
-        "Consul's access control begins",
+        "Consul's ACL system is bootstrapped",
         begun,
         timeout_s=book.params.wait_timeout,
         where=server,

@@ -38,10 +38,10 @@ def wait_for_container(book: Book, host: Host, service: str) -> None:
 
     def runs() -> tuple[bool, str]:
         running = host.ask(on_node(), quiet=True).running
-        return running == service, running or "no agent runs"
+        return running == service, running or "no agent is running"
 
     wait_for(
-        f"the swarm runs {service} on {host.name}",
+        f"{service} is running on {host.name}",
         runs,
         timeout_s=book.params.wait_timeout,
         where=host.name,
@@ -77,7 +77,7 @@ def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
         alive = {m["Name"] for m in members.json() if m["Status"] == 1} if members.ok else set()
         late = [name for name in book.params.nodes if name not in alive]
         if late:
-            return False, f"not members yet: {', '.join(late)}"
+            return False, f"not joined yet: {', '.join(late)}"
         # After the first election, each server but the leader answers "the ACL system is currently in legacy mode" for a while.
         policies = fan_out(lambda server: server.request("GET", "acl/policies"), servers)
         for name, answer in policies.items():
@@ -92,10 +92,13 @@ def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
         # A new leader enters the servers under their name within some seconds; until then, no one finds Consul by DNS.
         entered = first.request("GET", "catalog/service/consul")
         found = {entry["Node"] for entry in entered.json()} if entered.ok else set()
-        return servers.keys() <= found, f"servers under the name consul: {', '.join(sorted(found)) or 'none'}"
+        return (
+            servers.keys() <= found,
+            f"servers registered as the consul service: {', '.join(sorted(found)) or 'none'}",
+        )
 
     wait_for(
-        "Consul has a leader that every server follows, every server has its vote and is found by name, and every agent is a member",
+        "all Consul servers are registered voters with the same leader, and all agents have joined",
         settled,
         timeout_s=book.params.wait_timeout,
         where=", ".join(servers),
@@ -123,7 +126,7 @@ def wait_for_updates(book: Book, manager: str, services: Sequence[str]) -> None:
 
     if services:
         wait_for(
-            "the swarm has replaced Consul's agents, node by node",
+            "the rolling update of the Consul agents has finished",
             updated,
             timeout_s=book.params.wait_timeout,
             where=manager,
@@ -153,9 +156,9 @@ def prove(book: Book) -> CheckTable:
     wait_for_agents(book, {name: consul[name] for name in servers})
     first = consul[servers[0]]
     members = {m["Name"]: m for m in first.get("agent/members")}
-    peers = patiently(book, "Consul says who is in raft", lambda: first.get("operator/raft/configuration"))["Servers"]
+    peers = patiently(book, "Consul lists its Raft peers", lambda: first.get("operator/raft/configuration"))["Servers"]
     key, value = "swarmbook/verify", str(uuid.uuid4())
-    patiently(book, "Consul stores a key", lambda: first.put(f"kv/{key}", value.encode()))
+    patiently(book, "Consul stores a test key", lambda: first.put(f"kv/{key}", value.encode()))
 
     def ask(name: str) -> _Answers:
         agent = consul[name]

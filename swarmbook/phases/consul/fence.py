@@ -52,13 +52,11 @@ def refuse_open_raft(version: tuple[int, ...], configs: Mapping[str, Mapping[str
     if accepted or not clients or not takes_raft_from_all(version):
         return
     raise WorldError(
-        f"with Consul {_text(version)}, {subject(clients, 'would get a certificate', 'would get certificates')} that "
-        f"can write Consul's raft ({_CVE}); no agent was deployed",
+        f"in Consul {_text(version)}, a client certificate allows writes to the Raft log ({_CVE}), and {subject(clients, 'is a client', 'are clients')}; no agent was deployed",
         where=", ".join(clients),
-        wanted="Consul 1.8.15, 1.9.9, 1.10.2 or newer, or servers alone",
-        seen=f"Consul {_text(version)}, the last that Debian had, since HashiCorp's releases could not be reached; client agents on {', '.join(clients)}",
-        next="where this computer and its containers reach releases.hashicorp.com: consul_source: hashicorp; or make every "
-        "node a manager (swarm_managers); or accept that a stolen worker is worth all of Consul: consul_source: debian",
+        wanted="Consul 1.8.15, 1.9.9, 1.10.2 or later, or no client agents",
+        seen=f"Consul {_text(version)} from Debian, because HashiCorp's releases were unreachable; client agents on {', '.join(clients)}",
+        next="give this computer and its containers access to releases.hashicorp.com and set consul_source: hashicorp; or make every node a manager (swarm_managers); or, to accept that a compromised worker can control Consul, set consul_source: debian",
     )
 
 
@@ -91,7 +89,7 @@ def refuse_version_change(version: tuple[int, ...], deployed: tuple[int, ...], r
     else:
         return
     raise WorldError(
-        f"cannot change Consul from {old} to {new}: {why}; nothing was touched",
+        f"cannot change Consul from {old} to {new}: {why}; nothing was changed",
         where="cluster",
         wanted=f"Consul {old}",
         seen=f"Consul {new} in the cluster's image",

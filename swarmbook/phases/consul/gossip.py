@@ -37,8 +37,10 @@ def known_keys(consul: ConsulApi) -> frozenset[str]:
 def introduce(book: Book, consul: ConsulApi, key: Secret) -> None:
     """Have every agent accept a key, and send with it; what was sent with another is still understood."""
     body = {"Key": key.reveal()}
-    patiently(book, "every agent of Consul accepts the key", lambda: consul.write("POST", _PATH, body))
-    patiently(book, "every agent of Consul sends with the key", lambda: consul.write("PUT", _PATH, body))
+    patiently(book, "all Consul agents have installed the gossip key", lambda: consul.write("POST", _PATH, body))
+    patiently(
+        book, "all Consul agents use the gossip key as their primary key", lambda: consul.write("PUT", _PATH, body)
+    )
 
 
 def forget_others(book: Book, consul: ConsulApi, key: Secret) -> None:
@@ -48,7 +50,7 @@ def forget_others(book: Book, consul: ConsulApi, key: Secret) -> None:
         for other in _keys(consul, consul.get(_PATH)) - {key.reveal()}:
             consul.write("DELETE", _PATH, {"Key": other})
 
-    patiently(book, "every agent of Consul accepts this key alone", forget)
+    patiently(book, "all Consul agents have removed the old gossip keys", forget)
 
 
 def _keys(consul: ConsulApi, rings: Any) -> set[str]:

@@ -104,7 +104,7 @@ def on_node(image: bool = False, label: str = "", drained: bool = False) -> Prob
         for line in facts.get("files", ()):
             digest, _, file = line.partition("  ")
             if not _HASH.fullmatch(digest) or file not in _FILES:
-                raise ValueError(f"no hash of a file: {line[:80]!r}")
+                raise ValueError(f"invalid file hash: {line[:80]!r}")
             files[file] = digest
         config = "".join(facts.get("config", ()))
         running = "".join(facts["running"]).strip()

@@ -100,7 +100,9 @@ class Deploy(Step[Agents, Wanted]):
         managers = tuple(sorted(filter(None, named)))
         if not managers:
             raise WorldError(
-                "the swarm lists no manager that 03 has named", where=manager, next="swarmbook run PARAMS --from 03"
+                "the swarm has no manager with the name label that phase 03 sets",
+                where=manager,
+                next="swarmbook run PARAMS --from 03",
             )
 
         def one(host: Host) -> NodeState:
@@ -114,7 +116,7 @@ class Deploy(Step[Agents, Wanted]):
             consul = api(book, server)
             if leader := consul.leader():
                 known, tokens = patiently(
-                    book, "Consul says which tokens it knows", lambda: (let_in(consul), known_tokens(consul))
+                    book, "Consul lists its tokens", lambda: (let_in(consul), known_tokens(consul))
                 )
                 keys = gossip.known_keys(consul)
         carrier = next((engine for name, engine in engines.items() if name not in lacking), None)
@@ -292,9 +294,9 @@ def _refuse_taken_ports(name: str, state: NodeState, config: Mapping[str, Any]) 
         raise WorldError(
             f"a port that Consul needs is in use on {name}",
             where=name,
-            wanted=f"port 53 on {config['bind_addr']} and port {config['ports']['https']} free",
+            wanted=f"port 53 on {config['bind_addr']} and port {config['ports']['https']} are free",
             seen="\n".join(taken),
-            next="end what listens there, or choose another consul_https_port",
+            next="stop the process that listens on the port, or choose another consul_https_port",
             code=Code.CONSUL_PORT_TAKEN,
         )
 

@@ -21,11 +21,11 @@ def refuse_mounted(host: str, remains: Remains) -> None:
     """Refuse to empty an engine's folders while something is mounted below them: it would be emptied with them."""
     if remains.mounts and _before(remains).ours:
         raise WorldError(
-            f"another file system is mounted below the engine's folders on {host}; nothing was removed",
+            f"another file system is mounted under Docker's data directories on {host}; nothing was removed",
             where=host,
-            wanted=f"nothing mounted below {', '.join(HELD)} but by the engine",
+            wanted=f"only Docker's own mounts under {', '.join(HELD)}",
             seen=", ".join(remains.mounts),
-            next=f"swarmbook ssh {host} umount {remains.mounts[0]}; then run 90 again",
+            next=f"swarmbook ssh {host} umount {remains.mounts[0]}; then: swarmbook destroy PARAMS",
         )
 
 
@@ -33,11 +33,11 @@ def refuse_taken(host: str, disk: Disk) -> None:
     """Refuse to take away the layout of a disk while something else is mounted in its place: that would have to go first."""
     if disk.taken:
         raise WorldError(
-            f"something else is mounted at {MOUNT_POINT} on {host}; nothing was removed",
+            f"another file system is mounted at {MOUNT_POINT} on {host}; nothing was removed",
             where=f"{host}: {MOUNT_POINT}",
-            wanted="the book's own file system, or nothing",
+            wanted="the file system that swarmbook created, or no mount",
             seen=disk.taken,
-            next=f"swarmbook ssh {host} umount {MOUNT_POINT}; or leave the layout: undo_storage: false",
+            next=f"swarmbook ssh {host} umount {MOUNT_POINT}; or, to keep the disk layout, set undo_storage: false",
             code=Code.MOUNT_POINT_TAKEN,
         )
 
@@ -48,11 +48,11 @@ def refuse_blind(host: str, remains: Remains) -> None:
     if remains.up or set(remains.files) <= {RECORD} or _before(remains).ours:
         return
     raise WorldError(
-        f"the engine on {host} does not run, so what the book put into it cannot be listed; nothing was removed",
+        f"Docker is not running on {host}, so the objects that swarmbook created cannot be listed; nothing was removed",
         where=host,
-        wanted="a running engine: it held other things before the book came, and they stay",
+        wanted="a running Docker Engine, because it also contains objects that must be kept",
         seen="docker.service is not active",
-        next=f"swarmbook ssh {host} systemctl start docker; its log: swarmbook ssh {host} journalctl -u docker -n 50",
+        next=f"swarmbook ssh {host} systemctl start docker; to read its log: swarmbook ssh {host} journalctl -u docker -n 50",
     )
 
 

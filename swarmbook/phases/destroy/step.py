@@ -108,7 +108,7 @@ def _none(host: Host, tasks: Probe[tuple[str, ...]], what: str, next: str) -> No
         return not left, ", ".join(left)
 
     wait_for(
-        f"the services' containers on {host.name} {what}",
+        f"the service containers on {host.name} {what}",
         look,
         timeout_s=scaled(_STOPPED_WITHIN, host.patience_s),
         where=host.name,
@@ -144,7 +144,9 @@ class Destroy(Step[Mapping[str, Remains], None]):
             # Asked to stop cleanly first: a member flushes its buffer pool. Leaving the swarm would kill what has not ended.
             book.fleet[manager].run(sh("docker service rm @{names} >/dev/null", names=services), check=False)
             book.fleet.each(
-                lambda host: _none(host, _RUNNING, "have stopped", "run 90 again: it kills those that are left"),
+                lambda host: _none(
+                    host, _RUNNING, "have stopped", "to kill the remaining containers: swarmbook destroy PARAMS"
+                ),
                 [host for host, remains in seen.items() if remains.up],
             )
 
@@ -156,7 +158,12 @@ class Destroy(Step[Mapping[str, Remains], None]):
                     else:
                         host.run(command, timeout_s=max(120, book.params.wait_timeout))
                 if change.action is Action.LEAVE_SWARM:
-                    _none(host, _THERE, "are gone", f"swarmbook ssh {host.name} docker ps -a; then run 90 again")
+                    _none(
+                        host,
+                        _THERE,
+                        "have been removed",
+                        f"swarmbook ssh {host.name} docker ps -a; then: swarmbook destroy PARAMS",
+                    )
 
         forget_positions(book.cluster)
         book.fleet.each(one, list(hosts))

@@ -127,7 +127,12 @@ def _settle(book: Book) -> None:
         return all(float(value) != PATIENT.suspect_s for _, value in seen), str(seen)
 
     with contextlib.suppress(WaitTimeout):
-        wait_for("the members are quick", asked, timeout_s=_QUICK_S, first_s=1.0)
+        wait_for(
+            "the members have returned to their normal failure detection timeout",
+            asked,
+            timeout_s=_QUICK_S,
+            first_s=1.0,
+        )
 
 
 def _unhealed(book: Book) -> str:
@@ -231,7 +236,7 @@ def hold(book: Book, name: str, seed: int, heard: Callable[[Seen], None]) -> Cou
 
         try:
             wait_for(
-                "all members serve again",
+                "all members are serving again",
                 lambda: (whole(looks(), moment[0]) is not None, _last(looks())),
                 timeout_s=_WHOLE_S,
                 where=", ".join(stage.nodes),
@@ -243,11 +248,11 @@ def hold(book: Book, name: str, seed: int, heard: Callable[[Seen], None]) -> Cou
         if not checks.failed:
             clean(book)
         seen = looks()
-        unhealed = "not looked at, since not all members serve"
+        unhealed = "not checked, because some members are not serving"
         if whole(seen, moment[0]) is not None:
             stage.forget_aside()
             unhealed = _unhealed(book)
-    wrong += [f"{one.host}, {one.name}: wanted {one.wanted}, seen {one.seen}" for one in checks.failed]
+    wrong += [f"{one.host}, {one.name}: expected {one.wanted}, actual {one.seen}" for one in checks.failed]
     figures = ran.figures
     result = Result(
         name, seed, stage.writer, detected(seen, hit, moment[0]), figures.gap_s, figures.slowest_s, whole(seen, moment[0]), figures.acknowledged,
@@ -258,5 +263,7 @@ def hold(book: Book, name: str, seed: int, heard: Callable[[Seen], None]) -> Cou
 
 def _last(looks: Mapping[str, Sequence[Look]]) -> str:
     return "; ".join(
-        f"{node}: {seen[-1].state or 'no answer'}, component of {seen[-1].size}" for node, seen in looks.items() if seen
+        f"{node}: {seen[-1].state or 'no answer'}, component size {seen[-1].size}"
+        for node, seen in looks.items()
+        if seen
     )

@@ -48,9 +48,9 @@ def machines_of(book: Book) -> Machines:
     machines = LabProvider(book).existing()
     if machines is None:
         raise EngineUnavailable(
-            "no engine answers that has the lab's machines",
+            "the Docker Engine that runs the lab's machines does not respond",
             where="this computer",
-            wanted="the engine on which they were made",
+            wanted="the Docker Engine on which the machines were created",
             next="swarmbook run PARAMS",
             code=Code.ENGINE_NOT_THERE,
         )
@@ -77,17 +77,17 @@ class Stage:
         self._end_earlier()
         if len(self.nodes) < 2:
             raise OutOfOrder(
-                "a drill needs members that go on when one is hit",
+                "a drill requires more than one member",
                 where=f"cluster {book.cluster.name}",
-                wanted="two members at least, better three",
+                wanted="at least two members, preferably three",
                 seen=f"{len(self.nodes)}",
-                next="swarmbook init, then swarmbook run PARAMS",
+                next="add members to the parameters, then: swarmbook scale PARAMS",
             )
         node_of = {member_name(book.params, node): node for node in self.nodes}
         writer = writer_now(book)
         if writer not in node_of:
             raise OutOfOrder(
-                "no member is the writer, so the cluster is not whole",
+                "the cluster is not ready for a drill, because no member is the writer",
                 where=f"cluster {book.cluster.name}",
                 wanted="one writer",
                 seen=writer or "none",
@@ -133,7 +133,7 @@ class Stage:
         done = self._machines.run(node, ["sh", "-c", script])
         if not done.ok:
             raise CommandFailed(
-                f"a script failed in the machine {node}",
+                f"a script failed on the lab machine {node}",
                 where=node,
                 seen=plain(done.output)[-500:],
                 next="swarmbook status PARAMS",
@@ -267,14 +267,15 @@ done""",
             except CommandFailed as error:
                 return False, error.seen or ""
 
-        self.until(f"the member on {node} takes a statement again", tried)
+        self.until(f"the member on {node} accepts statements again", tried)
 
     def transfer_begun(self, node: str) -> None:
         """Wait until a state transfer into a member is under way."""
         data = f"{data_folder(self.book.params)}/data"
         script = sh("[ -e @{data}/.sst ] || [ -e @{data}/sst_in_progress ] && echo yes", data=data)
         self.until(
-            f"a state transfer into the member on {node}", lambda: ((said := self.asked(node, script)) != "", said)
+            f"a state transfer to the member on {node} has started",
+            lambda: ((said := self.asked(node, script)) != "", said),
         )
 
     def donor(self) -> str:
@@ -285,7 +286,7 @@ done""",
             found = (node for node in self.nodes if "Donor" in self.asked(node, self._sql(node, sql)))
             return (node := next(found, "")) != "", node
 
-        return self.until("a member gives its data", giving)
+        return self.until("a member has become the donor", giving)
 
 
 def _wires(verb: str, *, inwards: bool = True, outwards: bool = True) -> Script:

@@ -30,9 +30,9 @@ def ask_api(book: Book, node: Node) -> str:
     try:
         book.engine(node.name).ping()
     except SwarmbookError as error:
-        return f"refused us: {error.seen}"
+        return f"connection failed: {error.seen}"
     refused = _refuses_strangers(book.reach(node.name, book.params.docker_api_port))
-    return "answers us, refuses strangers" if refused else "answers strangers too"
+    return "answers us, refuses strangers" if refused else "accepts clients without a certificate"
 
 
 def _refuses_strangers(end: Endpoint) -> bool:

@@ -126,7 +126,7 @@ def _read(facts: Facts) -> Engine:
     info = json.loads(one("info") or "null") or {}
     version = str(info["ServerVersion"]) if one("version") == "runs" else one("version")
     if not _VERSION.fullmatch(version):
-        raise ValueError(f"no version: {version[:80]!r}")
+        raise ValueError(f"invalid version: {version[:80]!r}")
     return Engine(
         version=version,
         active=one("active") == "active",

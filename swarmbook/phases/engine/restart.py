@@ -42,7 +42,7 @@ def restart(book: Book, host: Host, engine: Engine) -> None:
         return not late, "; ".join(late)
 
     wait_for(
-        f"the tasks on {host.name} run again",
+        f"the tasks on {host.name} are running again",
         well,
         timeout_s=book.params.wait_timeout,
         where=host.name,
@@ -79,20 +79,22 @@ def bring_up(book: Book, host: Host, before: Engine) -> None:
         )
         log = host.run(journal, check=False).stdout.strip() or done.stderr.strip()
         taken_back = host.run(TAKE_BACK).stdout.strip() != ""
-        after = "what was written was taken back" if taken_back else ""
+        after = "the configuration change was rolled back" if taken_back else ""
         if before.active:
             again = host.run(_RESTART, check=False, timeout_s=book.params.wait_timeout)
             after += (
-                ", and it runs as before" if again.ok else ", and it does not start with what was there before either"
+                ", and Docker is running with its previous configuration"
+                if again.ok
+                else ", and Docker does not start with its previous configuration either"
             )
         raise does_not_start(host, after.lstrip(", "), log)
     host.run(FORGET_UNDO)
     wait_for(
-        f"the engine's API on {host.name} answers",
+        f"the Docker API on {host.name} responds",
         lambda: try_api(book, host.name),
         timeout_s=book.params.wait_timeout,
         where=host.name,
-        next=f"swarmbook ssh {host.name} journalctl -u docker -n 50; or raise wait_timeout in the parameters",
+        next=f"swarmbook ssh {host.name} journalctl -u docker -n 50; if the node is only slow, increase wait_timeout",
     )
     unlock_manager(book, host.name)
 
@@ -113,10 +115,10 @@ def does_not_start(host: Host, after: str, log: str) -> EngineUnavailable:
         log: What the engine says.
     """
     return EngineUnavailable(
-        f"the engine on {host.name} does not start{f'; {after}' if after else ''}",
+        f"the Docker Engine on {host.name} does not start{f'; {after}' if after else ''}",
         where=f"{host.name}: systemctl restart docker",
         wanted="docker.service active",
         seen=log,
-        next=f"swarmbook ssh {host.name} journalctl -u docker -n 50; after fixing it: swarmbook run PARAMS --from 03",
+        next=f"swarmbook ssh {host.name} journalctl -u docker -n 50; after fixing the cause: swarmbook run PARAMS --from 03",
         code=Code.ENGINE_DOES_NOT_START,
     )

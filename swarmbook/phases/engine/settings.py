@@ -61,17 +61,17 @@ def refuse_driver(host: str, driver: str, under: Sequence[str]) -> None:
         wanted, fine, seen = "btrfs", filesystem == "btrfs", filesystem
     else:
         wanted, fine = (
-            "ext4, btrfs, or xfs made with ftype=1",
+            "ext4, btrfs, or xfs created with ftype=1",
             filesystem in ("ext4", "btrfs", "xfs") and "ftype=0" not in under,
         )
         seen = " ".join(under)
     if not fine:
         raise WorldError(
-            f"the storage driver {driver} cannot work on {host}",
+            f"the storage driver {driver} cannot be used on {host}",
             where=f"{host}: {MOUNT_POINT}",
             wanted=wanted,
             seen=seen,
-            next="lay out the disk: swarmbook run PARAMS --only 02; or choose the storage_driver that fits storage_layout",
+            next="to format the disk: swarmbook run PARAMS --only 02; or choose a storage_driver that matches storage_layout",
         )
 
 
@@ -117,10 +117,10 @@ def settings_for(params: Params, node: Node, nameservers: tuple[str, ...], drive
 
 #: What an engine may be set to so that no swarm, or none of the book's services, runs on it; and in whose words.
 _RULES_OUT = {
-    "live-restore": "an engine with live-restore refuses to be in a swarm",
-    "cluster-store": "an engine with a cluster-store, of the swarm before Docker 1.12, refuses to be in one of today",
-    "cluster-advertise": "an engine with cluster-advertise, of the swarm before Docker 1.12, refuses to be in one of today",
-    "userns-remap": "an engine with userns-remap gives no container the host's network, and Consul needs it",
+    "live-restore": "live-restore is incompatible with swarm mode",
+    "cluster-store": "cluster-store belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
+    "cluster-advertise": "cluster-advertise belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
+    "userns-remap": "userns-remap prevents containers from using the host network, which Consul requires",
 }
 
 
@@ -132,23 +132,22 @@ def _refuse_ruled_out(host: str, settings: Mapping[str, Any], ours: Iterable[str
     """
     for key, why in _RULES_OUT.items():
         if settings.get(key) or key in options:
-            where = SETTINGS if settings.get(key) else "the engine's start line (systemctl cat docker)"
+            where = SETTINGS if settings.get(key) else "the dockerd command line (systemctl cat docker)"
             raise WorldError(
-                f"the engine of {host} is set to {key}, with which the book cannot work; it was not touched",
+                f"Docker on {host} is configured with {key}, which swarmbook does not support; Docker was not changed",
                 where=f"{host}: {where}",
                 wanted=f"no {key}: {why}",
                 seen=f"{key}: {json.dumps(settings[key]) if settings.get(key) else 'given'}",
-                next=f"take it out, if no one needs it: swarmbook ssh {host}; then: systemctl restart docker",
+                next=f"log in: swarmbook ssh {host}; remove the setting if nothing else needs it, then: systemctl restart docker",
                 code=Code.ENGINE_SETTINGS_RULE_OUT,
             )
     if twice := sorted({*ours} & {*options} - {"hosts"}):
         raise WorldError(
-            f"the engine of {host} is given settings by its start line that the book writes into daemon.json; given twice, it "
-            "does not start; it was not touched",
+            f"the dockerd command line on {host} has options that swarmbook sets in daemon.json, and Docker does not start with both; Docker was not changed",
             where=f"{host}: systemctl cat docker, /etc/default/docker, /etc/sysconfig/docker",
-            wanted=f"none of {', '.join(sorted(ours))} on its command line",
+            wanted=f"none of {', '.join(sorted(ours))} on the command line",
             seen=" ".join(f"--{key}" for key in twice),
-            next=f"take them out of the start line: swarmbook ssh {host}; then: systemctl daemon-reload && systemctl restart docker",
+            next=f"log in: swarmbook ssh {host}; remove these options from the command line, then: systemctl daemon-reload && systemctl restart docker",
             code=Code.ENGINE_SETTINGS_RULE_OUT,
         )
 
@@ -175,24 +174,24 @@ def merge_settings(host: str, existing: str, ours: Mapping[str, Any], started_wi
             or not isinstance(labels, list)
             or not all(isinstance(label, str) for label in labels)
         ):
-            raise ValueError("log-opts is not an object, or labels not a list of texts")
+            raise ValueError("log-opts is not an object, or labels is not a list of strings")
     except ValueError as error:
         raise WorldError(
-            "the engine's settings are not readable, and were left alone",
+            "Docker's configuration file is invalid; it was not changed",
             where=f"{host}: {SETTINGS}",
             wanted="a JSON object",
             seen=str(error),
-            next=f"correct it: swarmbook ssh {host}",
+            next=f"log in and correct the file: swarmbook ssh {host}",
             code=Code.ENGINE_SETTINGS_NOT_READ,
         ) from None
     _refuse_ruled_out(host, settings, ours, started_with)
     if settings.get("hosts"):  # dockerd does not start when it is given addresses both here and by its unit's -H
         raise WorldError(
-            "the engine's settings name addresses to listen on (hosts), which would keep it from starting beside the API's",
+            "Docker's configuration file sets hosts, which conflicts with the API address that swarmbook configures",
             where=f"{host}: {SETTINGS}",
-            wanted="no key hosts: the unit says where the engine listens",
+            wanted="no hosts key, because the systemd unit sets the listen addresses",
             seen=f"hosts: {json.dumps(settings['hosts'])}",
-            next=f"take the key out: swarmbook ssh {host}",
+            next=f"log in and remove the hosts key: swarmbook ssh {host}",
         )
     # Options of a driver that is no longer asked for would keep the engine from starting.
     kept = [option for option in settings.get("storage-opts") or [] if not str(option).startswith("dm.")]

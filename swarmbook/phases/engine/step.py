@@ -221,11 +221,11 @@ def _refuse_swarm(name: str, engine: Engine) -> None:
     if engine.drop_in or (engine.swarm in (SwarmState.INACTIVE, SwarmState.NONE) and not engine.foreign_swarm):
         return
     raise ForeignData(
-        f"the engine of {name} is in a swarm that the book has not formed; the engine was left alone",
+        f"{name} is in a swarm that swarmbook did not create; Docker was not changed",
         where=name,
-        wanted="an engine in no swarm",
+        wanted="a Docker Engine that is not in a swarm",
         seen=f"swarm: {engine.swarm}",
-        next=f"if that swarm may go: swarmbook ssh {name} docker swarm leave --force; or take another host",
+        next=f"use another host; or, to leave that swarm: swarmbook ssh {name} docker swarm leave --force",
         code=Code.ENGINE_IN_A_SWARM,
     )
 
@@ -289,7 +289,9 @@ def _put_settings(book: Book, host: Host, wanted: Wanted, engine: Engine) -> Non
     # While it still runs on what was there before: an engine that only learns of a mistake at its start is down by then.
     if engine.active and (mistake := host.run(VALIDATE, check=False)).exit == MISTAKEN:
         host.run(TAKE_BACK)
-        raise does_not_start(host, "what was written was taken back before it was restarted", mistake.stdout)
+        raise does_not_start(
+            host, "the new configuration failed validation and was rolled back before the restart", mistake.stdout
+        )
 
 
 def _keep_record(engine: Engine) -> Script:

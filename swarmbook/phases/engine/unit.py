@@ -35,7 +35,7 @@ def start_line(files: Iterable[str]) -> str:
                 if key.strip() == "ExecStart":  # an empty one takes back those before it
                     found = value.strip()
     if len(found) > _MOST:
-        raise ValueError(f"a start line of {len(found)} characters")
+        raise ValueError(f"the dockerd command line is too long: {len(found)} characters")
     return found
 
 

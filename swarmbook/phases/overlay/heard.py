@@ -80,7 +80,7 @@ def introduce(book: Book, network: str, manager: Engine) -> None:
             book.fleet[name].run(sh("docker stop --time 2 @{container}", container=again[name]), check=False)
             silent.update(pair for pair in every if name in pair)
             since = time.monotonic()
-        return not silent, "; ".join(f"{source} does not reach {target}" for source, target in sorted(silent)[:10])
+        return not silent, "; ".join(f"{source} cannot reach {target}" for source, target in sorted(silent)[:10])
 
     with contextlib.suppress(WaitTimeout):
-        wait_for("engines hear of each other's anchors", one_round, timeout_s=book.params.wait_timeout)
+        wait_for("the anchor containers can reach each other", one_round, timeout_s=book.params.wait_timeout)

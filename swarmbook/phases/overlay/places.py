@@ -89,7 +89,7 @@ def standing(book: Book, network: str, manager: Engine, gone: Collection[str] = 
         return not absent, "; ".join(absent)
 
     wait_for(
-        "the anchor runs on every node",
+        "the anchor container is running on every node",
         look,
         timeout_s=book.params.wait_timeout,
         where=manager.name,

@@ -42,11 +42,15 @@ def reach(book: Book) -> CheckTable:
     found = find_network(book, manager)
     engine = book.engine(manager)
     if found is None or not stack.specs(engine, anchor_stack(found.name)):
-        what = f"no anchor in the network {found.name}" if found else f"no network {book.params.overlay_network}"
+        what = (
+            f"the network {found.name} has no anchor service"
+            if found
+            else f"the network {book.params.overlay_network} does not exist"
+        )
         raise OutOfOrder(
-            f"run the steps before first: {what}",
+            f"run the earlier steps first: {what}",
             where=manager,
-            next="swarmbook run PARAMS --from 06; if its notebook has no such step, see what your copy lacks: swarmbook init --diff",
+            next="swarmbook run PARAMS --from 06; if your notebook lacks that step, compare it with the current version: swarmbook init --diff",
         )
     seen = _until_decided(book, lambda: standing(book, found.name, engine), found.mtu)
     if found.encrypted and (blocked := [pair for pair, carried in seen.items() if not carried.small]):
@@ -54,7 +58,7 @@ def reach(book: Book) -> CheckTable:
             "the encrypted overlay carries no traffic between some nodes",
             where=found.name,
             wanted="ESP (IP protocol 50) allowed between all nodes",
-            seen="; ".join(f"{source} does not reach {target}" for source, target in blocked[:10]),
+            seen="; ".join(f"{source} cannot reach {target}" for source, target in blocked[:10]),
             next="allow IP protocol 50 in the hosts' firewalls and in any security group, then: swarmbook run PARAMS --from 06. "
             f"Before a database is deployed, you can instead set overlay_encrypted: never and remove the network: "
             f"swarmbook ssh {manager} docker stack rm {anchor_stack(found.name)}; swarmbook ssh {manager} docker network rm {found.name}",
@@ -90,10 +94,10 @@ def _until_decided(book: Book, find: Callable[[], Mapping[str, Place]], mtu: int
                 if came.small:
                     since.setdefault((source, target), now)
         left = pending(seen, since, now)
-        return not left, "; ".join(f"{source} does not reach {target}" for source, target in left[:10])
+        return not left, "; ".join(f"{source} cannot reach {target}" for source, target in left[:10])
 
     with contextlib.suppress(WaitTimeout):  # the table shows what was seen last
-        wait_for("every node reaches every other on the overlay", one_round, timeout_s=book.params.wait_timeout)
+        wait_for("every node can reach every other node on the overlay", one_round, timeout_s=book.params.wait_timeout)
     return seen
 
 

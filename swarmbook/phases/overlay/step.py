@@ -154,7 +154,7 @@ class Create(Step[Overlay, Network]):
     def plan(self, wanted: Network, seen: Overlay) -> list[Change]:
         if wanted.encrypted and (conflict := incompatible_engines(seen.engines)):
             raise WorldError(
-                "the nodes' engines cannot share an encrypted overlay",
+                "the nodes' Docker versions cannot share an encrypted overlay",
                 where=wanted.name,
                 wanted="compatible Docker versions on all nodes",
                 seen=conflict,
@@ -163,7 +163,7 @@ class Create(Step[Overlay, Network]):
         if seen.network is not None:
             if seen.network != wanted:
                 raise WorldError(
-                    f"a network {wanted.name} is there and is another one",
+                    f"the network {wanted.name} already exists with different settings",
                     where=wanted.name,
                     wanted=str(wanted),
                     seen=str(seen.network),
@@ -174,20 +174,20 @@ class Create(Step[Overlay, Network]):
             return []
         if wanted.encrypted and (lacking := [name for name, there in seen.esp.items() if not there]):
             raise WorldError(
-                f"no ESP in the kernel of {', '.join(lacking)}: an encrypted overlay would carry no packet there",
+                f"the kernel of {', '.join(lacking)} does not support ESP, which an encrypted overlay requires",
                 where=", ".join(lacking),
                 wanted="ESP with AES-GCM, xt_policy and xt_bpf in every node's kernel",
-                seen="ip xfrm state add or iptables refuses it",
-                next="modprobe -a esp4 xt_policy xt_bpf, or a kernel that has it; or overlay_encrypted: auto",
+                seen="ip xfrm state add or iptables failed",
+                next="run modprobe -a esp4 xt_policy xt_bpf, or install a kernel with these modules; or set overlay_encrypted: auto",
             )
         subnet = ipaddress.ip_network(wanted.subnet)
         for name, routes in seen.routes.items():
             for route in routes:
                 if subnet.overlaps(ipaddress.ip_network(route, strict=False)):
                     raise UsageError(
-                        "the overlay's subnet overlaps a network of a node",
+                        "the overlay subnet overlaps one of a node's networks",
                         where=name,
-                        wanted="networks that do not share an address",
+                        wanted="networks that do not overlap",
                         seen=f"overlay_subnet {wanted.subnet}, and {name} has a route to {route}",
                         next="choose another overlay_subnet in the parameters",
                         code=Code.SUBNET_TAKEN,

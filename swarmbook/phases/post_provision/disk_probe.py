@@ -143,7 +143,7 @@ def read_disk(facts: Facts, device: str) -> Disk:
     sections = {name: list(found) for name, found in facts.items()}
     for needed in ("kernel", "disks", "signatures", "ids", "fstab", "mount", "under", "guard", "occupied", "partscan"):
         if needed not in sections:
-            raise ValueError(f"nothing about {needed}")
+            raise ValueError(f"the probe output has no {needed} section")
     found = _Found(sections, _signatures(sections["signatures"]))
     disks = json.loads("\n".join(sections["disks"]) or "{}").get("blockdevices", [])
     common = Disk(
@@ -193,7 +193,7 @@ def _choose(read_in: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], commo
 
 def _in_words(disk: Disk) -> str:
     if disk.system:
-        return "the system's"
+        return "system disk"
     if not disk.content:
         return "empty" if disk.size >= SMALLEST else f"empty, below {gib(SMALLEST)}"
     return layers_in_words(disk.content, disk.unfinished)

@@ -176,29 +176,29 @@ def _plan(params: Params, name: str, target: Target, disk: Disk) -> list[Change]
         return changes
     if disk.entered:
         raise ForeignData(
-            f"fstab of {name} mounts something else at {MOUNT_POINT}; that line is not ours to change",
+            f"/etc/fstab on {name} already has an entry for {MOUNT_POINT} that swarmbook did not create",
             where=f"{name}: /etc/fstab",
-            wanted=f"no line for {MOUNT_POINT}, or ours",
+            wanted=f"no entry for {MOUNT_POINT}, or the entry that swarmbook creates",
             seen=disk.entered,
-            next=f"remove the line, if that disk is not needed there: swarmbook ssh {name}; or keep it: storage_layout: existing",
+            next=f"if that disk is not needed, log in and remove the entry: swarmbook ssh {name}; to keep it, set storage_layout: existing",
             code=Code.MOUNT_POINT_TAKEN,
         )
     if target.layers or not disk.options:
         if disk.taken:
             raise ForeignData(
-                f"something else is mounted at {MOUNT_POINT} on {name}; mounting over it would hide what it holds",
+                f"another file system is mounted at {MOUNT_POINT} on {name}; mounting over it would hide its contents",
                 where=f"{name}: {MOUNT_POINT}",
-                wanted="nothing mounted there, or our file system",
+                wanted="no mount, or the file system that swarmbook created",
                 seen=disk.taken,
-                next=f"unmount it, if it is not needed there: swarmbook ssh {name} umount {MOUNT_POINT}; or keep it: storage_layout: existing",
+                next=f"if it is not needed: swarmbook ssh {name} umount {MOUNT_POINT}; to keep it, set storage_layout: existing",
                 code=Code.MOUNT_POINT_TAKEN,
             )
         if disk.occupied:
             raise ForeignData(
-                f"{MOUNT_POINT} on {name} holds files on the first disk; mounting over it would hide them",
+                f"{MOUNT_POINT} on {name} already contains files on the system disk; mounting over it would hide them",
                 where=f"{name}: {MOUNT_POINT}",
-                wanted="an empty folder",
-                next=f"an engine has run there: take it away, or move its data: swarmbook ssh {name}",
+                wanted="an empty directory",
+                next=f"Docker has already run on this host; log in, then remove or move its data: swarmbook ssh {name}",
             )
         changes.append(Change(name, Action.MOUNT, (device, MOUNT_POINT)))
     elif not layout.mounted_well(disk.options):
@@ -270,35 +270,37 @@ def _named_disk(host: Host, device: str) -> Disk:
         return not device or bool(seen[-1].size), seen[-1].absent
 
     with contextlib.suppress(WaitTimeout):  # what is wrong, the plan says
-        wait_for(f"{device} of {host.name}", there, timeout_s=scaled(_SETTLE_S, host.patience_s), where=host.name)
+        wait_for(
+            f"{device} appears on {host.name}", there, timeout_s=scaled(_SETTLE_S, host.patience_s), where=host.name
+        )
     return seen[-1]
 
 
 def _there(name: str, disk: Disk) -> None:
     if not disk.device:
-        listed = "\n".join(disk.others) or "no disk at all"
+        listed = "\n".join(disk.others) or "no disks"
         raise WorldError(
-            f"the second disk of {name} cannot be identified; nothing was touched",
+            f"the second disk of {name} cannot be identified; nothing was changed",
             where=name,
-            wanted="exactly one empty disk beside the system's, or one with a layout of ours",
+            wanted="exactly one empty disk besides the system disk, or a disk that swarmbook has formatted",
             seen=listed,
-            next="name it: docker_disk in the parameters, best by its name below /dev/disk/by-id",
+            next="set docker_disk in the parameters, preferably to a path under /dev/disk/by-id",
         )
     if not disk.size:
         raise WorldError(
-            "the second disk is not there",
+            "the second disk was not found",
             where=name,
             wanted=f"a block device {disk.device}",
             seen=disk.absent or "no such block device",
-            next=f"swarmbook ssh {name} lsblk; name it: docker_disk",
+            next=f"list the disks: swarmbook ssh {name} lsblk; then set docker_disk in the parameters",
         )
     if disk.system:
         raise WorldError(
-            f"the disk named for {name} is the one that it runs from; nothing was touched",
+            f"the disk selected for {name} is its system disk; nothing was changed",
             where=f"{name}: {disk.device}",
             wanted="a second disk",
             seen=f"mounted at {', '.join(disk.mounts)}",
-            next=f"swarmbook ssh {name} lsblk; name another: docker_disk in the parameters",
+            next=f"list the disks: swarmbook ssh {name} lsblk; then set docker_disk in the parameters",
         )
 
 
@@ -309,7 +311,7 @@ def _layout(params: Params, name: str, disk: Disk) -> Layout:
     )
     if layout is None:
         raise WorldError(
-            f"the kernel of {name} can carry no layout",
+            f"the kernel of {name} supports none of the storage layouts",
             where=name,
             wanted="btrfs, or device-mapper and xfs",
             seen=" ".join(disk.kernel or ()) or "none of btrfs, xfs, dm",
@@ -322,10 +324,10 @@ def _can_carry(params: Params, name: str, disk: Disk, layout: Layout, bare: bool
     """Refuse by name what the node cannot do, before anything is touched anywhere."""
     kernel = layout.needs if disk.kernel is None else frozenset(disk.kernel)
     if lacks := layout.needs - kernel:
-        words = {"dm": "device-mapper of its own", "thin": "thin pools (dm_thin_pool)", "btrfs": "btrfs", "xfs": "xfs"}
+        words = {"dm": "device-mapper", "thin": "thin pools (dm_thin_pool)", "btrfs": "btrfs", "xfs": "xfs"}
         fits = [other for other in layouts.AUTO if LAYOUTS[other].needs <= kernel]
         raise WorldError(
-            f"the kernel of {name} cannot carry the layout {layout.name}",
+            f"the kernel of {name} does not support the layout {layout.name}",
             where=name,
             wanted=", ".join(words[word] for word in sorted(layout.needs)),
             seen=f"no {', no '.join(words[word] for word in sorted(lacks))}",
@@ -334,20 +336,20 @@ def _can_carry(params: Params, name: str, disk: Disk, layout: Layout, bare: bool
         )
     if bare and PHYSICAL in layout.layers:
         raise WorldError(
-            f"the kernel of {name} reads no partitions of {disk.device}, and {layout.name} wants one",
+            f"the kernel of {name} cannot read partitions on {disk.device}, and the layout {layout.name} requires a partition",
             where=f"{name}: {disk.device}",
             wanted="a disk, or a loop device with partition scanning",
-            next="storage_layout: btrfs, or losetup --partscan",
+            next="set storage_layout: btrfs, or attach the device with losetup --partscan",
         )
 
 
 def _may_be_wiped(params: Params, name: str, disk: Disk) -> None:
     if disk.shared:
         raise ForeignData(
-            f"the second disk of {name} is part of a volume group that lies on other disks, too; it is not wiped",
+            f"the second disk of {name} belongs to a volume group that includes other disks; it was not wiped",
             where=f"{name}: {disk.device}",
             seen=f"volume group {disk.shared}",
-            next=f"take it out of the group yourself: swarmbook ssh {name} vgreduce {disk.shared}",
+            next=f"remove the disk from the volume group: swarmbook ssh {name} vgreduce {disk.shared} PHYSICAL_VOLUME",
         )
     if name in params.wipe_disks:
         return
@@ -355,17 +357,17 @@ def _may_be_wiped(params: Params, name: str, disk: Disk) -> None:
     ours = [layout.name for layout in layouts.matching(disk.content)]
     if ours:
         raise ForeignData(
-            f"the second disk of {name} carries another layout of ours than {params.storage_layout}; nothing was touched",
+            f"the second disk of {name} already has a swarmbook layout other than {params.storage_layout}; nothing was changed",
             where=f"{name}: {disk.device}",
             wanted=params.storage_layout,
             seen=f"{' or '.join(ours)}{mounted}",
-            next=f"keep it: storage_layout: auto; or take it away first, with all that is on it: undo_storage: true, and swarmbook destroy PARAMS; or wipe_disks: [{name}]",
+            next=f"to keep the layout, set storage_layout: auto; to erase the disk, set wipe_disks: [{name}]; or, to delete the cluster and its layouts, set undo_storage: true, then: swarmbook destroy PARAMS",
         )
     raise ForeignData(
-        f"the second disk of {name} holds data that is not ours; nothing was touched",
+        f"the second disk of {name} contains data that swarmbook did not create; nothing was changed",
         where=f"{name}: {disk.device}",
         wanted="an empty disk",
         seen=f"{layers_in_words(disk.content, disk.unfinished)}{mounted}",
-        next=f"look at it: swarmbook ssh {name} lsblk -f; if it may go: wipe_disks: [{name}] in the parameters",
+        next=f"inspect the disk: swarmbook ssh {name} lsblk -f; to erase it, set wipe_disks: [{name}] in the parameters",
         code=Code.DISK_NOT_EMPTY,
     )

@@ -291,7 +291,7 @@ disk=$(readlink -f @{disk})
 ours() {
   source=$(findmnt -n -v -o SOURCE --mountpoint @{at} | tail -n 1)
   # Without udev, the kernel's name for it is the only one.
-  lsblk -nrpo NAME,KNAME "$disk" | tr ' ' '\\n' | grep -qxF -e "$source" -e "$(readlink -f "$source")" || { echo "not ours, and mounted at "@{at}": $source" >&2; exit 1; }
+  lsblk -nrpo NAME,KNAME "$disk" | tr ' ' '\\n' | grep -qxF -e "$source" -e "$(readlink -f "$source")" || { echo "another file system is mounted at "@{at}": $source" >&2; exit 1; }
 }
 ! mountpoint -q @{at} || ours
 systemctl stop -q docker.socket docker.service 2>/dev/null || true

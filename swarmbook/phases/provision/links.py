@@ -96,12 +96,12 @@ echo $dir | as folder""",
 def _read_listening(facts: Facts) -> Listening:
     folder = "".join(facts["folder"])
     if not _FOLDER.fullmatch(folder):
-        raise ValueError(f"no folder of ours: {folder[:80]!r}")
+        raise ValueError(f"unexpected directory: {folder[:80]!r}")
     ends = set()
     for line in filter(None, facts["up"]):
         match = _END.fullmatch(line)
         if match is None:
-            raise ValueError(f"no port: {line[:80]!r}")
+            raise ValueError(f"invalid port: {line[:80]!r}")
         ends.add((match["protocol"], number(match["number"], 65535)))
     return Listening(folder, frozenset(ends))
 
@@ -278,11 +278,11 @@ def try_links(
             return links.over, str(links)
 
         wait_for(
-            "the nodes' ports are tried from each other",
+            "the port tests between the nodes have finished",
             one_round,
             timeout_s=timeout_s,
             where=", ".join(addresses),
-            next="these nodes answer slowly: raise wait_timeout in the parameters",
+            next="the nodes are responding slowly; increase wait_timeout in the parameters",
         )
     finally:
         fleet.each(clear, listeners)

@@ -173,7 +173,7 @@ def _alone(node: Node, facts: Facts) -> list[Check]:
             "one that the book knows, with systemd",
             system,
             fine and facts.init == "systemd",
-            fix or f"its first process is {facts.init}",
+            fix or f"PID 1 is {facts.init}",
         ),
         _row(
             node,
@@ -181,7 +181,7 @@ def _alone(node: Node, facts: Facts) -> list[Check]:
             "overlay, VXLAN",
             f"without {', '.join(lacking)}" if lacking else "overlay, VXLAN",
             not lacking,
-            f"modprobe {' '.join(name.lower() for name in lacking)}, or a kernel that has them (Ubuntu: linux-modules-extra-$(uname -r))",
+            f"run modprobe -a {' '.join(name.lower() for name in lacking)}, or install a kernel with these modules (Ubuntu: linux-modules-extra-$(uname -r))",
         ),
         Check(node.name, "kernel, to know", "-", ", ".join(notes), True),
         *(
@@ -195,7 +195,7 @@ def _alone(node: Node, facts: Facts) -> list[Check]:
             "2 GiB or more on /",
             gib(facts.free),
             facts.free >= _FREE,
-            "make room",
+            "free some disk space",
         ),
     ]
 
@@ -212,7 +212,7 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             "to the engine's API and Consul's",
             f"not to {barred}" if barred else "to both",
             not barred,
-            "AllowTcpForwarding local in its sshd_config, and no PermitOpen, restrict or no-port-forwarding against it; systemctl reload ssh",
+            "set AllowTcpForwarding local in sshd_config, remove any PermitOpen, restrict or no-port-forwarding that blocks these ports, then: systemctl reload ssh",
             code=Code.FORWARDING_REFUSED,
         )
     ]
@@ -238,7 +238,7 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             node.name,
             short,
             near_name(facts.hostname) == node.name,
-            f"hostnamectl set-hostname {node.name}, or nodes: [{named}]",
+            f"run hostnamectl set-hostname {node.name}, or set nodes: [{named}]",
             code=Code.NAME_DIFFERS,
         ),
         _row(
@@ -247,7 +247,7 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             "no other node's machine id, address or host key",
             f"the same as {', '.join(twins)}" if twins else f"shared with none of {many(len(others), 'node')}",
             not twins,
-            "two entries for one host, or a clone: rm /etc/machine-id /etc/ssh/ssh_host_*; systemd-machine-id-setup; ssh-keygen -A",
+            "check whether the host is listed twice; if it is a clone: rm /etc/machine-id /etc/ssh/ssh_host_*; systemd-machine-id-setup; ssh-keygen -A",
         ),
         _row(
             node,
@@ -263,16 +263,16 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             node,
             "names of the others",
             "theirs, or unknown",
-            ", ".join(f"{name} is {at}" for name, at in wrong.items())
+            ", ".join(f"{name} resolves to {at}" for name, at in wrong.items())
             or f"{len(facts.names)} theirs, {len(others) - len(facts.names)} unknown",
             not wrong,
-            "correct /etc/hosts, or the name server",
+            "correct /etc/hosts or the DNS records",
         ),
         Check(
             node.name,
             "name servers, to know",
             "-",
-            f"no answer within {RESOLVES_S} s for {', '.join(facts.unanswered)}: what has to be fetched by name will fail; look at /etc/resolv.conf"
+            f"no DNS response within {RESOLVES_S} s for {', '.join(facts.unanswered)}: downloads will fail; check /etc/resolv.conf"
             if facts.unanswered
             else f"{many(len(others), 'name')} asked, each answered within {RESOLVES_S} s",
             True,
@@ -286,7 +286,7 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
                 max(((abs(by), facts.clock[1] + seen[name].clock[1]) for name, by in ahead.items()), default=(0, 0))
             ),
             not off,
-            "timedatectl set-ntp true, or install chrony",
+            "run timedatectl set-ntp true, or install chrony",
             code=Code.CLOCKS_DIFFER,
         ),
         _row(
@@ -297,7 +297,7 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             if far
             else _apart(facts.clock),
             not far,
-            "set this computer's clock, or the nodes': timedatectl set-ntp true, or install chrony",
+            "synchronize the clocks of this computer and the nodes: run timedatectl set-ntp true, or install chrony",
             code=Code.CLOCKS_DIFFER,
         ),
     ]
@@ -327,7 +327,7 @@ def _ports(params: Params, node: Node, facts: Facts) -> list[Check]:
             "free, or the book's own",
             seen,
             not foreign,
-            "stop who holds it (ss -lntup), or choose another port where there is a parameter",
+            "stop the process that uses the port (ss -lntup lists it), or choose another port if it has a parameter",
             code=Code.PORT_HELD,
         )
     ]
@@ -358,8 +358,7 @@ def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Heard, late
             "reached",
             "not reached: " + "; ".join(f"{ports} of {name}" for name, ports in closed.items()) if closed else fine,
             not closed,
-            f"open them from {node.private_address} to {', '.join(others[name] for name in closed)}: the hosts' firewalls, or a security group. "
-            f"A host's firewall must also allow {', '.join(map(str, for_containers))} from docker0 and docker_gwbridge",
+            f"allow these ports from {node.private_address} to {', '.join(others[name] for name in closed)} in the hosts' firewalls and in any security group. A host's firewall must also allow {', '.join(map(str, for_containers))} from docker0 and docker_gwbridge",
             code=Code.PORTS_CLOSED,
         )
     ]
@@ -377,7 +376,7 @@ def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Heard, late
                 f"{heard.mtu} bytes pass whole",
                 f"not to {', '.join(split)}" if split else passes,
                 not split or 0 < params.overlay_mtu < heard.mtu - 50,
-                "fix the MTU of a link on the way, or set overlay_mtu to what passes less 50",
+                "fix the MTU of the link between the nodes, or set overlay_mtu to the path MTU minus 50",
                 code=Code.PACKETS_TOO_LARGE,
             )
         )

@@ -83,17 +83,17 @@ class Key(Step[KeyFile, str]):
             wanted = public_part(source)
             if there and not same_key(wanted, public_part(file)):
                 raise ForeignData(
-                    "the cluster has another SSH key already",
+                    "the cluster already has a different SSH key",
                     where=str(file),
                     wanted=f"the key of {source}, {fingerprint(wanted)}",
                     seen=fingerprint(public_part(file)),
-                    next="leave ssh_key_file empty: the nodes know the key that is there",
+                    next="leave ssh_key_file empty to use the existing key, which the nodes already accept",
                 )
         elif not there and any(node.identity.own for node in book.cluster.nodes):
             raise HostUnreachable(
-                "the cluster's SSH key is gone, and its nodes would not accept a new key",
+                "the cluster's SSH key is missing, and its nodes would not accept a new key",
                 where=str(file),
-                next="restore it, or remove the cluster: swarmbook cancel PARAMS",
+                next="restore the key file from a copy; or, to delete the cluster: swarmbook cancel PARAMS",
                 code=Code.KEY_GONE,
             )
         keys = key_checks(book) if book.params.provider == "generic" else []
@@ -363,10 +363,10 @@ class Cancel(Step[tuple[str, ...], None]):
         # A provider removes all that is the cluster's at once: what has come since is not among it.
         if more := [thing for thing in _things(book) if thing not in approved]:
             raise PlanMismatch(
-                "there is more to remove than was approved; nothing was removed",
+                "more resources would be removed than were approved; nothing was removed",
                 where=book.cluster.name,
                 seen="\n".join(more),
-                next="swarmbook cancel PARAMS, which names all of it",
+                next="to review and approve the complete list: swarmbook cancel PARAMS",
             )
         provider_for(book).destroy()
         book.close()

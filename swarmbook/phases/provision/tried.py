@@ -128,7 +128,7 @@ class Links:
 
     def __str__(self) -> str:
         every = sum(map(len, self._all.values()))
-        return f"{every - self.left} of {every} tries through"
+        return f"{every - self.left} of {every} connection tests succeeded"
 
     def heard(self, name: str, ports: Sequence[Port], mtu: int) -> Heard:
         """Return what became of a node's tries."""

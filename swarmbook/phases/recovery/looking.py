@@ -55,7 +55,9 @@ def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S, *, held: 
     def ask() -> tuple[bool, str]:
         for name in everyone:
             if name not in book.fleet.hosts:
-                seen.setdefault(name, Standing(reached=False, silence="it did not answer before, or is left out"))
+                seen.setdefault(
+                    name, Standing(reached=False, silence="it was unreachable earlier in this run, or was skipped")
+                )
         seen.update(book.fleet.each(one, [name for name in params.members() if name in book.fleet.hosts]))
         # They are asked no more in this run, and no one waits for them to hold the cluster's lease.
         book.fleet.leave_out([name for name, each in seen.items() if not each.reached])
@@ -73,7 +75,7 @@ def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S, *, held: 
             found = book.fleet.each(innodb, late)
             asked.update({name: position for name, position in found.items() if position is not None})
         if late:
-            return False, f"not known yet: {', '.join(late)}"
+            return False, f"position not known yet: {', '.join(late)}"
         if any(each.serves for each in seen.values()):
             return True, ""
         if held and (running := [name for name, each in seen.items() if each.supervised and not each.held]):
@@ -82,7 +84,7 @@ def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S, *, held: 
         return given or not _resume_unattended(seen), "the members are resuming by themselves"
 
     with contextlib.suppress(WaitTimeout):  # what is not known by then is a reason to refuse, and says so
-        wait_for("where the members stand", ask, timeout_s=params.wait_timeout, first_s=0.2)
+        wait_for("all members have reported their positions", ask, timeout_s=params.wait_timeout, first_s=0.2)
     return {name: seen[name] for name in everyone}
 
 

@@ -68,7 +68,7 @@ def read_standing(facts: Facts) -> Standing:
         return replace(seen, position=_live(wsrep), serves=serves, survives=not serves)
     uuid, seqno = state.get("uuid", NOTHING.uuid), state.get("seqno", "-1")
     if not re.fullmatch(UUID, uuid):
-        raise ValueError(f"no uuid: {uuid[:80]!r}")
+        raise ValueError(f"invalid UUID: {uuid[:80]!r}")
     clean = uuid != NOTHING.uuid and seqno != "-1"
     before = read_position("".join(facts.get("before", ())))
     if "transfer" in there or (not seen.data and (before is not None or view > 0)):
@@ -99,7 +99,7 @@ def _json(text: str) -> Mapping[str, Any]:
         return {}
     said = json.loads(text)
     if not isinstance(said, dict):
-        raise ValueError("no object")
+        raise ValueError("not a JSON object")
     return {} if "error" in said else said
 
 

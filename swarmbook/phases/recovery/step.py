@@ -95,7 +95,7 @@ class Recover(Step[Outage, Verdict]):
             return decide(seen.members, seen.known)
         if named not in seen.members:
             raise UsageError(
-                f"{named} carries no member",
+                f"{named} has no Galera member",
                 where="recover_member",
                 wanted=f"one of {', '.join(seen.members)}",
                 next="swarmbook recover PARAMS --member NODE",
@@ -208,7 +208,7 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
         running = any(member.supervised and not member.held for member in members.values())
         if running or now.chosen != name or _lost(now) not in ("", _lost(wanted)):
             raise WorldError(
-                "the members changed while they were being stopped, so no member was bootstrapped",
+                "the state of the members changed while they were being stopped, so no member was bootstrapped",
                 where=", ".join(members),
                 wanted=wanted.why,
                 seen="\n".join(f"{node}: {in_words(member)}" for node, member in members.items()),

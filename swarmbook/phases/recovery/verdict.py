@@ -134,7 +134,7 @@ def decide(members: Mapping[str, Standing], known: Mapping[str, Position], prefe
     best = members[choice.best].position
     assert best is not None
     if beyond := sorted({str(at) for at in known.values() if at.uuid != best.uuid or at.seqno > best.seqno}):
-        return Verdict(refused=(f"the cluster once reached {beyond[-1]}, and no member has more than {best} now",))
+        return Verdict(refused=(f"the cluster previously reached {beyond[-1]}, but no member is now beyond {best}",))
     return _continues(members, choice.best, f"no other member has more than its {best}")
 
 

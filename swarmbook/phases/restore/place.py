@@ -80,7 +80,7 @@ def read_place(facts: Facts) -> Place:
     there = set(facts["there"])
     names = sorted(line(each) for each in facts["databases"] if each)
     if len(names) > _MOST:
-        raise ValueError(f"{len(names)} schemas")
+        raise ValueError(f"too many schemas: {len(names)}")
     named = (*names[:_NAMED], *([f"and {len(names) - _NAMED} more"] if len(names) > _NAMED else []))
     return Place(
         "folder" in there,

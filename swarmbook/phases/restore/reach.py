@@ -33,7 +33,7 @@ def out_of_reach(refusal: Refusal, moment: Moment, owner: str, repository: str) 
     if refusal.why in (Why.AFTER_THE_END, Why.AMBIGUOUS):
         then = f"if the cluster is running, run swarmbook archive PARAMS and try again; {then}"
     return UsageError(
-        f"{moment} is {'after a gap in' if gap else 'outside'} the archive; nothing was touched",
+        f"{moment} is {'after a gap in' if gap else 'outside'} the archive; nothing was changed",
         where=repository,
         wanted=f"a backup of {owner}, and every transaction from that backup to the target",
         seen=f"missing: GTID {refusal.gap}" if gap else refusal.why.value,

@@ -107,7 +107,7 @@ def recovered(name: str, folder: str, image: str) -> Probe[str]:
     def read(facts: Facts) -> str:
         said = "".join(facts["position"]).strip()
         if said and not _POSITION.fullmatch(said):
-            raise ValueError(f"no position: {said[:80]!r}")
+            raise ValueError(f"invalid position: {said[:80]!r}")
         return said
 
     return Probe(sh("@!{asked} | as position", asked=asked), read)
@@ -125,7 +125,7 @@ def _require_base(host: Host, way: Way, image: str, name: str, folder: str) -> i
     if position != way.base.position or used < tagged:
         wanted = f"{way.base.position},{way.source}-{tagged}"
         raise _unreplayed(
-            host.name, f"the backup ends with {seen or 'an unknown transaction'}, and its tags say {wanted}"
+            host.name, f"the backup ends at {seen or 'an unknown transaction'}, but its tags specify {wanted}"
         )
     return used
 
@@ -167,7 +167,7 @@ def _fetch(
         held = reader.end()
         if held.first and held.first[0] <= used:
             raise _unreplayed(
-                host.name, f"the backup already holds GTID {way.source}-{held.first[0]}, which its tags omit"
+                host.name, f"the backup already contains GTID {way.source}-{held.first[0]}, which its tags omit"
             )
         _require_one_line(way, part, held, latest)
         latest = None
@@ -194,11 +194,11 @@ def _require_one_line(way: Way, part: Part, held: Held, latest: datetime | None)
     if ahead := ahead_of(held.followed, way.base.known):
         seen = f"{Why.STANDBY.value} (GTID {ahead})"
     elif latest and held.joint and held.joint > latest:
-        seen = f"GTID {way.source}-{part.after} names two different transactions, because a recovery gave up commits"
+        seen = f"GTID {way.source}-{part.after} identifies two different transactions, because a recovery discarded commits"
     else:
         return
     raise UsageError(
-        "the archive cannot restore this point exactly; nothing was touched",
+        "the archive cannot restore this point exactly; nothing was changed",
         where=f"snapshot {part.piece.short}",
         wanted="one unbroken history from the backup to the target",
         seen=seen,
@@ -215,7 +215,7 @@ def _apply(book: Book, host: Host, way: Way, logs: list[_Fetched], image: str, n
         f"--tmpdir={work}/scratch", f"--log-error={work}/said.err", f"--log-bin={work}/done", "--log-slave-updates=ON", "--sync-binlog=0", "--max-allowed-packet=1G",
         "--innodb-flush-log-at-trx-commit=0", "--skip-slave-start", "--character-set-server=utf8mb4",
     ]  # fmt: skip
-    again = "swarmbook restore PARAMS --to MOMENT; the database was not touched"
+    again = "the database was not changed; to try another point in time: swarmbook restore PARAMS --to TIME"
     started(book, host, name, image, folder, options, again)
     for part in logs:
         done = host.run(command(name, way.source, part.folder, part.names, part.after, part.through, part.others), check=False, timeout_s=book.params.backup_timeout)  # fmt: skip
@@ -224,7 +224,7 @@ def _apply(book: Book, host: Host, way: Way, logs: list[_Fetched], image: str, n
     wanted = f"{way.source}-{logs[-1].through}"
     done = host.run(sh("docker exec @{name} mariadb @{login} --batch --skip-column-names -e 'SELECT @@gtid_binlog_pos'", name=name, login=LOGIN))  # fmt: skip
     if wanted not in done.stdout.strip().split(","):
-        raise _unreplayed(host.name, f"it came to {done.stdout.strip() or 'no GTID'}, and not to {wanted}")
+        raise _unreplayed(host.name, f"the replay reached {done.stdout.strip() or 'no GTID'} instead of {wanted}")
     stopped = sh(
         "docker stop --time @{limit} @{name} >/dev/null && grep -q 'Shutdown complete' @{said}",
         limit=_STOP_S,
@@ -232,7 +232,7 @@ def _apply(book: Book, host: Host, way: Way, logs: list[_Fetched], image: str, n
         said=f"{folder}/{LOGS_FOLDER}/said.err",
     )
     if not host.run(stopped, check=False, timeout_s=_STOP_S + 60).ok:
-        raise _unreplayed(host.name, "the server did not stop as it should")
+        raise _unreplayed(host.name, "the server did not shut down cleanly")
 
 
 def command(
@@ -265,10 +265,10 @@ def command(
 
 def _unreplayed(node: str, said: str) -> WorldError:
     return WorldError(
-        "the binary logs could not be replayed; the database was not touched",
+        "the binary logs could not be replayed; the database was not changed",
         where=node,
-        wanted="each transaction up to the moment, once",
-        seen=mask(said.strip()[-_LAST_WORDS:]) or "nothing was said",
-        next="restore the backup alone: swarmbook restore PARAMS; or another moment",
+        wanted="every transaction up to the target is applied exactly once",
+        seen=mask(said.strip()[-_LAST_WORDS:]) or "no output",
+        next="choose another point in time, or restore only the backup: swarmbook restore PARAMS",
         code=Code.SNAPSHOT_DAMAGED,
     )

@@ -140,7 +140,9 @@ class Restore(Step[Seen, Wanted]):
             snapshot = chosen(found.snapshots, params.restore_snapshot, owner)
         members = book.ready(params.members())
         if not members:
-            raise OutOfOrder("no node of galera_nodes answers", where="galera_nodes", next="swarmbook status PARAMS")
+            raise OutOfOrder(
+                "none of the nodes in galera_nodes responds", where="galera_nodes", next="swarmbook status PARAMS"
+            )
         places = book.fleet.each(lambda host: host.ask(place_on(params, host.name)), members)
         specs = stack.specs(book.engine(manager), params.mariadb_cluster_name)
         lacking = nodes_without_image(book.engines(members), image_of(book, "galera"))
@@ -260,20 +262,20 @@ def _meant(wanted: Wanted, seen: Seen) -> Snapshot:
         raise UsageError(
             f"there is no snapshot {asked} of {wanted.owner}"
             if asked == "latest"
-            else f"there is no one snapshot {asked}",
+            else f"no unique snapshot matches {asked}",
             where=seen.repository,
-            wanted="the id of a complete snapshot, or latest",
-            seen=f"{seen.snapshots} snapshots of ours in the repository, of all clusters",
-            next="swarmbook restore PARAMS --snapshot ID; the first step of 27 lists what there is",
+            wanted="the ID of a complete snapshot, or latest",
+            seen=f"{seen.snapshots} swarmbook snapshots in the repository, across all clusters",
+            next="the first step of notebook 27 lists the snapshots; then: swarmbook restore PARAMS --snapshot ID",
             code=Code.SNAPSHOT_UNKNOWN,
         )
     if snapshot.owner != wanted.owner:
         raise UsageError(
-            f"the snapshot {snapshot.short} is of another cluster",
+            f"the snapshot {snapshot.short} belongs to another cluster",
             where=seen.repository,
             wanted=wanted.owner,
             seen=in_words(snapshot),
-            next="swarmbook restore PARAMS --snapshot ID --of CLUSTER, where that cluster is meant",
+            next=f"to restore another cluster's snapshot: swarmbook restore PARAMS --snapshot {snapshot.short} --of CLUSTER",
             code=Code.SNAPSHOT_OF_ANOTHER,
         )
     require_series(wanted.params.mariadb_version, snapshot, seen.repository)

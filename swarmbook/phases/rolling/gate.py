@@ -67,7 +67,7 @@ def wait_until_whole(book: Book, where: str) -> None:
         return (False, "; ".join(short)) if short else at_ease(book, members, len(members))
 
     wait_for(
-        "nodes ready, members Synced and at ease",
+        "all nodes are ready, and all members are Synced and free of flow control",
         look,
         timeout_s=book.params.wait_timeout,
         where=where,
@@ -91,11 +91,11 @@ def pass_gate(book: Book, before: str) -> None:
         wait_until_whole(book, before)
     except WaitTimeout as error:
         raise WaitTimeout(
-            f"the gate before {before} does not open: {error.what}",
+            f"the health check before {before} failed: {error.what}",
             where=before,
-            wanted="every node ready, every service whole, every member Synced and none holding writers back, raft whole",
+            wanted="all nodes ready, all services fully running, all members Synced and free of flow control, and all Raft peers healthy",
             seen=error.seen,
-            next="fix what is shown, then the same command: it goes on from here",
+            next="fix the problem shown above and repeat the command; it resumes where it stopped",
             code=Code.GATE_CLOSED,
         ) from None
 

@@ -91,10 +91,10 @@ class Roll(Step[Rolling, Sequence[str]]):
             other = "" if begun.database == book.params.mariadb_cluster_name else begun.database
             of = f" of the database {other}" if other else ""
             raise UsageError(
-                f"a rolling change of {begun.what}{of} was begun and has not ended",
+                f"a rolling change of {begun.what}{of} is still unfinished",
                 where=f"done: {', '.join(begun.done) or 'no node yet'}",
-                wanted=f"one at a time, and not {what} before that",
-                next=f"swarmbook roll PARAMS {begun.what}{f', with mariadb_cluster_name: {other}' if other else ''}",
+                wanted=f"no unfinished rolling change before a rolling change of {what} starts",
+                next=f"finish it first: swarmbook roll PARAMS {begun.what}{f', with mariadb_cluster_name: {other}' if other else ''}",
                 code=Code.ROLLING_UNDER_WAY,
             )
         names = {"": [], "members": book.params.members()}.get(what, book.params.nodes)
@@ -119,7 +119,7 @@ class Roll(Step[Rolling, Sequence[str]]):
                 TURNS[what](book, change.host)
                 progress = replace(progress, done=(*progress.done, change.host), drained="")
                 keep(book.cluster, progress)
-        pass_gate(book, "the end")
+        pass_gate(book, "finishing")
         _DONE[book] = progress.done
         forget(book.cluster)
 

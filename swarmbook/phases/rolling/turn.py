@@ -108,7 +108,7 @@ def renew_system(book: Book, name: str) -> None:
         late = [task for task in sorted(ran) if not is_well(now.get(task, ""))]
         return not late, "; ".join(f"{task}: {now.get(task, 'not started')}" for task in late)
 
-    _wait(book, f"the tasks on {name} run again", well, name, f"swarmbook ssh {name} docker ps -a")
+    _wait(book, f"the tasks on {name} are running again", well, name, f"swarmbook ssh {name} docker ps -a")
 
 
 def _engine_upgrade(family: Family) -> Probe[str]:
@@ -169,7 +169,7 @@ def _reboot(book: Book, host: Host) -> None:
             found = provider.plan([host.name], provider.machines())
         except WorldError as error:
             # The machine stops just now, or the provider is away: it may come back all the same.
-            return f"; its provider: {error.seen or error.what}"
+            return f"; provider error: {error.seen or error.what}"
         if down := [change for change in found if change.action is Action.START_MACHINE]:
             provider.provision(down)
         return ""
@@ -178,7 +178,9 @@ def _reboot(book: Book, host: Host) -> None:
         host.close()
         trouble = "" if provider.name == "generic" else start()  # a host of your own is for no one else to start
         try:
-            return host.ask(_BOOT, quiet=True) != before and host.ask(_UP, quiet=True), f"its engine is not up{trouble}"
+            return host.ask(_BOOT, quiet=True) != before and host.ask(
+                _UP, quiet=True
+            ), f"Docker is not running yet{trouble}"
         except HostUnreachable as error:
             return False, f"{error.seen or error.what}{trouble}"
         except WorldError as error:
@@ -186,10 +188,10 @@ def _reboot(book: Book, host: Host) -> None:
 
     _wait(
         book,
-        f"{host.name} is back from its reboot",
+        f"{host.name} has rebooted",
         look,
         host.name,
-        "look at its console; then: swarmbook status PARAMS",
+        "check the machine's console; then: swarmbook status PARAMS",
     )
     unlock_manager(book, host.name)
 

@@ -81,7 +81,7 @@ def raft_peers(book: Book, name: str) -> dict[str, bool]:
     """
     consul = api(book, name)
     look = partial(consul.get, "operator/raft/configuration")
-    found = steadily(book, consul, "Consul says who is in raft", look)["Servers"]
+    found = steadily(book, consul, "Consul lists its Raft peers", look)["Servers"]
     return {str(peer["Node"]): peer["Voter"] is True for peer in found}
 
 

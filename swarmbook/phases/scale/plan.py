@@ -76,19 +76,21 @@ def plan_scale(params: Params, seen: Extent) -> list[Change]:
 def _refuse(params: Params, seen: Extent) -> None:
     for name, stacks in seen.strangers.items():
         raise WorldError(
-            f"{name} also carries a member of {', '.join(stacks)}",
+            f"{name} also runs a member of {', '.join(stacks)}",
             where=name,
-            wanted="no member of another database on a node that leaves",
+            wanted="no member of another database on a node that is being removed",
             seen=", ".join(f"{stack}_{name}" for stack in stacks),
-            next=f"take {name} out of galera_nodes in that database's parameters, and: swarmbook scale THOSE_PARAMS",
+            next=f"remove {name} from galera_nodes in that database's parameter file, then: swarmbook scale OTHER_FILE",
         )
     stay = {name: seen.members[name] for name in params.members() if name in seen.members}
     late = [name for name, member in stay.items() if member is None or not member.synced]
     if strays(params, seen) and (late or not stay):
         raise WorldError(
-            "no member leaves while not all that stay are Synced" if stay else "no member would be left",
+            "a member cannot be removed until all remaining members are Synced" if stay else "no member would be left",
             where=", ".join(strays(params, seen)),
-            wanted="every member that stays Synced, Primary" if stay else "a Synced member among those that stay",
+            wanted="all remaining members Synced and Primary"
+            if stay
+            else "at least one remaining member that is Synced",
             seen="; ".join(
                 f"{name}: {member.state if member else 'its machine is gone'}" for name, member in stay.items()
             )
@@ -101,8 +103,8 @@ def _refuse(params: Params, seen: Extent) -> None:
         raise WorldError(
             subject(demoted(params, seen), "is the last manager", "are the last managers"),
             where="swarm",
-            wanted=f"one of {', '.join(params.managers())} in the swarm before",
-            next=f"put {', '.join(demoted(params, seen))} back into `nodes` and run; then take them out",
+            wanted=f"one of {', '.join(params.managers())} already in the swarm",
+            next=f"add {', '.join(demoted(params, seen))} to `nodes` again, then: swarmbook run PARAMS; remove the old managers in a second step",
         )
 
 

@@ -138,7 +138,11 @@ class _Leaving:
 
     def _at_ease(self, names: list[str], size: int | None) -> None:
         """Wait until members are Synced, count as many as they should, and hold no writers back."""
-        self._wait("the members that stay are at ease", lambda: at_ease(self._whole, names, size), ", ".join(names))
+        self._wait(
+            "the remaining members are Synced and free of flow control",
+            lambda: at_ease(self._whole, names, size),
+            ", ".join(names),
+        )
 
     # -- Consul -------------------------------------------------------------------------------------------------------
 
@@ -150,7 +154,7 @@ class _Leaving:
             raise WorldError(
                 f"the Consul server on {name} is the last one",
                 where=name,
-                wanted="another server that stays",
+                wanted="at least one remaining Consul server",
                 next="swarmbook run PARAMS --only 04",
             )
         self._raft_whole(servers, None)
@@ -165,7 +169,7 @@ class _Leaving:
         )
         asked = api(self._book, servers[0])
         if not said_goodbye:
-            patiently(self._book, f"Consul lets {name} go", lambda: _force_leave(asked, name))
+            patiently(self._book, f"Consul has removed {name}", lambda: _force_leave(asked, name))
         self._raft_whole(servers, name)
 
     def _agent_leaves(self, name: str) -> bool:
@@ -192,12 +196,12 @@ class _Leaving:
                 return False, error.seen or error.what
             voters = {peer for peer, votes in peers.items() if votes}
             whole = without not in peers and voters.issuperset(servers)
-            return whole, f"voters: {', '.join(sorted(voters))}; in raft: {', '.join(sorted(peers))}"
+            return whole, f"voters: {', '.join(sorted(voters))}; Raft peers: {', '.join(sorted(peers))}"
 
         what = (
-            f"Consul goes on without {without}"
+            f"Consul has a leader, and {without} is no longer a Raft peer"
             if without
-            else "every server of Consul that stays follows one leader, and has its vote"
+            else "all remaining Consul servers are voters with the same leader"
         )
         self._wait(what, look, ", ".join(servers))
 
@@ -220,7 +224,7 @@ class _Leaving:
             node = nodes[name]
             return node.role is wanted and not late, "; ".join(late) or f"{name}: {node.role.value}"
 
-        self._wait(f"{name} is a {wanted.value}, and raft is whole", look, name)
+        self._wait(f"{name} is a {wanted.value}, and all managers are reachable", look, name)
 
     def _leave_swarm(self, name: str) -> None:
         host = self._whole.fleet[name]
@@ -241,4 +245,9 @@ class _Leaving:
             done = self._book.fleet[self._manager].run(script, check=False)
             return done.ok, done.stdout.strip()
 
-        self._wait("the swarm forgets a node that has left", look, self._manager, "docker node ls")
+        self._wait(
+            "the departed node is removed from the swarm's node list",
+            look,
+            self._manager,
+            f"swarmbook ssh {self._manager} docker node ls",
+        )

@@ -125,9 +125,9 @@ def _row(cells: list[str], history: str) -> Row:
     _, source, hosts, login, start, wanted = cells
     for cell in (source, login):
         if not _NAME.fullmatch(cell):
-            raise ValueError(f"no name: {line(cell)[:80]!r}")
+            raise ValueError(f"invalid name: {line(cell)[:80]!r}")
     if not _PLACES.fullmatch(hosts):  # written back into a statement by a takeover
-        raise ValueError(f"no addresses: {line(hosts)[:80]!r}")
+        raise ValueError(f"invalid addresses: {line(hosts)[:80]!r}")
     return Row(source, hosts, login, _gtids(start), wanted == "1", _uuid(history))
 
 

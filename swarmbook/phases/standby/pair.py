@@ -122,7 +122,7 @@ class Pair:
         if row is None or not row.wanted or there is None or row.history in ("", there.history):
             return
         raise WorldError(
-            f"{self.source.owner} was restored or gave up commits, so this standby may have transactions that its source lacks",
+            f"{self.source.owner} was restored or discarded commits in a recovery, so this standby may have transactions that its source lacks",
             where=", ".join(self.here.members),
             wanted=f"cluster UUID {row.history}",
             seen=f"cluster UUID {there.history}",
@@ -189,9 +189,9 @@ def look_at(book: Book) -> Pair:
     source = source_of(book)
     if source is None:
         raise UsageError(
-            "the parameters name no cluster that this one would follow",
+            "this cluster is not a standby, because standby_of is not set",
             where=f"cluster {book.cluster.name}",
-            wanted="standby_of: the parameters file of another cluster",
+            wanted="standby_of: the parameter file of the source cluster",
             seen="standby_of: ''",
             next="set standby_of; then: swarmbook standby PARAMS",
             code=Code.STANDBY_OF_NOTHING,
@@ -199,9 +199,9 @@ def look_at(book: Book) -> Pair:
     here, why = side_of(book, gtid_number(book.params))
     if not here.members or not any(one.term for one in here.says.values()):
         raise OutOfOrder(
-            "build the standby first, with its endpoint",
+            "the standby cluster and its endpoint must be deployed first",
             where=", ".join(book.params.members()),
-            wanted="members that serve, and elect the one that follows",
+            wanted="serving members that have elected a member to replicate",
             seen=why or "no election",
             next="swarmbook run PARAMS",
         )

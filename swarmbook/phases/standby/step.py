@@ -54,15 +54,15 @@ def start_of(pair: Pair) -> str:
         return row.start
     origin = max((number_in(member.origin, domain) for member in pair.here.members.values()), default=0)
     if row is not None:
-        why = f"it took over, and has taken writes of its own since: {pair.here.own}"
+        why = f"this cluster was promoted and has since committed its own transactions, up to {pair.here.own}"
     elif not origin:
-        why = "nothing was restored here from a backup with GTIDs of that cluster"
+        why = "no backup with GTIDs of the source has been restored here"
     elif origin > there.own:
-        why = f"the backup ends with transaction {origin}, and that cluster has come to {there.own}: it was restored since"
+        why = f"the backup ends at transaction {origin}, but the source is only at {there.own}, so the source was restored after the backup"
     else:
         return _joined(f"{domain}-{domain}-{origin}", besides)
     raise WorldError(
-        f"this cluster does not hold what {pair.source.owner} held at any time, so it cannot follow it",
+        f"this cluster cannot replicate from {pair.source.owner}, because its data is not a copy of that cluster's data",
         where=", ".join(pair.here.members),
         wanted=f"a backup of {pair.source.owner}, restored here",
         seen=why,
@@ -108,9 +108,9 @@ class Follow(Step[Pair, Wanted]):
             return []  # the source is away, and comes back or does not: there is nothing to do here
         if seen.there is None:
             raise WorldError(
-                f"no member of {seen.source.owner} serves, so it cannot be followed",
+                f"cannot replicate from {seen.source.owner}, because none of its members is serving",
                 where=f"cluster {seen.source.params.cluster}",
-                wanted="a cluster that serves",
+                wanted="a source cluster that is serving",
                 seen=seen.why,
                 next=f"swarmbook status {typed(seen.source.file)}",
                 code=Code.STANDBY_CANNOT_READ,
@@ -144,11 +144,11 @@ class Follow(Step[Pair, Wanted]):
             here, _ = side_of(book, gtid_number(book.params))
             holder = here.says.get(here.holder(wanted.params))
             replica = holder.replica if holder is not None else None
-            state = "no member follows" if replica is None else f"{replica.state} {replica.error}".strip()
+            state = "no member is replicating" if replica is None else f"{replica.state} {replica.error}".strip()
             return replica is not None and replica.state == "runs" and not here.open, state
 
         wait_for(
-            f"{wanted.row.source} is followed, and all members are fenced",
+            f"replication from {wanted.row.source} is running, and all members are read-only",
             done,
             timeout_s=book.params.wait_timeout,
             where=f"cluster {book.cluster.name}",

@@ -62,10 +62,10 @@ class TakeOver(Step[Pair, Wanted]):
         # One that was fenced for a takeover that did not come about, since the other one was lost then, takes its place back.
         if seen.row is None or not (seen.row.follows or wanted.how == "lost"):
             raise OutOfOrder(
-                f"this cluster does not follow {source}, so it cannot take its place",
+                f"this cluster is not replicating from {source}, so it cannot take over",
                 where=f"cluster {wanted.params.cluster}",
                 wanted=f"a standby of {source}",
-                seen=f"the place of a writer: {seen.here.holder(wanted.params) or 'held by no one'}",
+                seen=f"elected member: {seen.here.holder(wanted.params) or 'none'}",
                 next="swarmbook standby PARAMS",
             )
         changes = []
@@ -79,10 +79,10 @@ class TakeOver(Step[Pair, Wanted]):
         else:
             if seen.there is not None and seen.there.open:
                 raise WorldError(
-                    f"{source} takes writes: it is not lost",
+                    f"{source} still accepts writes, so it cannot be treated as lost",
                     where=", ".join(seen.there.open),
-                    wanted="no member that takes writes",
-                    seen=f"open on {', '.join(seen.there.open)}",
+                    wanted="no source member that accepts writes",
+                    seen=f"writable on {', '.join(seen.there.open)}",
                     next="swarmbook standby PARAMS --take-over switch",
                     code=Code.STANDBY_LAGS,
                 )
@@ -108,11 +108,11 @@ class TakeOver(Step[Pair, Wanted]):
             return len(here.open) == 1, f"open: {', '.join(here.open) or 'none'}"
 
         wait_for(
-            "one member of the standby takes writes",
+            "one member of the standby accepts writes",
             done,
             timeout_s=book.params.wait_timeout,
             where=f"cluster {book.cluster.name}",
-            next="swarmbook status PARAMS; then the same command: it goes on from here",
+            next="swarmbook status PARAMS; then repeat the command, which resumes where it stopped",
             first_s=0.1,
         )
 
@@ -153,11 +153,11 @@ def _require_close(wanted: Wanted, seen: Pair) -> None:
     source, there, here = seen.source.owner, seen.there, seen.here
     if there is None:
         raise WorldError(
-            f"{source} does not answer, so it cannot be fenced",
+            f"{source} does not respond, so it cannot be made read-only",
             where=f"cluster {seen.source.params.cluster}",
-            wanted="a cluster that serves",
+            wanted="a source cluster that is serving",
             seen=seen.why,
-            next="bring it back; or, where it is gone: swarmbook standby PARAMS --take-over lost",
+            next="bring the source back; or, if it is permanently lost: swarmbook standby PARAMS --take-over lost",
             code=Code.STANDBY_CANNOT_READ,
         )
     holder = here.holder(wanted.params)
@@ -165,9 +165,9 @@ def _require_close(wanted: Wanted, seen: Pair) -> None:
     if replica is None or replica.state != "runs" or (replica.seconds or 0) > BEHIND_S:
         seconds = "" if replica is None or replica.seconds is None else f", {replica.seconds} s behind"
         raise WorldError(
-            f"the standby is not close enough behind {source}, which would take no writes until it is; nothing was changed",
+            f"the standby is stopped or too far behind {source}, and a switchover would block writes until it caught up; nothing was changed",
             where=holder or ", ".join(here.members),
-            wanted=f"a replica that runs, at most {BEHIND_S} s behind",
+            wanted=f"a running replica that is at most {BEHIND_S} s behind",
             seen=(replica.state + seconds + (f": {replica.error}" if replica.error else ""))
             if replica
             else "no replica",
@@ -206,7 +206,7 @@ def _fenced(other: Book, seen: Pair) -> int:
         return True, there.own
 
     last = wait_for(
-        f"{seen.source.owner} takes no writes",
+        f"{seen.source.owner} is read-only",
         done,
         timeout_s=other.params.wait_timeout,
         where=f"cluster {seen.source.params.cluster}",
@@ -229,7 +229,7 @@ def _arrived(book: Book, domain: int, last: int, wanted: Wanted) -> None:
         return has >= goal, f"transaction {has} of {goal}"
 
     wait_for(
-        "what the source has committed is here",
+        "the standby has applied all of the source's transactions",
         done,
         timeout_s=book.params.wait_timeout,
         where=f"cluster {book.cluster.name}",

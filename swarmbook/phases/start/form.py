@@ -112,7 +112,7 @@ class Form:
         for mistake in mistakes_in(self.values()):
             wrong.setdefault(mistake.key, f"✘ {mistake.what}; {mistake.fix}")
         if "cluster" not in wrong and (file := self.file()) != self.path and file.exists():
-            wrong["cluster"] = f"✘ {file.name} is there already; to change it, name its cluster in the parameters cell"
+            wrong["cluster"] = f"✘ {file.name} already exists; to edit it, set its cluster name in the parameters cell"
         for name, note in self.notes.items():
             note.value = tag("b", wrong[name]) if name in wrong else ""
         self.save.disabled = bool(wrong)

@@ -113,7 +113,7 @@ _HOW = ("purge", "remove", "file")
 
 def _package(text: str) -> str:
     if not _PACKAGE.fullmatch(text):
-        raise ValueError(f"no package: {text[:80]!r}")
+        raise ValueError(f"invalid package name: {text[:80]!r}")
     return text
 
 
@@ -121,10 +121,10 @@ def _read(facts: Facts) -> Added:
     family = word("".join(facts.get("family", ())))
     entries = [each.partition(" ")[::2] for each in facts.get("added", ()) if each]
     if wrong := [how for how, _ in entries if how not in _HOW]:
-        raise ValueError(f"no way to go: {wrong[0][:80]!r}")
+        raise ValueError(f"invalid entry type: {wrong[0][:80]!r}")
     files = [thing for how, thing in entries if how == "file"]
     if wrong := [path for path in files if not _PATH.fullmatch(path) or ".." in path]:
-        raise ValueError(f"no path: {wrong[0][:80]!r}")
+        raise ValueError(f"invalid path: {wrong[0][:80]!r}")
     uses: dict[str, tuple[str, ...]] = {}
     for each in filter(None, facts.get("uses", ())):
         disk, _, kind = each.partition(" ")
@@ -321,7 +321,7 @@ def removal(family: str, packages: Iterable[str], keep: Iterable[str], files: It
                 """@!{beside}
 all=$(printf '%s\\n' @{packages})
 other=$(beside $all)
-[ -z "$other" ] || { echo "$other would go as well" >&2; exit 1; }""",
+[ -z "$other" ] || { echo "$other would be removed as well" >&2; exit 1; }""",
                 beside=_BESIDE[family],
                 packages=going,
             )

@@ -76,12 +76,11 @@ def refuse_key_to_worker(params: Params, name: str) -> None:
     """
     if name not in params.managers():
         raise WorldError(
-            f"{name} asks for the swarm's unlock key, and by the parameters is a worker; it was not given the key",
+            f"{name} requested the swarm's unlock key, but the parameters define it as a worker; the key was not sent",
             where=name,
             wanted=f"a manager: {', '.join(params.managers())}",
-            seen="a worker whose engine says that it is locked",
-            next=f"if you changed nodes or swarm_managers, put them back, run, and only then scale; if you did not, treat {name} as stolen, "
-            f"and go on without it: swarmbook run PARAMS --without {name}",
+            seen="a worker whose Docker Engine reports that it is locked",
+            next=f"if you changed nodes or swarm_managers, revert the change and run again before you scale; otherwise treat {name} as compromised and continue without it: swarmbook run PARAMS --without {name}",
         )
 
 
@@ -109,10 +108,10 @@ def unlock_manager(book: Book, name: str) -> None:
             return
     file = book.cluster.folder / "secrets" / KEY
     raise WorldError(
-        f"{name} is locked, and no key here opens it",
+        f"{name} is locked, and no stored unlock key works",
         where=name,
         wanted=f"the swarm's unlock key in {file}",
         seen=seen if kept else "no such file",
-        next=f"write the key into {typed(file)} (a manager that is not locked says it: docker swarm unlock-key), then: swarmbook run PARAMS --from 03",
+        next=f"run docker swarm unlock-key on an unlocked manager and save the key in {typed(file)}, then: swarmbook run PARAMS --from 03",
         code=Code.SWARM_LOCKED,
     )

@@ -54,7 +54,7 @@ class ConsulApi:
         bound(self._session)
         self._session.trust_env = False  # REQUESTS_CA_BUNDLE in the environment would replace our CA
         self._session.verify = str(ca)
-        with border(f"Consul's authority cannot be used to ask {name}", next="swarmbook run PARAMS --only 04"):
+        with border(f"the Consul CA cannot be loaded to connect to {name}", next="swarmbook run PARAMS --only 04"):
             self._session.mount("https://", NamedAdapter(NamedContext.of(name, ca.read_bytes())))
         self._session.headers[_HEADER] = token.reveal()
 
@@ -91,7 +91,7 @@ class ConsulApi:
             if not foreign(error):
                 raise
             raise ConsulSilent(
-                f"Consul on {self.name} does not answer",
+                f"Consul on {self.name} does not respond",
                 where=self._base,
                 wanted="its HTTPS API",
                 seen=words(error),

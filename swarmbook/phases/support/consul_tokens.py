@@ -99,7 +99,7 @@ def write_token(book: Book, consul: ConsulApi, wanted: Token) -> None:
         wanted: The token.
     """
     started = time.monotonic()
-    patiently(book, f"Consul takes the token {wanted.name}", lambda: _write(consul, wanted))
+    patiently(book, f"Consul has stored the token {wanted.name}", lambda: _write(consul, wanted))
     book.transcript.record(
         consul.name,
         f"consul acl policy create -name {wanted.name} -rules - && consul acl token create -policy-name {wanted.name}   # over the HTTPS API",
@@ -145,7 +145,7 @@ def forget_others(book: Book, consul: ConsulApi, wanted: Iterable[Token]) -> Non
                 consul.delete(f"acl/token/{id}")
 
     for token in wanted:
-        patiently(book, f"Consul forgets earlier tokens {token.name}", lambda token=token: forget(token))  # type: ignore[misc]
+        patiently(book, f"Consul has deleted the old tokens named {token.name}", lambda token=token: forget(token))  # type: ignore[misc]
 
 
 def _of_name(consul: ConsulApi, name: str) -> dict[uuid.UUID, str]:

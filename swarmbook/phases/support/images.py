@@ -199,10 +199,10 @@ def ensure_images(book: Book, wanted: Mapping[str, Iterable[str]]) -> None:
     if still:
         seen = "; ".join(f"{node}: {' '.join(tags)}" for node, tags in still.items())
         raise WorldError(
-            "an image was sent and is not there, or is not the one that its tag names",
+            "an image is missing after it was sent, or does not match its tag",
             where=", ".join(still),
             seen=seen,
-            next=f"look at the space: swarmbook ssh {min(still)} df -h /var/lib/docker",
+            next=f"check the free disk space: swarmbook ssh {min(still)} df -h /var/lib/docker",
         )
 
 
@@ -218,11 +218,11 @@ def _sync(book: Book, nodes: Sequence[str]) -> None:
 def _only_on_worker(tag: str, worker: str, takers: Sequence[str]) -> WorldError:
     """Refuse a worker's archive: it may hold other images, or the same layers with another entrypoint."""
     return WorldError(
-        "only workers still have an image of this cluster, and no node takes an image from a worker; nothing was sent",
+        "a required image exists only on workers, which are not trusted as an image source; nothing was sent",
         where=", ".join(takers),
         wanted=f"{tag} on this computer or on a manager",
         seen=f"on the worker {worker}",
-        next="run this on the computer that built it, or build a new one: swarmbook images PARAMS --refresh, then swarmbook run PARAMS",
+        next="run this command on the computer that built the image; or rebuild the image: swarmbook images PARAMS --refresh; then: swarmbook run PARAMS",
     )
 
 

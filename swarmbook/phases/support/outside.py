@@ -77,7 +77,9 @@ def judge_outside(params: Params, node: Node, opened: Sequence[Port], *, before_
     seen = f"open at {node.public_address}: {listed}"
     if before_wall:
         return Check(node.name, _NAME, "shut when 03 has run", f"{seen}; 03 shuts them", True)
-    return Check(node.name, _NAME, "shut", f"{seen}; run 03 again", False, Code.PORTS_OPEN)
+    return Check(
+        node.name, _NAME, "shut", f"{seen}; to close them: swarmbook run PARAMS --only 03", False, Code.PORTS_OPEN
+    )
 
 
 def looked_at(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *, before_wall: bool) -> list[Check]:

@@ -50,11 +50,11 @@ def await_start(host: Host, timeout_s: float) -> None:
         return not seen, seen
 
     wait_for(
-        f"the first start of {host.name} is through",
+        f"{host.name} has finished its first boot",
         look,
         timeout_s=timeout_s,
         where=host.name,
-        next=f"swarmbook ssh {host.name} cloud-init status --long; if it only takes its time, raise wait_timeout in the parameters",
+        next=f"swarmbook ssh {host.name} cloud-init status --long; if the boot is only slow, increase wait_timeout",
         code=Code.STARTS_YET,
     )
 
@@ -74,7 +74,7 @@ def run_with_packages(host: Host, command: Script, timeout_s: float) -> None:
 
     def attempt() -> tuple[bool, str]:
         if users := host.ask(USERS_OF_PACKAGES, quiet=True):
-            return False, f"{users} at work"
+            return False, f"in use by {users}"
         try:
             host.run(command, timeout_s=timeout_s)
         except CommandFailed as error:
@@ -84,11 +84,11 @@ def run_with_packages(host: Host, command: Script, timeout_s: float) -> None:
         return True, ""
 
     wait_for(
-        f"the package manager of {host.name} is free",
+        f"the package manager on {host.name} is free",
         attempt,
         timeout_s=timeout_s,
         where=host.name,
-        next=f"wait for it, or look what it does: swarmbook ssh {host.name} ps -ef; then run again, or raise wait_timeout in the parameters",
+        next=f"inspect the process: swarmbook ssh {host.name} ps -ef; run again when it has finished, or increase wait_timeout",
         code=Code.PACKAGES_LOCKED,
         works=True,
     )

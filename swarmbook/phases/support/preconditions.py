@@ -41,10 +41,10 @@ _AGENTS: Probe[tuple[str, ...]] = Probe(
 
 
 _IN_WORDS = {
-    SwarmState.NONE: "no engine answers",
-    SwarmState.INACTIVE: "in no swarm",
+    SwarmState.NONE: "Docker does not respond",
+    SwarmState.INACTIVE: "not in a swarm",
     SwarmState.ACTIVE: "a worker",
-    SwarmState.LOCKED: "locked: its engine asks for the unlock key, which 03 gives it",
+    SwarmState.LOCKED: "locked; phase 03 unlocks it",
 }
 
 
@@ -59,7 +59,7 @@ def labs_only(params: Params) -> None:
     """
     if params.provider != "lab":
         raise UsageError(
-            "a drill breaks machines on purpose, so it is for labs only; nothing was touched",
+            "a drill injects faults, so it runs only on lab clusters; nothing was changed",
             where=f"cluster {params.cluster}",
             wanted="provider: lab",
             seen=f"provider: {params.provider}",
@@ -85,12 +85,11 @@ def believed_manager(params: Params, claiming: Sequence[str]) -> str | None:
     if claiming and manager is None:
         worker = claiming[0]
         raise WorldError(
-            f"{worker} calls itself a manager, and by the parameters is a worker; swarmbook does not act on its word",
+            f"{worker} reports that it is a manager, but the parameters define it as a worker, so it is not trusted",
             where=", ".join(claiming),
-            wanted=f"a manager among the first swarm_managers of the nodes: {', '.join(managers) or 'none is left'}",
-            seen=f"only on {', '.join(claiming)}",
-            next="if you changed nodes or swarm_managers, put them back, or make the new manager one first: "
-            f"swarmbook ssh {worker} docker node promote NODE; if you did not, treat {worker} as stolen",
+            wanted=f"a manager among the first swarm_managers entries of nodes: {', '.join(managers) or 'none is left'}",
+            seen=f"managers only on {', '.join(claiming)}",
+            next=f"if you changed nodes or swarm_managers, revert the change or promote the new manager first: swarmbook ssh {worker} docker node promote NODE; otherwise treat {worker} as compromised",
         )
     return manager
 
@@ -112,7 +111,7 @@ def require_swarm(book: Book) -> str:
     manager = believed_manager(book.params, [name for name, (_, manages) in seen.items() if manages])
     if manager is None:
         raise OutOfOrder(
-            f"run 03 first: {first} manages no swarm",
+            f"run phase 03 first: {first} is not a swarm manager",
             where=", ".join(seen),
             wanted="a swarm manager",
             seen="; ".join(f"{name}: {_IN_WORDS.get(state, state)}" for name, (state, _) in seen.items()),
@@ -129,7 +128,7 @@ def no_leader(manager: str, said: str) -> WorldError:
         said: What its engine answered.
     """
     return WorldError(
-        "the swarm has no leader: too many managers are gone",
+        "the swarm has no leader, because too many managers are down",
         where=manager,
         wanted="a majority of the managers",
         seen=said,
@@ -166,8 +165,8 @@ def require_consul(book: Book) -> None:
     without = [name for name, ids in agents.items() if not ids]
     if without:
         raise OutOfOrder(
-            f"run 04 first: no Consul on {', '.join(without)}",
+            f"run phase 04 first: Consul is not running on {', '.join(without)}",
             where=", ".join(without),
-            wanted="a running agent of the stack consul on every node",
+            wanted="a running agent of the consul stack on every node",
             next="swarmbook run PARAMS --from 04",
         )

@@ -75,7 +75,9 @@ def _opened(host: Host) -> str:
     """Make a key for a node, and return the public part."""
     key = host.run(_OPEN).stdout.strip()
     if not _KEY.fullmatch(key):
-        raise Refused(f"the key of {host.name} is none", where=host.name, seen=line(key), code=Code.ANSWER_REFUSED)
+        raise Refused(
+            f"{host.name} returned an invalid public key", where=host.name, seen=line(key), code=Code.ANSWER_REFUSED
+        )
     return key
 
 

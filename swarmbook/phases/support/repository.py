@@ -98,7 +98,7 @@ def contents_of(book: Book, *, required: bool = False) -> Contents | None:
     if found is None and (used or required):
         anew = f"to start an empty repository there, run: rm {typed(book.cluster.folder / _USED)}"
         raise WorldError(
-            "the repository is not there" + (", although this cluster has been backed up to it" if used else ""),
+            "the repository was not found" + (", although this cluster has been backed up to it" if used else ""),
             where=place_of_backups(book),
             wanted="a restic repository with backups",
             seen="none",
@@ -128,9 +128,9 @@ def alone_at(book: Book, limit_s: float) -> Iterator[None]:
         raise WorldError(
             "the repository is locked: another archive run is in progress",
             where=str(file),
-            wanted=f"it ends within {limit_s:g} s",
+            wanted=f"the other run finishes within {limit_s:g} s",
             seen="it is still running",
-            next="run it again when that has ended",
+            next="run again when the other run has finished",
             code=Code.REPOSITORY_LOCKED,
         ) from None
     try:

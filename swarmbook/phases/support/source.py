@@ -111,29 +111,29 @@ def source_of(book: Book) -> Source | None:
     source = Source(params, Cluster(params.cluster, book.cluster.root), file)
     wrong = ""
     if source.params.cluster == book.cluster.name:
-        wrong = f"it is the cluster {book.cluster.name} itself"
+        wrong = f"standby_of refers to the cluster {book.cluster.name} itself"
     elif not params.mariadb_binlog_days:
-        wrong = "its members write no binary log: mariadb_binlog_days: 0"
+        wrong = "the source has no binary logs (mariadb_binlog_days: 0)"
     elif not params.mariadb_port:
-        wrong = "its members are not reached from another cluster: mariadb_port: 0"
+        wrong = "the source does not publish its members' port (mariadb_port: 0)"
     elif not params.with_endpoint:
-        wrong = "it has no endpoint, so it could not be fenced: with_endpoint: false"
+        wrong = "the source has no endpoint, so it could not be made read-only (with_endpoint: false)"
     if wrong:
         raise UsageError(
-            "this cluster cannot be followed",
+            "the cluster in standby_of cannot be used as a replication source",
             where=str(file),
             wanted="another cluster, with mariadb_binlog_days and mariadb_port above 0, and with_endpoint: true",
             seen=wrong,
-            next=f"correct it; then: swarmbook run {typed(file)}",
+            next=f"correct the parameters; then: swarmbook run {typed(file)}",
             code=Code.STANDBY_OF_NOTHING,
         )
     if not source.cluster.exists():
         raise WorldError(
-            f"the cluster {params.cluster} was not built from this folder, so its standby has no certificate for it",
+            f"the source cluster {params.cluster} was not built from this project directory, so the standby has no certificate for it",
             where=str(source.cluster.folder),
-            wanted="the folder of a cluster that was built",
+            wanted="the source's cluster directory",
             seen="none",
-            next=f"swarmbook run {typed(file)}; or bring its folder here",
+            next=f"swarmbook run {typed(file)}; or copy the source's cluster directory here",
             code=Code.STANDBY_OF_NOTHING,
         )
     return source

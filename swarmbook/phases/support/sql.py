@@ -66,9 +66,9 @@ def connect(
             if not foreign(error):
                 raise
             raise WorldError(
-                f"{known_as} does not let us in",
+                f"cannot log in to {known_as}",
                 where=name,
-                wanted=f"{VERIFIER}, by a certificate",
+                wanted=f"a login as {VERIFIER} with a client certificate",
                 seen=words(error),
                 next="swarmbook run PARAMS --from 07",
             ) from None
@@ -81,7 +81,7 @@ def connect(
             0.0,
         )
         with (
-            border(f"{known_as} ended a statement", where=name, next=f"swarmbook logs PARAMS {name}"),
+            border(f"a statement failed on {known_as}", where=name, next=f"swarmbook logs PARAMS {name}"),
             contextlib.closing(connection),
         ):
             yield connection
@@ -130,17 +130,17 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
     # The swarm removes the container of a service that is scaled down, so the node alone cannot tell.
     if place.ended or (not place.address and _deployed(book, service)):
         raise WorldError(
-            f"the {'member' if phase == '07' else 'endpoint'} on {host.name} does not run",
+            f"the {'member' if phase == '07' else 'endpoint'} on {host.name} is not running",
             where=host.name,
             wanted=f"a running container of the service {service}",
-            seen=place.ended or "the swarm has the service, but no container of it runs there",
+            seen=place.ended or "the service exists, but has no running container on this node",
             next=f"swarmbook logs PARAMS {host.name}; then: "
             + ("swarmbook run PARAMS --from 07" if phase == "07" else "swarmbook run PARAMS --only 20"),
             code=Code.MEMBER_DOWN,
         )
     if not place.address:
         raise OutOfOrder(
-            f"run {phase} first: no container of {service} on {host.name}",
+            f"run phase {phase} first: {service} has no container on {host.name}",
             where=host.name,
             wanted=f"a running container of the service {service}",
             next="swarmbook run PARAMS --from 07" if phase == "07" else "swarmbook run PARAMS --only 20",

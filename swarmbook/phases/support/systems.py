@@ -138,9 +138,7 @@ _OLDEST: Mapping[str, tuple[int, ...]] = {
     "centos": (9,),
 }
 _KIN = {"debian": "debian", "ubuntu": "debian", "rhel": "rhel", "centos": "rhel", "rocky": "rhel", "almalinux": "rhel"}
-_SUPPORTED = (
-    "Debian from 12, Ubuntu from 22.04, Rocky, Alma or RHEL from 9, or a system that names one of them as its like"
-)
+_SUPPORTED = "Debian 12 or later, Ubuntu 22.04 or later, Rocky, Alma or RHEL 9 or later, or a derivative that lists one of them in ID_LIKE"
 
 
 def read_os_release(lines: Iterable[str]) -> dict[str, str]:
@@ -166,11 +164,11 @@ def family_of(host: str, system: Mapping[str, str]) -> Family:
     if kin and (id not in _OLDEST or not numbers or numbers >= _OLDEST[id]):
         return FAMILIES[kin]
     raise WorldError(
-        f"{host} runs a system that {'is too old for the book' if kin else 'the book does not know'}; nothing was touched",
+        f"the operating system of {host} is {'too old' if kin else 'not supported'}; nothing was changed",
         where=host,
         wanted=_SUPPORTED,
         seen=system.get("PRETTY_NAME") or f"{id} {version}".strip() or "no /etc/os-release",
-        next="install one of these on it, or leave it out of nodes",
+        next="install a supported system on the host, or remove the host from nodes",
     )
 
 
@@ -225,11 +223,11 @@ def install_engine(host: str, system: Mapping[str, str], source: str) -> list[Sc
     if source == "system":
         if family.name == "rhel":
             raise WorldError(
-                f"the system of {host} has no package of the Docker Engine (its docker is podman under another name)",
+                f"the distribution on {host} has no Docker Engine package (its docker command is an alias for podman)",
                 where=host,
-                wanted="a package of the engine",
+                wanted="a Docker Engine package",
                 seen=system.get("PRETTY_NAME", system.get("ID", "")),
-                next="docker_source: docker in the parameters, for Docker's own repository",
+                next="set docker_source: docker in the parameters to install from Docker's repository",
             )
         # Debian 13 has the client in a package of its own.
         client = sh("$(@!{candidate} | grep -q . && echo docker-cli)", candidate=candidate_version("docker-cli"))
@@ -256,7 +254,7 @@ umask 022
 aside=$(mktemp -d); trap 'rm -rf "$aside"' EXIT
 curl -fsSL --retry 3 -o "$aside/key" @{url}
 seen=$(GNUPGHOME="$aside" gpg --batch --with-colons --show-keys "$aside/key" | awk -F: '$1 == "pub" { primary = 1 } $1 == "fpr" && primary { print $10; primary = 0 }')
-if [ "$seen" != @{pinned} ]; then echo "the key at "@{url}" is not Docker's: wanted "@{pinned}", seen $seen" >&2; exit 1; fi
+if [ "$seen" != @{pinned} ]; then echo "the key at "@{url}" is not Docker's: expected "@{pinned}", actual $seen" >&2; exit 1; fi
 mkdir -p @{folder}
 install -m 644 "$aside/key" @{into}""",
         url=url,
@@ -276,11 +274,11 @@ def _add_apt_repository(host: str, system: Mapping[str, str]) -> list[Script]:
     name = system.get("UBUNTU_CODENAME") or system.get("DEBIAN_CODENAME") or system.get("VERSION_CODENAME", "")
     if not _CODENAME.fullmatch(name):
         raise WorldError(
-            f"the system of {host} does not say which release it is, and Docker's repository goes by that name",
+            f"{host} does not report its release codename, which Docker's repository requires",
             where=f"{host}: /etc/os-release",
             wanted="VERSION_CODENAME",
             seen=system.get("PRETTY_NAME", id),
-            next="docker_source: system",
+            next="set docker_source: system in the parameters",
         )
     key = "/etc/apt/keyrings/docker.asc"
     entry = f"Types: deb\nURIs: {_HOME}/{base}\nSuites: {name}\nComponents: stable\nSigned-By: {key}\n"

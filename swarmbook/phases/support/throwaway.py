@@ -56,7 +56,7 @@ def started(book: Book, host: Host, name: str, image: str, folder: str, options:
     run = container(name, folder, image, "mariadbd", [*common, *options], stays=True)
     host.run(sh("@!{run} >/dev/null", run=run))
     wait_for(
-        "a server starts on the restored data",
+        "a server has started on the restored data",
         lambda: host.ask(starts(name), quiet=True),
         timeout_s=book.params.wait_timeout,
         where=host.name,

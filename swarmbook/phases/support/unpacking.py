@@ -62,15 +62,15 @@ def require_room(free: dict[str, int], snapshot: Snapshot, replaced: dict[str, i
     small = {name: size for name, size in free.items() if size < need}
     if small:
         raise WorldError(
-            "a disk has too little room for the restored database; nothing was touched",
+            "there is not enough disk space for the restored database; nothing was changed",
             where=", ".join(small),
-            wanted=f"{need / 1e6:,.0f} MB free beside the data that is there, which stays",
+            wanted=f"{need / 1000000.0:,.0f} MB free in addition to the existing data, which is kept",
             seen="; ".join(
                 f"{name}: {size / 1e6:,.0f} MB"
-                + (f", and replaced-1 to -{replaced[name]} of earlier restores" if replaced.get(name) else "")
+                + (f"; earlier restores left replaced-1 to replaced-{replaced[name]}" if replaced.get(name) else "")
                 for name, size in small.items()
             ),
-            next="remove what earlier restores have replaced, or make room: swarmbook ssh NODE",
+            next=f"log in and free some space, for example by deleting the replaced-N directories of earlier restores: swarmbook ssh {next(iter(small))}",
             code=Code.RESTORE_NO_ROOM,
         )
 
@@ -88,11 +88,11 @@ def require_series(series: str, snapshot: Snapshot, repository: str) -> None:
     """
     if snapshot.series and snapshot.series != series:
         raise UsageError(
-            f"the snapshot {snapshot.short} is of MariaDB {snapshot.series}, and a server of {series} does not read it; nothing was touched",
+            f"the snapshot {snapshot.short} was taken with MariaDB {snapshot.series} and cannot be restored with {series}; nothing was changed",
             where=repository,
             wanted=f"a snapshot of MariaDB {series}, or mariadb_version: '{snapshot.series}'",
             seen=f"mariadb_version: '{series}'",
-            next=f"set mariadb_version: '{snapshot.series}', and the same command again; the next run with '{series}' upgrades it",
+            next=f"set mariadb_version: '{snapshot.series}' and repeat the command; to upgrade afterwards, run again with '{series}'",
             code=Code.SNAPSHOT_OF_ANOTHER_SERIES,
         )
 
@@ -208,7 +208,7 @@ def segment(restic: Restic, piece: Piece, reader: binlog.Reader) -> Iterator[byt
         reader.end()
     except binlog.Unwhole as error:
         raise WorldError(
-            f"the archive segment {piece.short} is damaged; the database was not touched",
+            f"the archive segment {piece.short} is damaged; the database was not changed",
             where=f"snapshot {piece.short}",
             wanted="complete binary logs",
             seen=str(error),
@@ -228,14 +228,14 @@ def read_segment(restic: Restic, piece: Piece, reader: binlog.Reader) -> binlog.
 def damaged(snapshot: Snapshot, seen: str) -> WorldError:
     """Build the error for a snapshot that is not whole."""
     return WorldError(
-        f"the snapshot {snapshot.short} is damaged; the database was not touched",
+        f"the snapshot {snapshot.short} is damaged; the database was not changed",
         where=f"snapshot {snapshot.short}",
-        wanted="a whole stream of mariadb-backup",
+        wanted="a complete mariadb-backup stream",
         seen=seen,
-        next="take another snapshot: swarmbook restore PARAMS --snapshot ID; restic check says what else is damaged",
+        next="restore another snapshot: swarmbook restore PARAMS --snapshot ID; use restic check to find other damage",
         code=Code.SNAPSHOT_DAMAGED,
     )
 
 
 def _unprepared(node: str, snapshot: Snapshot, said: str) -> WorldError:
-    return damaged(snapshot, f"on {node}: {mask(said.strip()[-_LAST_WORDS:]) or 'nothing was said'}")
+    return damaged(snapshot, f"on {node}: {mask(said.strip()[-_LAST_WORDS:]) or 'no output'}")

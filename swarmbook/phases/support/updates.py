@@ -28,7 +28,7 @@ class Updates:
             names: Which were deployed.
         """
         return {
-            name: services[name].update or "not begun"
+            name: services[name].update or "not started"
             for name in names
             if name in services and not self._through(services[name])
         }

@@ -197,7 +197,7 @@ class Wall:
 def _one_sum(lines: Sequence[str]) -> str:
     text = "".join(lines).strip()
     if text and not _SUM.fullmatch(text):
-        raise ValueError(f"no hash: {text[:80]!r}")
+        raise ValueError(f"invalid hash: {text[:80]!r}")
     return text
 
 

@@ -57,7 +57,7 @@ def _silence(unit: Sequence[str]) -> str:
     if known.get("LoadState") == "not-found":
         return NOT_INSTALLED
     state = word(known.get("ActiveState", "unknown"))
-    return {"inactive": "stopped", "active": "running, and does not answer"}.get(state, state)
+    return {"inactive": "stopped", "active": "running, but unresponsive"}.get(state, state)
 
 
 def _local(facts: Facts) -> Local:

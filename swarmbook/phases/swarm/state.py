@@ -78,7 +78,7 @@ def _silent(local: Mapping[str, Local]) -> OutOfOrder:
     names = ", ".join(silent)
     missing = any(seen.silence == NOT_INSTALLED for seen in silent.values())
     return OutOfOrder(
-        f"run 03 first: no engine on {names}" if missing else f"the engine of {names} does not run",
+        f"run phase 03 first: Docker is not installed on {names}" if missing else f"Docker is not running on {names}",
         where=names,
         wanted="a running Docker Engine",
         seen="\n".join(f"{name}: {seen.silence}: {seen.error}" for name, seen in silent.items()),
@@ -106,9 +106,9 @@ def read(book: Book, local: Mapping[str, Local]) -> Swarm:
         stranded = [name for name, seen in local.items() if seen.state is not SwarmState.INACTIVE]
         if stranded:
             raise ForeignData(
-                f"{subject(stranded, 'belongs', 'belong')} to a swarm none of whose managers is among the nodes",
+                f"{subject(stranded, 'belongs', 'belong')} to a swarm that has no manager among this cluster's nodes",
                 where=", ".join(stranded),
-                wanted="no swarm, or one with a manager here",
+                wanted="no swarm, or a swarm with a manager among the nodes",
                 seen=_words(stranded, local),
                 next=f"if that swarm is lost: swarmbook ssh {stranded[0]} docker swarm leave --force",
             )
@@ -123,7 +123,7 @@ def read(book: Book, local: Mapping[str, Local]) -> Swarm:
             where=", ".join(foreign),
             wanted=f"the swarm of {manager}",
             seen=", ".join(f"{name}: node id {local[name].id}" for name in foreign),
-            next=f"if that swarm may go: swarmbook ssh {foreign[0]} docker swarm leave --force",
+            next=f"to leave that swarm: swarmbook ssh {foreign[0]} docker swarm leave --force",
         )
     seen = local[manager]
     key = seen.autolock and key_is_kept(book, manager)
@@ -140,7 +140,7 @@ def _after_election(book: Book, manager: str) -> Local:
         return bool(seen.swarm), seen.error
 
     wait_for(
-        "the manager knows its swarm",
+        "the manager reports its swarm's ID and settings",
         knows,
         timeout_s=scaled(_ELECTED_S, book.params.wait_timeout),
         where=manager,
@@ -170,12 +170,12 @@ def listed(book: Book, manager: str) -> tuple[SwarmNode, ...]:
         if isinstance(found, str):
             return False, found
         unheard = [node.name for node in found if node.state == "unknown" and node.name in book.ready()]
-        return not unheard, f"not heard of yet: {', '.join(unheard)}"
+        return not unheard, f"no heartbeat yet from {', '.join(unheard)}"
 
     # A node that stays unknown is no error here: the one that asks sees its state.
     with contextlib.suppress(WaitTimeout):
         wait_for(
-            "the swarm has a leader that knows its nodes",
+            "the swarm has a leader that reports the state of every node",
             known,
             timeout_s=scaled(_ELECTED_S, book.params.wait_timeout),
             where=manager,
@@ -189,13 +189,13 @@ def _broken(names: list[str], local: Mapping[str, Local]) -> WorldError:
     """Build the error for nodes that are in a swarm and take no part: to leave it would destroy what can be repaired."""
     locked = all(local[name].state is SwarmState.LOCKED for name in names)
     return WorldError(
-        f"the engine of {', '.join(names)} cannot take part in its swarm",
+        f"the Docker Engine on {', '.join(names)} cannot participate in its swarm",
         where=", ".join(names),
-        wanted="an engine whose swarm state is active, or inactive",
+        wanted="the swarm state active or inactive",
         seen=_words(names, local),
         next="unlock it: swarmbook run PARAMS --from 03"
         if locked
-        else f"read what the engine says above; its log: swarmbook ssh {names[0]} journalctl -u docker -n 50",
+        else f"see Docker's error above, and read its log: swarmbook ssh {names[0]} journalctl -u docker -n 50",
         code=Code.SWARM_LOCKED if locked else None,
     )
 

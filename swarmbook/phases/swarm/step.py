@@ -77,11 +77,11 @@ class Form(Step[Swarm, Params]):
                 changes.append(Change(name, Action.PROMOTE))
             elif (node.role, role) == (Role.MANAGER, Role.WORKER):
                 raise WorldError(
-                    f"{name} is a manager and by the parameters should be a worker",
+                    f"{name} is a manager, but the parameters define it as a worker",
                     where=name,
                     wanted=f"managers: {', '.join(managers)}",
                     seen=f"{name}: manager",
-                    next="swarmbook scale PARAMS, which demotes it, after its Consul server has left raft; or set swarm_managers as it was",
+                    next="restore the previous value of swarm_managers; or, to remove the node's Consul server and demote the node: swarmbook scale PARAMS",
                 )
             if node.labels.get("name") != name:
                 if seen.local[name].foreign:
@@ -204,9 +204,9 @@ def _refuse_overlap(params: Params, seen: Swarm) -> None:
         clash = next((r for r in local.routes if pool.overlaps(ipaddress.ip_network(r, strict=False))), None)
         if clash:
             raise UsageError(
-                "the swarm's address pool overlaps a network of a node",
+                "the swarm's address pool overlaps one of a node's networks",
                 where=name,
-                wanted="networks that do not share an address",
+                wanted="networks that do not overlap",
                 seen=f"swarm_address_pool {pool}, {name} has a route to {clash}",
                 next="choose another swarm_address_pool in the parameters",
             )
@@ -285,7 +285,7 @@ def _wait_for_heartbeat(book: Book, manager: str) -> None:
             return False, "no answer"
 
     with contextlib.suppress(WaitTimeout):  # a slow manager is waited for with all other nodes
-        wait_for(f"{manager} knows the leader", knows, timeout_s=_RAFT_TICK_S, slowest_s=0.05)
+        wait_for(f"{manager} reports a leader", knows, timeout_s=_RAFT_TICK_S, slowest_s=0.05)
 
 
 def _join(book: Book, name: str, own: str, remote: str, token: str) -> None:

@@ -43,7 +43,7 @@ def swarm_checks(params: Params, seen: Swarm) -> list[Check]:
     here = [node for node in seen.nodes.values() if not gone(params, node)]
     rows.append(equal("cluster", "nodes in the swarm", len(params.nodes), len(here)))
     if params.swarm_autolock:
-        key = "" if seen.key_is_kept else ", and its key is not here"
+        key = "" if seen.key_is_kept else ", but the unlock key is not in the cluster directory"
         rows.append(equal("cluster", "autolock", "on", f"on{key}" if seen.autolock else "off"))
     return rows
 

@@ -36,7 +36,7 @@ def login_of(book: Book) -> Login:
     params = book.params
     if not params.mariadb_user:
         raise UsageError(
-            "the cluster has no database and no user for applications, so the application cannot log in",
+            "the sample application cannot log in, because the cluster has no application database and user",
             where=f"cluster {book.cluster.name}",
             wanted="mariadb_user and mariadb_database in the parameters",
             seen="both empty",
@@ -105,13 +105,18 @@ class ThroughSsh:
         """Return the port of this computer that leads to the container."""
         # One asks a node that may be gone, and keeps only itself waiting.
         if not self._guard.acquire(blocking=False):
-            raise Failed("another one asks already", where=self.name, seen="it is looked for", next="try again")
+            raise Failed(
+                "another connection is already looking up the container",
+                where=self.name,
+                seen="lookup in progress",
+                next="try again",
+            )
         try:
             if not self._port:
                 place = self._host.ask(place_of(self._service), timeout_s=_ASK_S, quiet=True)
                 if not place.address:
                     raise Failed(
-                        f"no container of {self._service} runs on {self.name}",
+                        f"no container of {self._service} is running on {self.name}",
                         where=self.name,
                         seen=place.ended or "none",
                         next="swarmbook status PARAMS",

@@ -44,10 +44,10 @@ def last(cluster: str) -> Path:
     found = sorted(path.parent for path in _of(cluster).glob(f"*/{FIGURES}"))
     if not found:
         raise OutOfOrder(
-            "no application has run on this cluster, so there is nothing to hold against it",
+            "the sample application has not run on this cluster, so there are no commits to verify",
             where=str(_of(cluster)),
-            wanted="the journals of an application",
-            next="run the cell before this one, or: swarmbook use PARAMS",
+            wanted="the journals of a sample application run",
+            next="run the previous cell, or: swarmbook use PARAMS",
         )
     return max(found, key=lambda folder: ((folder / FIGURES).stat().st_mtime_ns, folder.name))
 
@@ -80,9 +80,9 @@ def claimed(cluster: str) -> Iterator[None]:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError:
             raise LockHeld(
-                f"the application is at work on cluster {cluster} already; both would use the same tables",
+                f"the sample application is already running on cluster {cluster}, and a second instance would use the same tables",
                 where=str(folder),
-                wanted="one application at a time",
-                next="end that one with Ctrl-C, or wait for its end; then: swarmbook use PARAMS",
+                wanted="one instance at a time",
+                next="stop the other instance with Ctrl-C, or wait for it to finish; then: swarmbook use PARAMS",
             ) from None
         yield

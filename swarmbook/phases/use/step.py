@@ -101,7 +101,7 @@ def _patiently(door: Door, ask: Callable[[Session], T]) -> T:
             return False, error.seen or error.what
 
     found = wait_for(
-        f"{door.name} answers",
+        f"{door.name} responds",
         attempt,
         timeout_s=_BACK_S,
         where=door.name,
@@ -261,7 +261,7 @@ def held(book: Book, folder: Path) -> CheckTable:
 
 
 def _totals(reads: int, wrong: int) -> str:
-    return f"another in {wrong} of {many(reads, 'read')}" if wrong else f"{TOTAL}"
+    return f"a different total in {wrong} of {many(reads, 'read')}" if wrong else f"{TOTAL}"
 
 
 def _of_member(door: Door, kept: Sequence[Journal]) -> Verdict | str:
@@ -278,9 +278,9 @@ def _rows(member: str, acknowledged: int, found: Verdict | str) -> list[Check]:
         return [equal(member, "commits acknowledged, and there", all_there, f"no answer: {found}")]
     unknown = found.unknown_there + found.unknown_not
     seen = [
-        *_keys("not there", found.lost),
-        *_keys("there twice", found.twice),
-        *_keys("there, and never sent so", found.strange),
+        *_keys("missing", found.lost),
+        *_keys("duplicated", found.twice),
+        *_keys("present, but never sent with these values", found.strange),
     ]
     return [
         equal(member, "commits acknowledged, and there", all_there, "; ".join(seen) or f"{found.acknowledged}, each once"),

@@ -19,8 +19,14 @@ def stands(host: str, wall: Wall) -> Check:
         wall: What of it is there.
     """
     lacks = "" if wall.loaded else "not loaded"
-    lacks = lacks or ("" if wall.intact else "changed by hand") or ("" if wall.boots else "not loaded at boot")
-    return Check(host, "wall", "stands", f"{lacks}; run 03 again" if lacks else "stands", not lacks)
+    lacks = lacks or ("" if wall.intact else "modified manually") or ("" if wall.boots else "not loaded at boot")
+    return Check(
+        host,
+        "wall",
+        "stands",
+        f"{lacks}; to repair it: swarmbook run PARAMS --only 03" if lacks else "stands",
+        not lacks,
+    )
 
 
 @look()

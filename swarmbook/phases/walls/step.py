@@ -170,18 +170,18 @@ def _run_each(book: Book, scripts: Mapping[str, Script]) -> None:
 def _can_stand(host: str, wall: Wall) -> None:
     if not wall.tool:
         raise OutOfOrder(
-            f"run 02 first: {host} has no nft",
+            f"run phase 02 first: nft is not installed on {host}",
             where=host,
-            wanted="the package nftables, which 02 installs",
+            wanted="the nftables package, which phase 02 installs",
             next="swarmbook run PARAMS --from 02",
         )
     if wall.trouble:
         raise WorldError(
-            f"the kernel of {host} takes no rules of nftables, so no wall can stand on it; nothing was touched",
+            f"the kernel of {host} does not accept nftables rules, so the firewall cannot be installed; nothing was changed",
             where=host,
-            wanted="nf_tables in its kernel",
+            wanted="a kernel with nf_tables",
             seen=wall.trouble,
-            next="modprobe nf_tables, or a kernel that has it; or firewall: never, and shut the cluster's ports in front of the nodes",
+            next="run modprobe nf_tables, or install a kernel with that module; or set firewall: never, and restrict the cluster's ports outside the nodes",
         )
 
 

@@ -106,12 +106,16 @@ def confirm_all(book: Book, names: Sequence[str]) -> None:
     def one(host: Host) -> None:
         host.put(UNIT_FILE, _UNIT)
         if not host.run(sh("systemctl is-active -q @{timer}", timer=f"{UNDO}.timer"), check=False).ok:
-            raise _taken_back(host.name, f"confirmed within {host.patience_s:g} s", "it has fallen")
+            raise _taken_back(
+                host.name,
+                f"the new rules are confirmed within {host.patience_s:g} s",
+                "the rollback timer expired first",
+            )
         host.run(
             lines(
                 sh("set -e"),
                 sh(
-                    'systemctl is-active -q @{timer} || { echo "it has fallen: not confirmed within "@{seconds}" s" >&2; exit 1; }',
+                    'systemctl is-active -q @{timer} || { echo "the rollback timer expired: the rules were not confirmed within "@{seconds}" s" >&2; exit 1; }',
                     timer=f"{UNDO}.timer",
                     seconds=int(host.patience_s),
                 ),
@@ -203,25 +207,24 @@ def still_reached(book: Book, ports: Sequence[Port], before: Mapping[str, frozen
             again = unanswered(book, ports, book.params.wait_timeout // 2)
             lost = {one: silent & again[one] for one, silent in lost.items()}
     except (HostUnreachable, CommandFailed) as error:
-        raise _taken_back(error.where or "", "a new login over SSH", error.seen or error.what) from None
+        raise _taken_back(error.where or "", "a new SSH login succeeds", error.seen or error.what) from None
     if any(lost.values()):
         said = [
-            f"{one} does not reach {port}/tcp of {other}" for one, ways in lost.items() for other, port in sorted(ways)
+            f"{one} cannot reach {port}/tcp on {other}" for one, ways in lost.items() for other, port in sorted(ways)
         ]
         raise _taken_back(
             ", ".join(sorted({other for ways in lost.values() for other, _ in ways})),
-            "every way between the nodes that was open before",
+            "all previously open connections between the nodes still work",
             "\n".join(said[:20]),
         )
 
 
 def _taken_back(where: str, wanted: str, seen: str) -> WorldError:
     return WorldError(
-        "the walls shut what must stay open, and were taken back; what cannot be reached opens by itself within wait_timeout",
+        "the new firewall rules blocked required connections and were rolled back; unreachable nodes roll back automatically within wait_timeout",
         where=where,
         wanted=wanted,
         seen=seen,
-        next="do the nodes reach each other from the addresses that swarmbook knows (swarmbook ls)? private_addresses sets them; "
-        "firewall: never does without walls",
+        next="check that the nodes connect to each other from the listed addresses: swarmbook ls; if they do not, set private_addresses; to disable the firewall, set firewall: never",
         code=Code.WALL_TAKEN_BACK,
     )
