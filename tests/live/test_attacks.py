@@ -331,13 +331,13 @@ def lying(lab: Lab, name: str, edit: str) -> Iterator[None]:
 def test_a_worker_that_lies_about_its_id_runs_nothing_on_the_manager(lab: Lab) -> None:
     with lying(lab, "a3", r"s#[a-z0-9]\{25\}#&; touch /root/owned#"):
         done = lab.book("run", "--only", "03")
-        assert done.code == 3 and "the answer of a3 is not what it should be" in done.said, done
+        assert done.code == 3 and "a3 returned an invalid response" in done.said, done
         unharmed(lab)
 
 
 def test_a_worker_that_calls_itself_a_manager_is_not_believed_while_the_manager_is_silent(lab: Lab) -> None:
     with lying(lab, "a1", "d"), lying(lab, "a3", "s/^active false$/active true/"):
-        lab.book("run", "--only", "07").refused(3, "a3 calls itself a manager", "treat a3 as stolen")
+        lab.book("run", "--only", "07").refused(3, "a3 reports that it is a manager", "treat a3 as compromised")
 
 
 def test_no_registry_can_give_a_node_our_images(lab: Lab) -> None:
@@ -570,7 +570,7 @@ def test_who_is_no_node_gets_in_nowhere(lab: Lab) -> None:
 
 def test_a_wall_that_was_torn_down_is_put_back(lab: Lab) -> None:
     lab.machine("a3").sh("nft flush chain inet swarmbook entrance")
-    lab.book("verify", **WALLED).refused(1, "CheckFailed", "a3: wall", "changed by hand")
+    lab.book("verify", **WALLED).refused(1, "CheckFailed", "a3: wall", "modified manually")
     assert gets_into(lab, [address_of(lab, "a3")], [2377])
     lab.book("run", "--only", "03", **WALLED).expect(0)
     assert not gets_into(lab, [address_of(lab, "a3")], [2377])
@@ -649,18 +649,20 @@ def test_what_belongs_to_the_owner_is_left_alone(alone: Lab) -> None:
     theirs = "sha256sum /etc/fstab /var/lib/docker/mine; findmnt -n /var/lib/docker"
     before = machine.sh(theirs)
     alone.book("run", "--only", "02").refused(
-        3, "fstab of d1 mounts something else", "swarmbook explain mount-point-taken"
+        3, "/etc/fstab on d1 already has an entry", "swarmbook explain mount-point-taken"
     )
     assert machine.sh(theirs) == before
     machine.sh("cp /root/fstab /etc/fstab")
     before = machine.sh(theirs)
-    alone.book("run", "--only", "02").refused(3, "something else is mounted", "tmpfs", "storage_layout: existing")
+    alone.book("run", "--only", "02").refused(
+        3, "another file system is mounted at", "tmpfs", "storage_layout: existing"
+    )
     assert machine.sh(theirs) == before
     machine.sh("umount /var/lib/docker && systemctl start docker && docker swarm init >/dev/null")
     theirs = "docker info --format '{{.Swarm.NodeID}}'; ls -A /etc/docker"
     before = machine.sh(theirs)
     alone.book("run", "--only", "03").refused(
-        3, "in a swarm that the book has not formed", "swarmbook explain engine-in-a-swarm"
+        3, "in a swarm that swarmbook did not create; Docker was not changed", "swarmbook explain engine-in-a-swarm"
     )
     assert machine.sh(theirs) == before
     machine.sh("docker swarm leave --force && systemctl stop docker docker.socket && rm -rf /var/lib/docker/*")
@@ -722,7 +724,7 @@ def test_an_engine_is_not_emptied_across_a_mount(alone: Lab) -> None:
     alone.book("run", "--to", "03").expect(0)
     machine.sh("mkdir -p /var/lib/docker/kept && mount --bind /root/disk /var/lib/docker/kept")
     refused = alone.book("destroy", "--yes")
-    assert refused.code == 3 and "mounted below the engine's folders" in refused.said, refused
+    assert refused.code == 3 and "mounted under Docker's data directories" in refused.said, refused
     assert machine.sh("cat /root/disk/far") == "far"
     machine.sh("umount /var/lib/docker/kept")
     alone.book("destroy", "--yes").expect(0)

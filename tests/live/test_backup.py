@@ -69,7 +69,7 @@ def test_restic_is_not_here(lab: Lab) -> None:
     lab.book("backup").refused(2, "no machines")
     lab.need()
     lab.book("backup", env={"PATH": str(lab.home)}).refused(
-        3, "restic is not on this computer", "apt-get install restic", "swarmbook explain restic-not-here"
+        3, "restic is not installed", "apt-get install restic", "swarmbook explain restic-not-here"
     )
 
 
@@ -163,7 +163,7 @@ def test_back_to_the_transaction_before_a_table_was_dropped(lab: Lab) -> None:
     lab.book("run", "--from", "07").expect(0)
     assert not changes(lab)
     # It has a history of its own, and no backup of that.
-    lab.book("archive").refused(2, "no backup to build on", "swarmbook backup PARAMS")
+    lab.book("archive").refused(2, "requires a base backup", "swarmbook backup PARAMS")
 
 
 @pytest.mark.long
@@ -216,11 +216,11 @@ def test_moments_that_cannot_be_had_touch_nothing(lab: Lab) -> None:
         2, f"missing: GTID {lost}", good, "swarmbook explain moment-behind-gap"
     )
     lab.book("restore", "--yes", "--to", "2016-01-01 00:00:00").refused(
-        2, "no backup is from before it", "earliest", "swarmbook explain moment-outside"
+        2, "earlier than every backup", "earliest", "swarmbook explain moment-outside"
     )
     lab.book("restore", "--yes", "--to", "2100-01-01 00:00:00").refused(2, "swarmbook explain moment-behind-gap")
     lab.book("restore", "--yes", "--to", "1-1-1").refused(2, "swarmbook explain moment-outside")
-    lab.book("restore", "--yes", "--to", good, "--snapshot", "0" * 8).expect(2, "two moments")
+    lab.book("restore", "--yes", "--to", good, "--snapshot", "0" * 8).expect(2, "both restore_snapshot")
     lab.book("restore", "--yes", "--to", "yesterday").expect(2, "a time such as")
     assert checksums(lab) == before
     lab.book("backup").expect(0)
@@ -240,7 +240,7 @@ def test_what_cannot_be_restored_is_refused_before_anything_is_touched(lab: Lab,
     other = snapshots(lab)[-1]["id"]
     before = checksums(lab)
     lab.book("restore", "--yes", "--snapshot", other).refused(
-        2, "is of another cluster", "other/galera", "swarmbook explain snapshot-of-another"
+        2, "belongs to another cluster", "other/galera", "swarmbook explain snapshot-of-another"
     )
     lab.book("restore", "--yes", "--snapshot", "0" * 8).refused(2, "swarmbook explain snapshot-unknown")
     lab.book("restore", "--yes", "--snapshot", "no-id").expect(2, "restore_snapshot", "the id of a snapshot")
@@ -255,7 +255,7 @@ def test_what_cannot_be_restored_is_refused_before_anything_is_touched(lab: Lab,
     free = int(machine.sh("df --output=avail -B1 /var/lib/docker | tail -n 1"))
     machine.sh(f"fallocate -l {free - (200 << 20)} /var/lib/docker/filler")
     try:
-        lab.book("restore", "--yes").refused(3, "b2: ", "too little room", "swarmbook explain restore-no-room")
+        lab.book("restore", "--yes").refused(3, "b2: ", "not enough disk space", "swarmbook explain restore-no-room")
     finally:
         machine.sh("rm /var/lib/docker/filler; sync")
     until(
@@ -285,7 +285,7 @@ def test_a_backup_that_fails_leaves_no_snapshot(lab: Lab) -> None:
     before = len(snapshots(lab))
     lab.machine("b2").sh(f"chmod 000 {DATA}/data/app/kept.ibd")
     try:
-        lab.book("backup").refused(3, "there is no snapshot of it", "kept.ibd", "swarmbook explain backup-failed")
+        lab.book("backup").refused(3, "no snapshot was saved", "kept.ibd", "swarmbook explain backup-failed")
     finally:
         lab.machine("b2").sh(f"chmod 660 {DATA}/data/app/kept.ibd")
     assert len(snapshots(lab)) == before

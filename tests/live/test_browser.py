@@ -236,7 +236,7 @@ def test_the_form_writes_what_is_right(lab: Lab, address: str, page: Any) -> Non
     field = page.locator(".widget-text", has_text="swarm_managers").locator("input").first
     field.scroll_into_view_if_needed()
     field.fill("2")
-    page.get_by_text("2 managers: raft needs a majority").first.wait_for()
+    page.get_by_text("2 managers: Raft requires a majority").first.wait_for()
     save = page.get_by_role("button", name="Save", exact=True).last
     assert save.is_disabled()
     field.fill("1")

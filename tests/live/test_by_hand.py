@@ -138,7 +138,7 @@ def test_break_it_and_see(lab: Lab) -> None:
     lab.need()
     typed(lab, box("08-end").script).expect(0)
     said = lab.book("verify").said
-    assert "sw3: engine: wanted running, seen stopped" in said and "swarmbook explain engine-stopped" in said, said
+    assert "sw3: engine: expected running, actual stopped" in said and "swarmbook explain engine-stopped" in said, said
     rows = {row["node"]: row for row in lab.book("status", "--json").json}
     assert rows["sw3"]["engine"] != "active"
     # After it, a member's part at the endpoint: there is one if the boxes of 20 were run before this.

@@ -105,9 +105,9 @@ def test_which_disk_it_is(machine: uml.Machine, tmp_path: Path) -> None:
         disks(machine, tmp_path, disk="auto")
     assert all(
         words in str(caught.value)
-        for words in (f"{B} (3.0 TiB, empty)", f"{C} (8 GiB, empty)", "/dev/ubda", "the system's", "docker_disk")
+        for words in (f"{B} (3.0 TiB, empty)", f"{C} (8 GiB, empty)", "/dev/ubda", "system disk", "docker_disk")
     )
-    with pytest.raises(WorldError, match="the one that it runs from"):
+    with pytest.raises(WorldError, match="is its system disk"):
         disks(machine, tmp_path, disk="/dev/ubda", wipe_disks=["sw1"], confirm="DESTROY")
     machine.sh(f"mkfs.ext4 -q -L photos {C}")
     book = uml.open_book("02", machine, tmp_path, {})
@@ -143,7 +143,7 @@ def test_layout(machine: uml.Machine, tmp_path: Path, layout: str, kind: str, op
         assert "Project" in machine.sh("xfs_quota -x -c state /var/lib/docker") and machine.sh(
             "xfs_info /var/lib/docker | grep -o ftype=1"
         )
-        with pytest.raises(ForeignData, match="another layout of ours"):
+        with pytest.raises(ForeignData, match="already has a swarmbook layout"):
             disks(machine, tmp_path, "lvm-btrfs")
     assert undone(machine, tmp_path)[0].startswith(f"the layout of {B} with all that is on it: GPT")
     if layout == "btrfs":
@@ -279,7 +279,7 @@ mkdir -p /mnt/monday; mount /dev/backup/monday /mnt/monday; echo precious > /mnt
 mkfs.xfs -q -K {B}2; sync""")
     before = bytes_of(machine, 1)
     for layout in ("auto", "btrfs", "lvm-xfs"):
-        with pytest.raises(ForeignData, match="holds data that is not ours"):
+        with pytest.raises(ForeignData, match="contains data that swarmbook did not create"):
             disks(machine, tmp_path, layout)
     with pytest.raises(ConfirmationMissing):
         disks(machine, tmp_path, wipe_disks=["sw1"])

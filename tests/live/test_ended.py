@@ -53,7 +53,7 @@ def a_year(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Callable[[], p
         opened = connect(lab, "y1")
         # What was signed last is deployed last, and ends last.
         until(
-            lambda: lab.book("status").out.count("ended within the last day") == len(PURPOSES),
+            lambda: lab.book("status").out.count("expired within the last day") == len(PURPOSES),
             timeout=LIFE_S + BOUND_S,
             pause=5,
         )
@@ -78,7 +78,7 @@ def states(lab: Lab) -> set[str]:
 def renewed(lab: Lab) -> None:
     """All is as it was a year ago, and another run finds nothing to do."""
     assert states(lab) == {"Synced"}
-    assert "ended" not in lab.book("status").expect(0).out
+    assert "expired" not in lab.book("status").expect(0).out
     lab.book("verify").expect(0)
     lab.book("run").expect(0)
     assert lab.summary()["changes"] == 0
@@ -95,7 +95,7 @@ def test_what_serves_goes_on_and_says_so(lab: Lab, a_year: Callable[[], pymysql.
         cursor.execute("INSERT INTO kept VALUES (1)")
     assert containers(lab) == before
     assert states(lab) == {"Synced"}
-    lab.book("status").expect(0, "What has ended, a run renews: swarmbook run PARAMS")
+    lab.book("status").expect(0, "To renew the expired certificates: swarmbook run PARAMS")
     lab.book("verify").refused(1, "swarmbook run PARAMS")
 
 

@@ -39,14 +39,14 @@ def test_what_is_wrong_with_a_host_is_told_before_anything_is_changed(lab: Lab) 
     (free,) = free_ports(1)
     wrong = [f"h1=deploy@127.0.0.1:{free}", lab.params["hosts"][1]]
     lab.book("run", "--only", "01", hosts=wrong).refused(
-        3, "h1 does not answer over SSH", f"ssh -p {free} deploy@127.0.0.1", "correct hosts or ssh_jump"
+        3, "h1 does not respond over SSH", f"ssh -p {free} deploy@127.0.0.1", "correct hosts or ssh_jump"
     )
     lab.book("run", "--only", "01", hosts=[entry.replace("deploy", "root") for entry in lab.params["hosts"]]).refused(
         3, "h1 does not accept the cluster's SSH key", "in root's authorized_keys", "ssh-copy-id -i", "root@127.0.0.1"
     )
     lab.host("h2").sh("mv /etc/sudoers.d/50-host /root/")
     lab.book("run", "--only", "01").refused(
-        3, "deploy may not become root on h2", "NOPASSWD", "visudo", "password", "swarmbook explain sudo-asks"
+        3, "deploy cannot use sudo on h2", "NOPASSWD", "visudo", "password", "swarmbook explain sudo-asks"
     )
     lab.host("h2").sh("mv /root/50-host /etc/sudoers.d/")
     assert not (lab.folder / "cluster.json").exists(), "an inventory of hosts of which one cannot be used"
@@ -82,13 +82,13 @@ def test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent(lab
     named = {"hosts": ["h1=db1", "h2=db2"], "ssh_config": "ssh/config", "ssh_key_file": ""}
     env = {"SSH_AUTH_SOCK": ""}
     lab.book("run", "--only", "01", env=env, **named).refused(
-        2, "no key is known with which h1 lets us in", "wants a passphrase", "ssh_agent: SSH_AUTH_SOCK"
+        2, "no usable SSH key was found for h1", "has a passphrase", "ssh_agent: SSH_AUTH_SOCK"
     )
     named["ssh_agent"] = "SSH_AUTH_SOCK"
-    lab.book("run", "--only", "01", env=env, **named).refused(3, "no ssh-agent is known here", 'eval "$(ssh-agent)"')
+    lab.book("run", "--only", "01", env=env, **named).refused(3, "no SSH agent was found", 'eval "$(ssh-agent)"')
     env = {"SSH_AUTH_SOCK": str(agent)}
     refused = lab.book("run", "--only", "01", env=env, **named).refused(
-        3, "the ssh-agent holds no key", "ssh-add", "swarmbook explain ssh-agent-lacks-key"
+        3, "the SSH agent has no keys", "ssh-add", "swarmbook explain ssh-agent-lacks-key"
     )
     assert not (lab.folder / "cluster.json").exists(), refused
     ask = folder / "ask"
@@ -98,7 +98,10 @@ def test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent(lab
         ["ssh-add", "-q", str(locked)], env={**env, "SSH_ASKPASS": str(ask), "SSH_ASKPASS_REQUIRE": "force"}
     ).expect(0)
     lab.book("run", "--only", "01", env=env, **{**named, "hosts": ["h1=db1", "h2=db9"]}).refused(
-        2, "no address is known for db9", "similar names there: db", "swarmbook explain ssh-config-unclear"
+        2,
+        "the address of db9 cannot be resolved",
+        "similar names in the file: db",
+        "swarmbook explain ssh-config-unclear",
     )
     lab.book("plan", "--only", "01", env=env, **named).expect(
         0,
@@ -112,7 +115,7 @@ def test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent(lab
     assert sum(chapter["changes"] for chapter in lab.summary()["chapters"]) == 0
     assert not (lab.folder / "id_ed25519").exists(), "no key of the cluster's own where none is needed"
     lab.call(["ssh-add", "-q", "-D"], env=env).expect(0)
-    lab.book("status", env=env, **named).expect(3, "the agent does not hold it any more")
+    lab.book("status", env=env, **named).expect(3, "the agent has only")
     lab.call(
         ["ssh-add", "-q", str(locked)], env={**env, "SSH_ASKPASS": str(ask), "SSH_ASKPASS_REQUIRE": "force"}
     ).expect(0)
@@ -129,12 +132,12 @@ TURNED_AWAY = {
     "no shell": (
         "usermod -s /usr/sbin/nologin deploy",
         "usermod -s /bin/bash deploy",
-        ["deploy on h2 has no shell", "currently not available", "chsh -s /bin/sh deploy"],
+        ["deploy on h2 has no login shell", "currently not available", "chsh -s /bin/sh deploy"],
     ),
     "a forced command": (
         """sed -i '1s/^/command="echo Please login as the user \\\\"admin\\\\" rather than this one." /' /home/deploy/.ssh/authorized_keys""",
         "sed -i '1s/^command=.*one\\.\" //' /home/deploy/.ssh/authorized_keys",
-        ["h2 wants another user than deploy", "h2=admin@127.0.0.1"],
+        ["h2 requires a login as a user other than deploy", "h2=admin@127.0.0.1"],
     ),
     "an account that has expired": (
         "chage -E 0 deploy",
@@ -153,7 +156,7 @@ def test_logins_that_run_nothing_are_named_for_what_they_are(lab: Lab) -> None:
         h2.sh(undo)
     h2.sh("echo 'System is booting up. See pam_nologin(8)' > /run/nologin")
     lab.book("run", "--only", "01", wait_timeout=10).refused(
-        3, "h2 to answer over SSH: not within 10 s", "System is booting up", "swarmbook explain login-not-yet"
+        3, "h2 responds over SSH: not within 10 s", "System is booting up", "swarmbook explain login-not-yet"
     )
     running = lab.start("run", "--only", "01")
     running.until(lambda: "System is booting up" in running.said)
@@ -242,11 +245,13 @@ def test_an_engine_of_the_hosts_own_is_as_before_when_it_does_not_take_what_we_w
     # What rules a swarm out is known before anything is written.
     h1.sh("sed -i '1s/{/{ \"live-restore\": true,/' /etc/docker/daemon.json")
     lab.book("run", "--only", "03").refused(
-        3, "the engine of h1 is set to live-restore", "not touched", "swarmbook explain engine-settings-rule-out"
+        3, "Docker on h1 is configured with live-restore", "not changed", "swarmbook explain engine-settings-rule-out"
     )
     # What the engine itself finds wrong is known before it is restarted, where it can be asked.
     h1.sh('sed -i \'1s/"live-restore": true/"no-such-setting": 1/\' /etc/docker/daemon.json')
-    lab.book("run", "--only", "03", log_max_files=4).refused(3, "the engine on h1 does not start", "no-such-setting")
+    lab.book("run", "--only", "03", log_max_files=4).refused(
+        3, "the Docker Engine on h1 does not start", "no-such-setting"
+    )
     assert "no-such-setting" in h1.sh("cat /etc/docker/daemon.json") and "4" not in h1.sh(
         "grep max-file /etc/docker/daemon.json"
     )
@@ -259,7 +264,7 @@ def test_an_engine_of_the_hosts_own_is_as_before_when_it_does_not_take_what_we_w
     )
     lab.book("run", "--only", "03", docker_api_port=2399).refused(
         3,
-        "the engine on h1 does not start; what was written was taken back, and it runs as before",
+        "the Docker Engine on h1 does not start; the configuration change was rolled back, and Docker is running with its previous configuration",
         "address already in use",
         "swarmbook explain engine-does-not-start",
     )
@@ -292,7 +297,7 @@ def test_hosts_of_ones_own_have_walls_unasked(lab: Lab) -> None:
 def test_a_cluster_that_runs_is_not_forgotten(lab: Lab) -> None:
     lab.book("cancel", "--yes").refused(
         2,
-        "run 90 first: h1, h2 still carry the cluster",
+        "run phase 90 first: the cluster is still installed on h1, h2",
         "swarmbook destroy PARAMS",
         "swarmbook explain cluster-still-there",
     )
@@ -304,7 +309,7 @@ def test_a_host_that_is_off_is_waited_for_and_only_its_owner_starts_it(lab: Lab)
     lab.host("h2").stop()
     lab.book("plan", "--only", "01").expect(0, "machine waited for")
     lab.book("run", "--only", "01", wait_timeout=10).refused(
-        3, "h2 to answer over SSH: not within 10 s", "only you can start", "swarmbook explain host-off"
+        3, "h2 responds over SSH: not within 10 s", "start the host yourself", "swarmbook explain host-off"
     )
     running = lab.start("run", "--only", "01")
     running.until(lambda: "Create the machines" in running.said)
@@ -342,11 +347,11 @@ def test_by_way_of_a_jump_host(lab: Lab) -> None:
         "rm /etc/ssh/ssh_host_*; ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key && systemctl restart ssh"
     )
     refused = lab.book("run", "--only", "01", **through).refused(
-        3, "h2 shows another host key", "ssh-keygen -f", f"-R '{inner['h2']}'"
+        3, "the host key of h2 differs", "ssh-keygen -f", f"-R '{inner['h2']}'"
     )
     command = (
         next(line for line in refused.said.splitlines() if "ssh-keygen -f" in line)
-        .partition("reinstalled on purpose: ")[2]
+        .partition("if you reinstalled the machine: ")[2]
         .partition(" &&")[0]
     )
     lab.call(["sh", "-c", command]).expect(0)

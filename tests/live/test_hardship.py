@@ -87,7 +87,7 @@ def test_killed_while_machines_are_made(lab: Lab) -> None:
 def test_out_of_order_without_a_swarm(lab: Lab, number: str) -> None:
     at(lab, "01")
     lab.book("run", "--only", number).refused(
-        2, "run 03 first", "n1 manages no swarm", "swarmbook run PARAMS --from 03"
+        2, "run phase 03 first", "n1 is not a swarm manager", "swarmbook run PARAMS --from 03"
     )
 
 
@@ -103,7 +103,7 @@ def test_disk_with_foreign_data(lab: Lab) -> None:
     done = lab.book("run", "--only", "02").refused(
         3,
         "ForeignData",
-        "the second disk of n2 holds data that is not ours",
+        "the second disk of n2 contains data that swarmbook did not create",
         "btrfs precious",
         "wipe_disks: [n2]",
         "swarmbook explain disk-not-empty",
@@ -162,13 +162,13 @@ def test_broken_daemon_json(lab: Lab) -> None:
     n2.sh("mkdir -p /etc/docker && echo '{\"debug\": tru' > /etc/docker/daemon.json")
     lab.book("run", "--only", "03").refused(
         3,
-        "the engine's settings are not readable",
+        "Docker's configuration file is invalid",
         "n2: /etc/docker/daemon.json",
         "swarmbook ssh n2",
         "swarmbook explain engine-settings-not-read",
     )
     assert n2.sh("cat /etc/docker/daemon.json") == '{"debug": tru', "it was left alone"
-    lab.book("plan", "--only", "03").refused(3, "the engine's settings are not readable")
+    lab.book("plan", "--only", "03").refused(3, "Docker's configuration file is invalid")
     # The advice, typed: the file is moved, by way of `swarmbook ssh`.
     lab.ssh("n2", "mv /etc/docker/daemon.json /root/").expect(0)
     lab.book("plan", "--only", "03").expect(0)
@@ -183,7 +183,7 @@ def test_engine_that_does_not_start(lab: Lab) -> None:
     done = lab.book("run", "--only", "03").refused(
         3,
         "EngineUnavailable",
-        "the engine on n2 does not start",
+        "the Docker Engine on n2 does not start",
         "no-such-setting",
         "swarmbook ssh n2 journalctl -u docker",
         "--from 03",
@@ -271,7 +271,7 @@ def test_full_disk(lab: Lab) -> None:
 @pytest.mark.long
 def test_out_of_order_without_consul(lab: Lab) -> None:
     at(lab, "03")
-    lab.book("run", "--only", "05").refused(2, "run 04 first", "--from 04")
+    lab.book("run", "--only", "05").refused(2, "run phase 04 first", "--from 04")
 
 
 @pytest.mark.long
@@ -303,7 +303,7 @@ def squat(machine: Any, port: int) -> None:
 def test_out_of_order_without_the_overlay(lab: Lab) -> None:
     at(lab, "04")
     lab.book("run", "--only", "07").refused(2, "run 06 first", "no network backend", "--from 06")
-    lab.book("run", "--only", "08").refused(2, "run 07 first", "no container of galera_n", "--from 07")
+    lab.book("run", "--only", "08").refused(2, "run phase 07 first: galera_n", "has no container", "--from 07")
 
 
 @pytest.mark.long
@@ -394,7 +394,7 @@ def test_another_host_key(lab: Lab) -> None:
         lab.book("verify").refused(
             3,
             "HostKeyMismatch",
-            "n2 shows another host key",
+            "the host key of n2 differs",
             keys[1],
             "n2 (root@127.0.0.1:",
             "swarmbook explain host-key-changed",
@@ -442,7 +442,7 @@ def test_no_ssh_key(lab: Lab) -> None:
     kept = key.read_bytes()
     key.unlink()
     try:
-        lab.book("verify").refused(3, "the cluster's SSH key is gone", str(key), "swarmbook explain key-gone")
+        lab.book("verify").refused(3, "the cluster's SSH key is missing", str(key), "swarmbook explain key-gone")
     finally:
         key.write_bytes(kept)
         key.chmod(0o600)
@@ -452,7 +452,7 @@ def test_no_ssh_key(lab: Lab) -> None:
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("content", "parts"),
-    [({"format": 99}, ["newer swarmbook", "format 99"]), ("{", ["not readable"])],
+    [({"format": 99}, ["newer swarmbook", "format 99"]), ("{", ["inventory cannot be read"])],
     ids=["newer", "torn"],
 )
 def test_cluster_folder_that_is_not_ours_to_read(lab: Lab, content: Any, parts: list[str]) -> None:
@@ -483,12 +483,12 @@ def test_lab_of_another_folder(lab: Lab, make_lab: Callable[..., Lab]) -> None:
         other.book("run", swarm_managers=1).refused(
             3,
             "ForeignData",
-            "belongs to another folder",
+            "belongs to another directory",
             str(lab.folder),
-            "another name",
+            "change `cluster`",
             "swarmbook explain lab-of-another-folder",
         )
-        other.book("cancel", "--yes", swarm_managers=1).refused(3, "belongs to another folder")
+        other.book("cancel", "--yes", swarm_managers=1).refused(3, "belongs to another directory")
         assert lab.leftovers() == before
         other.params["cluster"] = other.name = f"{lab.name}b"
         other.book("plan", swarm_managers=1).expect(0)
@@ -506,18 +506,18 @@ def test_stopped_machine_is_told_and_started_again(lab: Lab) -> None:
     done = lab.book("verify").refused(
         3,
         "HostUnreachable",
-        "n2 does not answer over SSH",
+        "n2 does not respond over SSH",
         "n2 (root@127.0.0.1:",
         "swarmbook run PARAMS --only 01",
         "swarmbook explain host-unreachable",
     )
-    assert "n2  node: does not answer: the provider says: container" in done.said and "is exited" in done.said, done
+    assert "n2  node: does not answer: provider status: container" in done.said and "is exited" in done.said, done
     assert "galera: galera_n1, running" in (lab.runs[-1] / "logs" / "n1.txt").read_text()
     found = lab.book("logs", "--since", "1h", "--json").expect(3).json
     assert [(node["node"], node["answered"]) for node in found["nodes"]] == [("n1", True), ("n2", False)]
     lab.book("logs", "n1", "--out", "why").expect(0, "n1.txt")
     assert [path.name for path in (lab.home / "why").iterdir()] == ["n1.txt"]
-    lab.book("logs", "n9").refused(2, "no node n9", "n1, n2")
+    lab.book("logs", "n9").refused(2, "no node named n9", "n1, n2")
     rows = lab.book("status", "--json").expect(3).json
     assert [row["ssh"].split(":")[0] for row in rows] == ["ok", "HostUnreachable"]
     lab.book("run", "--only", "01").expect(0)
@@ -537,11 +537,13 @@ def test_a_member_that_does_not_run(lab: Lab) -> None:
     n2.sh("docker container prune -f")  # an earlier test may have left one that has ended
     try:
         lab.book("verify").refused(
-            3, "the member on n2 does not run", "swarmbook logs PARAMS n2", "swarmbook explain member-down"
+            3, "the member on n2 is not running", "swarmbook logs PARAMS n2", "swarmbook explain member-down"
         )
         line = (
             lab.book("verify", "--quiet")
-            .expect(3, f"{lab.name}: NOT FINE: ", "08 verify_galera failed: WorldError: the member on n2 does not run")
+            .expect(
+                3, f"{lab.name}: NOT FINE: ", "08 verify_galera failed: WorldError: the member on n2 is not running"
+            )
             .said
         )
         assert line.count("\n") == 1, line

@@ -38,7 +38,7 @@ def test_all_mistakes_are_told_at_once(lab: Any) -> None:
     path = lab.home / "params" / "mistakes.yaml"
     path.write_text(MISTAKES.format(name=lab.name))
     done = lab.swarmbook("run", "params/mistakes.yaml").expect(
-        2, "params/mistakes.yaml", "nothing was touched", "next:", "swarmbook explain parameters-wrong"
+        2, "params/mistakes.yaml", "nothing was changed", "next:", "swarmbook explain parameters-wrong"
     )
     lines = [line.strip().removeprefix("seen:").strip() for line in done.said.splitlines()]
     reported = {int(line.split(":")[0].removeprefix("line ")): line for line in lines if line.startswith("line ")}
@@ -68,7 +68,7 @@ def test_all_mistakes_are_told_at_once(lab: Any) -> None:
     [
         ({"swarm_managers": 2}, ["swarm_managers", "2 managers", "1 or 3"]),
         ({"swarm_managers": 5}, ["swarm_managers", "5 managers, but 3 nodes"]),
-        ({"nodes": ["sw1", "sw1", "sw3"]}, ["nodes", "sw1 is named twice"]),
+        ({"nodes": ["sw1", "sw1", "sw3"]}, ["nodes", "sw1 is listed twice"]),
         ({"overlay_subnet": "10.201.7.0/24"}, ["overlay_subnet", "10.201.7.0/24", "10.201.0.0/16"]),
     ],
     ids=lambda value: next(iter(value)) if isinstance(value, dict) else "",
@@ -165,7 +165,7 @@ def test_no_cluster_yet(lab: Any, verb: str) -> None:
 
 def test_out_of_order_without_machines(lab: Any) -> None:
     lab.swarmbook("run", lab.file(), "--only", "03").refused(
-        2, "run 01 first", "sw1, sw2, sw3", "swarmbook run PARAMS --only 01", "swarmbook explain out-of-order"
+        2, "run phase 01 first", "sw1, sw2, sw3", "swarmbook run PARAMS --only 01", "swarmbook explain out-of-order"
     )
     assert not lab.leftovers()
     assert not lab.folder.exists(), "keys of a cluster that is not there"
@@ -209,7 +209,7 @@ def test_a_drill_is_for_labs_only(lab: Any) -> None:
         "hosts: [sw1=root@192.0.2.1]\nssh_key_file: ~/.ssh/id_ed25519\n"
     )
     done = lab.swarmbook("drill", "params/own.yaml", "--fault", "power").expect(
-        2, "labs only", "provider: generic", "next:", "swarmbook explain drill-needs-lab"
+        2, "only on lab clusters", "provider: generic", "next:", "swarmbook explain drill-needs-lab"
     )
-    assert "nothing was touched" in done.said
+    assert "nothing was changed" in done.said
     lab.swarmbook("explain", "drill-needs-lab").expect(0, "swarmbook drill params/lab.yaml")

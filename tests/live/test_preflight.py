@@ -33,8 +33,8 @@ def test_a_name_that_differs(lab: Lab) -> None:
     p2.sh("hostname other")
     fails(
         lab,
-        "p2: hostname: wanted p2, seen other",
-        "hostnamectl set-hostname p2, or nodes: [p1, other]",
+        "p2: hostname: expected p2, actual other",
+        "hostnamectl set-hostname p2, or set nodes: [p1, other]",
         "swarmbook explain name-differs",
     )
     p2.sh("hostname p2")
@@ -49,7 +49,7 @@ def test_a_port_that_is_held(lab: Lab) -> None:
     )
     fails(
         lab,
-        "p1: ports: wanted free, or the book's own, seen held: 2377/tcp (swarm) by sshd",
+        "p1: ports: expected free, or the book's own, actual held: 2377/tcp (swarm) by sshd",
         "swarmbook explain port-held",
     )
     # Where nothing of the nodes would listen, it is in no one's way.
@@ -66,7 +66,7 @@ def test_ports_that_are_closed(lab: Lab) -> None:
     p2.sh("; ".join(f"iptables -A INPUT -p {rule}" for rule in rules))
     fails(
         lab,
-        "p1: ports of the others: wanted reached, seen not reached: 2377/tcp, 4789/udp, 8301/udp of p2",
+        "p1: ports of the others: expected reached, actual not reached: 2377/tcp, 4789/udp, 8301/udp of p2",
         "swarmbook explain ports-closed",
     )
     p2.sh("; ".join(f"iptables -D INPUT -p {rule}" for rule in rules))
@@ -78,7 +78,7 @@ def test_a_link_that_is_narrower_than_it_says(lab: Lab) -> None:
     p2.sh("iptables -A INPUT -p icmp -m length --length 1451:65535 -j DROP")
     fails(
         lab,
-        "p1: MTU to the others: wanted 1500 bytes pass whole, seen not to p2",
+        "p1: MTU to the others: expected 1500 bytes pass whole, actual not to p2",
         "overlay_mtu",
         "swarmbook explain packets-too-large",
     )
@@ -89,7 +89,10 @@ def test_a_link_that_is_narrower_than_it_says(lab: Lab) -> None:
 def test_names_that_lead_elsewhere(lab: Lab) -> None:
     p1 = lab.machine("p1")
     p1.sh("cp /etc/hosts /root/; echo 192.0.2.77 p2 >> /etc/hosts")
-    fails(lab, "p1: names of the others: wanted theirs, or unknown, seen p2 is 192.0.2.77; correct /etc/hosts")
+    fails(
+        lab,
+        "p1: names of the others: expected theirs, or unknown, actual p2 resolves to 192.0.2.77; correct /etc/hosts",
+    )
     p1.sh("cat /root/hosts > /etc/hosts")
 
 
@@ -102,8 +105,8 @@ def test_a_clock_that_is_off(lab: Lab) -> None:
     )
     fails(
         lab,
-        "p1: clock: wanted within 2 s of the others', seen",
-        "s behind p2; timedatectl set-ntp true",
+        "p1: clock: expected within 2 s of the others', actual",
+        "s behind p2; run timedatectl set-ntp true",
         "s ahead of p1",
         "swarmbook explain clocks-differ",
     )
@@ -146,7 +149,7 @@ def test_a_first_start_that_is_not_through_is_waited_for(lab: Lab) -> None:
     )
     lab.book("run", "--only", "01", wait_timeout=10).refused(
         3,
-        "the first start of p1 is through: not within 10 s",
+        "p1 has finished its first boot: not within 10 s",
         "cloud-init is at work: Unpacking jq",
         "swarmbook explain starts-yet",
     )
@@ -171,12 +174,12 @@ def test_a_package_manager_that_is_at_work_is_waited_for(lab: Lab) -> None:
     lab.book("run", "--only", "01").expect(0)
     lab.book("run", "--only", "02", packages=["jq"], wait_timeout=10).refused(
         3,
-        "the package manager of p1 is free: not within 10 s",
+        "the package manager on p1 is free: not within 10 s",
         "perl (process",
         "swarmbook explain packages-locked",
     )
     running = lab.start("run", "--only", "02", packages=["jq"])
-    running.until(lambda: "the package manager of p1 is free" in running.said)
+    running.until(lambda: "the package manager on p1 is free" in running.said)
     p1.sh("systemctl stop upgrades")
     running.wait().expect(0)
     assert p1.sh("jq --version").startswith("jq-")

@@ -253,7 +253,7 @@ def test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside(lab: La
     lab.book("recover").refused(
         3, "no report from r1", "r2 would lose an unknown number", "swarmbook explain recovery-undecided"
     )
-    lab.book("recover", "--member", "r9").refused(2, "r9 carries no member", "r1, r2, r3")
+    lab.book("recover", "--member", "r9").refused(2, "r9 has no Galera member", "r1, r2, r3")
     choose(lab, "r2")
     assert history(lab, "r2") == history(lab, "r3") != before
     insert(lab, "r2", range(100, 130))

@@ -51,8 +51,8 @@ def test_a_node_that_is_named_no_longer_is_not_forgotten(lab: Lab) -> None:
     for verb in ("verify", "status"):
         lab.book(verb, nodes=THREE).refused(
             3,
-            "sw4, sw5 are no longer in the parameters' nodes",
-            "swarmbook scale PARAMS, which lets sw4, sw5 leave",
+            "sw4, sw5 are still in the cluster, but no longer listed in `nodes`",
+            "to remove sw4, sw5 from the cluster: swarmbook scale PARAMS",
             "swarmbook explain node-taken-out",
         )
     assert len(lab.runs) == runs and extent(lab) == whole(FIVE, THREE)
@@ -66,7 +66,7 @@ def test_no_member_leaves_while_another_is_down(lab: Lab) -> None:
     try:
         lab.book("scale", "--yes", nodes=THREE).refused(
             3,
-            "no member leaves while not all that stay are Synced",
+            "a member cannot be removed until all remaining members are Synced",
             "sw2: not running",
             "swarmbook explain members-not-synced",
         )
@@ -104,7 +104,7 @@ def test_managers_are_demoted_and_promoted(lab: Lab) -> None:
     lab.need()
     lab.book("run", "--yes", nodes=THREE).expect(0)
     lab.book("run", nodes=THREE, swarm_managers=1).refused(
-        3, "sw2 is a manager", "swarmbook scale PARAMS, which demotes it"
+        3, "sw2 is a manager", "demote the node: swarmbook scale PARAMS"
     )
     # The one server of Consul that would be left stands still: none of the others leaves.
     server = "$(docker ps -q --filter label=com.docker.swarm.service.name=consul_server)"
@@ -140,10 +140,8 @@ def test_a_member_goes_and_comes_back_and_its_node_stays(lab: Lab) -> None:
 def test_a_machine_is_replaced_under_its_name(lab: Lab) -> None:
     lab.need()
     lab.book("run", "--yes", nodes=THREE).expect(0)
-    lab.book("replace", "sw9", nodes=THREE).refused(2, "there is no node sw9")
-    lab.book("replace", "sw1", "sw2", "--yes", nodes=THREE).refused(
-        3, "the swarm would lose its majority without sw1, sw2"
-    )
+    lab.book("replace", "sw9", nodes=THREE).refused(2, "unknown node: sw9")
+    lab.book("replace", "sw1", "sw2", "--yes", nodes=THREE).refused(3, "the swarm would lose quorum without sw1, sw2")
     said = lab.book("replace", "sw3", nodes=THREE).expect(2).said
     assert "machine sw3" in said and "CANCEL" in said
     key = lab.machine("sw3").sh("cat /etc/ssh/ssh_host_ed25519_key.pub")

@@ -62,8 +62,8 @@ def test_a_port_that_is_closed_among_fifteen_is_found_on_a_busy_computer_too(lab
     s7 = lab.machine("s7")
     s7.sh("iptables -A INPUT -p tcp --dport 8300 -j DROP")
     with busy():
-        lab.book("run", "--only", "01").refused(1, "s1: ports of the others", "seen not reached: 8300/tcp of s7")
+        lab.book("run", "--only", "01").refused(1, "s1: ports of the others", "actual not reached: 8300/tcp of s7")
     s7.sh("iptables -D INPUT -p tcp --dport 8300 -j DROP")
     found = reached(lab)
     assert found.pop("s7") == "reached"
-    assert all(seen.startswith("not reached: 8300/tcp of s7; open them") for seen in found.values()), found
+    assert all(seen.startswith("not reached: 8300/tcp of s7; allow these ports") for seen in found.values()), found

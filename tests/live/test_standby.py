@@ -150,7 +150,10 @@ def test_what_cannot_be_followed_is_refused(two: Two) -> None:
     bare = two.first.file(mariadb_port=0)
     two.second.book("standby", standby_of=bare).refused(2, "mariadb_port: 0", "swarmbook explain standby-of-nothing")
     two.second.book("standby").refused(
-        3, "nothing was restored here", f"restore PARAMS --of {two.first.name}", "swarmbook explain standby-not-seeded"
+        3,
+        "no backup with GTIDs of the source",
+        f"restore PARAMS --of {two.first.name}",
+        "swarmbook explain standby-not-seeded",
     )
     assert len(takes_writes(two.second)) == 1, "nothing was fenced"
 
@@ -238,7 +241,7 @@ def test_one_that_lags_or_has_lost_its_source_calls_someone(two: Two) -> None:
 def test_a_source_that_serves_is_not_lost(two: Two) -> None:
     following(two)
     two.second.book("standby", "--take-over", "lost", "--yes").refused(
-        3, "takes writes: it is not lost", "--take-over switch", "swarmbook explain standby-lags"
+        3, "still accepts writes", "--take-over switch", "swarmbook explain standby-lags"
     )
     two.second.book("standby", "--take-over", "switch").refused(2, "PROMOTE typed on a terminal")
     assert takes_writes(two.second) == [] and len(takes_writes(two.first)) == 1
@@ -253,7 +256,7 @@ def test_there_and_back(two: Two) -> None:
     assert rows(two.second, SECOND) == [before] * 3
     write(two.second, "INSERT INTO kept (number) VALUES (1001)")
     two.second.book("verify", "--quiet").expect(0, " 0 failed; ")
-    two.second.book("standby").refused(3, "it took over", "swarmbook explain standby-not-seeded")
+    two.second.book("standby").refused(3, "this cluster was promoted", "swarmbook explain standby-not-seeded")
 
     back = {"standby_of": f"params/{two.second.name}.yaml"}
     two.first.book("standby", **back).expect(0)
@@ -273,7 +276,10 @@ def test_a_source_that_is_lost(two: Two) -> None:
     for node in FIRST:
         two.first.machine(node).stop()
     two.second.book("standby", "--take-over", "switch", "--yes").refused(
-        3, "does not answer, so it cannot be fenced", "--take-over lost", "swarmbook explain standby-cannot-read"
+        3,
+        "does not respond, so it cannot be made read-only",
+        "--take-over lost",
+        "swarmbook explain standby-cannot-read",
     )
     two.second.book("standby", "--take-over", "lost", "--yes").expect(0)
     assert len(takes_writes(two.second)) == 1

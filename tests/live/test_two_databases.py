@@ -80,7 +80,7 @@ def test_the_second_is_switched_restarted_and_scaled(lab: Lab) -> None:
     begun = lab.folder / "rolling.json"  # as a run that was killed leaves it
     begun.write_text(json.dumps({"what": "members", "done": ["t1"], "drained": "", "database": "shop"}))
     lab.book("roll", "members").refused(
-        2, "a rolling change of members of the database shop was begun", "with mariadb_cluster_name: shop"
+        2, "a rolling change of members of the database shop is still unfinished", "with mariadb_cluster_name: shop"
     )
     begun.unlink()
     with not_touched(lab):
@@ -101,7 +101,7 @@ def test_a_node_waits_for_the_members_of_both(lab: Lab) -> None:
     t1.sh(f"docker service update -d --constraint-add {nowhere} shop_t2")
     until(lambda: not containers(lab, "shop")["t2"])
     lab.book("roll", "engines", wait_timeout=10).refused(
-        3, "the gate before t", "0/1 shop_t2", "swarmbook explain gate-closed"
+        3, "the health check before t", "0/1 shop_t2", "swarmbook explain gate-closed"
     )
     (lab.folder / "rolling.json").unlink()
     t1.sh(f"docker service update -d --constraint-rm {nowhere} shop_t2")

@@ -64,7 +64,7 @@ def test_a_backup_from_before_the_upgrade(lab: Lab) -> None:
     """It is tried by the series that it is of, and refused by another one, before and after the members have changed."""
     built(lab)
     lab.book("backup", "--verify", **OLD).expect(0)
-    lab.book("restore").refused(2, "is of MariaDB 10.11", "swarmbook explain snapshot-of-another-series")
+    lab.book("restore").refused(2, "was taken with MariaDB 10.11", "swarmbook explain snapshot-of-another-series")
 
 
 def test_members_are_upgraded_one_after_the_other_and_nothing_is_lost(lab: Lab) -> None:

@@ -83,7 +83,7 @@ def test_ctrl_c_ends_it_well(lab: Lab) -> None:
     lab.need()
     running = lab.start("use", "--seconds", "600", "--keep")
     works(lab, running)
-    lab.book("use").refused(3, "at work on cluster", "one application at a time")
+    lab.book("use").refused(3, "already running on cluster", "one instance at a time")
     done = running.send(signal.SIGINT).expect(
         0, "commits acknowledged", "longest time without a commit", "stale reads", "each once", "Journals: use/"
     )

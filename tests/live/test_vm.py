@@ -61,7 +61,7 @@ def test_blocked_esp_is_named(lab, vms):
     vms["v3"].sh("iptables -t raw -I PREROUTING -p esp -j DROP")
     refused = book(lab, "run", "--only", "06", wait_timeout=60)
     vms["v3"].sh("iptables -t raw -D PREROUTING -p esp -j DROP")
-    refused.refused(1, "IP protocol 50", "v1 does not reach v3")
+    refused.refused(1, "IP protocol 50", "v1 cannot reach v3")
 
 
 def test_the_cluster_runs_on_lvm_and_an_encrypted_overlay(lab, vms):
