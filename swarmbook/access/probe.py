@@ -74,7 +74,7 @@ class Probe(Generic[T]):
         41943040
         >>> free.answer("free\\n  a lot\\n", "sw1")
         Traceback (most recent call last):
-        swarmbook.access.probe.Refused: the answer of sw1 is not what it should be; nothing was done with it...
+        swarmbook.access.probe.Refused: sw1 returned an invalid response, which was discarded...
 
     Args:
         script: Without :data:`PROLOGUE`, which :meth:`command` puts before it.

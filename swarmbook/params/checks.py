@@ -131,7 +131,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "swarm_managers",
-            f"{p.swarm_managers} managers: Raft requires a majority, so use 1, 3, 5 or 7; an even number tolerates no more failures than the odd number below it",
+            f"{p.swarm_managers} managers: Raft requires a majority, and an even number tolerates no more failures than the odd number below it",
             f"use {lower}" + (f" or {lower + 2}" if lower < 7 else ""),
         )
     elif p.swarm_managers > len(set(p.nodes)) and "nodes" not in bad:

@@ -137,7 +137,9 @@ def test_nothing_goes_that_something_else_needs(
     now = (tmp_path / "installed").read_text()
     done = host(removal("debian", packages, ["lvm2"], []))
     assert (
-        done.returncode == 1 and "web would go as well" in done.stderr and (tmp_path / "installed").read_text() == now
+        done.returncode == 1
+        and "web would be removed as well" in done.stderr
+        and (tmp_path / "installed").read_text() == now
     )
     (tmp_path / "installed").write_text(now.replace("installed web\n", ""))
     (tmp_path / "list").touch()

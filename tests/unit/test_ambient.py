@@ -77,7 +77,7 @@ def test_machines_that_no_engine_says_anything_of_are_not_taken_for_gone(
     (home / "clusters" / "lab").mkdir(parents=True)
     (home / "clusters" / "lab" / "engine").write_text("ONE\n")
     for what in (provider.doomed, provider.destroy):
-        with pytest.raises(EngineUnavailable, match="no engine says what is left"):
+        with pytest.raises(EngineUnavailable, match="machines cannot be listed"):
             what()
 
 
@@ -90,14 +90,14 @@ def test_another_engine_holds_nothing_of_ours(
     assert provider.doomed() == ["machine sw1"]
     on(monkeypatch, Engine("OTHER"))
     for what in (provider.doomed, provider.machines, provider.destroy):
-        with pytest.raises(WorldError, match="not the engine on which") as caught:
+        with pytest.raises(WorldError, match="created on a different Docker Engine") as caught:
             what()
         assert (caught.value.wanted, caught.value.seen) == ("engine ONE", "engine OTHER")
 
 
 def test_no_lab_is_made_in_a_node(provider: LabProvider, monkeypatch: pytest.MonkeyPatch) -> None:
     on(monkeypatch, Engine("ONE", "dc=lab1", "instance_type=lab"))
-    with pytest.raises(WorldError, match="a node of a cluster that swarmbook has built"):
+    with pytest.raises(WorldError, match="a node of a swarmbook cluster"):
         provider.machines()
     on(monkeypatch, Engine("ONE", "dc=theirs"))
     assert provider.doomed() == ["machine sw1"]
@@ -115,5 +115,5 @@ def test_what_destroys_takes_no_default_cluster(tmp_path: Path, command: str) ->
     file = tmp_path / "some.yaml"
     file.write_text("nodes: [sw1]\nswarm_managers: 1\n")
     done = CliRunner().invoke(main, [command, str(file), "--yes"])
-    assert done.exit_code == 2 and "no cluster is named, and this command destroys" in done.output
+    assert done.exit_code == 2 and "requires an explicit cluster name" in done.output
     assert load_params(file).cluster == "lab"

@@ -286,7 +286,7 @@ def test_a_journal_that_was_changed_is_refused(tmp_path: Path) -> None:
             [*whole[:at], whole[at], *whole[at:]],
             [*whole[:at], whole[at].replace(b'"number":', b'"number":1'), *whole[at + 1 :]],
         ):
-            with pytest.raises(WorldError, match="does not hold together"):
+            with pytest.raises(WorldError, match="journal is corrupt"):
                 read(b"".join(changed), "x")
     with pytest.raises(WorldError):
         read(b"".join(whole) + whole[-1], "x")

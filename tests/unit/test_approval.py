@@ -153,7 +153,7 @@ def test_a_plan_that_does_not_fit_what_is_there(book: Path, home: Path) -> None:
     refused("not confirmed", arguments=(str(book),))
     other = home / "other.yaml"
     other.write_text(book.read_text().replace("0.5", "0.6"))
-    refused("differ from those of the plan", "lab_hourly_cost: 0.5 then, 0.6 now", arguments=(str(other),))
+    refused("differ from those of the plan", "lab_hourly_cost: was 0.5, now 0.6", arguments=(str(other),))
     other.write_text(book.read_text().replace("cluster: lab", "cluster: shop"))
     refused("the plan belongs to a different cluster", arguments=(str(other),))
     refused("cannot be combined", arguments=("--only", "03"))
@@ -165,7 +165,7 @@ def test_a_plan_that_does_not_fit_what_is_there(book: Path, home: Path) -> None:
     Plan("lab", {**params, "swarm_managers": 2}, {}, (), (), __version__).save(file)
     refused("2 managers", "the plan")
     file.write_text("{}")
-    refused("this is not a plan")
+    refused("the file is not a plan")
 
 
 def test_ctrl_c_at_the_question(book: Path, monkeypatch: pytest.MonkeyPatch) -> None:

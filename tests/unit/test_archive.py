@@ -399,7 +399,7 @@ def test_numbers_that_a_released_cluster_reused_are_not_spliced() -> None:
     assert isinstance(way, Way) and [part.piece for part in way.parts] == [real]
     logs = held(packed(binlog_000002=log(begun(33, 400), begun(34, 401))), after=33)
     _require_one_line(way, Part(real, 33, 54), logs, logs.joint)
-    with raises(Code.MOMENT_BEHIND_GAP, "7-7-33 names two different transactions"):
+    with raises(Code.MOMENT_BEHIND_GAP, "7-7-33 identifies two different transactions"):
         _require_one_line(way, Part(real, 33, 54), logs, datetime.fromtimestamp(40, timezone.utc))
 
 

@@ -125,7 +125,10 @@ def test_an_edited_line_is_named(run: Path) -> None:
     assert '"seen":"yes"' in text
     (run / FILE).write_text(text.replace('"seen":"yes"', '"seen":"no."', 1))
     number = next(i for i, line in enumerate(text.splitlines(), 1) if '"seen":"yes"' in line)
-    misfit(run, f"{FILE} was changed: line {number} was changed: line {number + 1} holds another hash of it")
+    misfit(
+        run,
+        f"{FILE} was changed: line {number} was changed: its hash does not match the hash recorded in line {number + 1}",
+    )
 
 
 def test_files(run: Path) -> None:

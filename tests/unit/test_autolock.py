@@ -109,7 +109,7 @@ def test_a_worker_that_says_it_is_locked_is_not_given_the_key(
     monkeypatch.setattr(book, "engine", lambda name: Engine(SimpleNamespace(api=swarm), name))
     autolock.lock(book, "sw1", True)
     swarm.locked = True
-    with pytest.raises(WorldError, match="sw2 asks for the swarm's unlock key"):
+    with pytest.raises(WorldError, match="sw2 requested the swarm's unlock key"):
         autolock.unlock_manager(book, "sw2")
     assert swarm.locked
 

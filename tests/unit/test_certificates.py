@@ -18,7 +18,7 @@ def test_what_has_ended_is_said_so(open_book: Callable[..., Book]) -> None:
     assert summary(book.cluster) == "consul 10 days, its CA 1,824 days"
     authority.leaf("sw2", ["sw2"], Use.PEER, life=timedelta(minutes=-1), renew=timedelta(days=-9))
     assert summary(book.cluster) == (
-        "consul ended within the last day, its CA 1,824 days. What has ended, a run renews: swarmbook run PARAMS"
+        "consul expired within the last day, its CA 1,824 days. To renew the expired certificates: swarmbook run PARAMS"
     )
 
 
@@ -34,4 +34,4 @@ def test_what_a_run_should_have_renewed_fails(open_book: Callable[..., Book]) ->
     assert [check.ok for check in found.values()] == [True, True, False, False]
     assert found["sw2"].wanted == "at least 14 days"
     assert found["sw2"].seen.startswith("10 days, until ")
-    assert found["sw3"].seen == "ended within the last day"
+    assert found["sw3"].seen == "expired within the last day"

@@ -70,7 +70,7 @@ def test_failures_are_named_with_the_next_command() -> None:
         CheckTable([GOOD, BAD, equal("sw2", "leaders", 1, 0)]).raise_for_failures("swarmbook run PARAMS --from 03")
     error = caught.value
     assert (error.exit_code, error.where, error.next) == (1, "sw2", "swarmbook run PARAMS --from 03")
-    assert "sw2: nodes: wanted 3, seen 2" in str(error)
+    assert "sw2: nodes: expected 3, actual 2" in str(error)
     assert "sw2: leaders: wanted 1, seen 0" in str(error)
 
 

@@ -94,7 +94,7 @@ def test_an_inventory_that_is_not_readable(text: str) -> None:
 def test_nodes_that_were_not_provisioned(node: MakeNode) -> None:
     cluster = Cluster("lab")
     cluster.save_nodes([node("sw1")], "lab")
-    with raises(Code.OUT_OF_ORDER, "run 01 first", "sw2, sw3") as caught:
+    with raises(Code.OUT_OF_ORDER, "run phase 01 first", "sw2, sw3") as caught:
         cluster.require_nodes(["sw1", "sw2", "sw3"], "02")
     assert "swarmbook run PARAMS --only 01" in str(caught.value)
 
@@ -104,7 +104,7 @@ def test_taking_a_node_out_is_refused(node: MakeNode) -> None:
     cluster.save_nodes([node("sw1"), node("sw2"), node("sw3")], "lab")
     with raises(Code.NODE_TAKEN_OUT, "sw2") as caught:
         cluster.require_nodes(["sw1", "sw3"], "02")
-    assert "put sw2 back into" in str(caught.value)
+    assert "add sw2 to `nodes` again" in str(caught.value)
     assert [n.name for n in cluster.require_nodes(["sw3", "sw2", "sw1"], "02")] == ["sw3", "sw2", "sw1"]
 
 

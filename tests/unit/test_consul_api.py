@@ -134,7 +134,7 @@ def test_an_agent_that_is_replaced_in_the_middle_of_a_poll_is_waited_for(
     agents.wait_for_agents(book(), {"sw1": consul})
     assert len(asked) == 8
     answers(monkeypatch, LEADER, HANGS_UP)
-    with pytest.raises(WaitTimeout, match=r"Consul on sw1 does not answer: .*Remote end closed"):
+    with pytest.raises(WaitTimeout, match=r"Consul on sw1 does not respond: .*Remote end closed"):
         agents.wait_for_agents(book(0), {"sw1": consul})
 
 

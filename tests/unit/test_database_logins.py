@@ -174,6 +174,6 @@ def test_roots_password_is_a_parameter_of_earlier_versions(tmp_path: object) -> 
     file.write_text("mariadb_root_password: generate\n")
     with raises(Code.PARAMETERS_WRONG) as caught:
         load_params(file)
-    assert "line 1: mariadb_root_password: a parameter of earlier versions" in str(caught.value)
+    assert "line 1: mariadb_root_password: this parameter is no longer supported" in str(caught.value)
     assert "mariadb_admin" in str(caught.value)
     assert params_from_record({"mariadb_root_password": "generate"}, "a run") == Params()

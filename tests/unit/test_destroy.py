@@ -113,7 +113,7 @@ def test_an_engine_that_cannot_be_asked_is_not_taken_for_an_empty_one(before: En
 
 def test_nothing_is_emptied_across_a_mount() -> None:
     mounted = replace(SEEN, mounts=("/var/lib/docker/volumes/x/_data",))
-    with pytest.raises(WorldError, match="mounted below the engine's folders") as refused:
+    with pytest.raises(WorldError, match="mounted under Docker's data directories") as refused:
         refuse_mounted("sw1", mounted)
     assert "umount /var/lib/docker/volumes/x/_data" in str(refused.value.next)
     refuse_mounted("sw1", SEEN)
@@ -228,7 +228,7 @@ def test_containers_that_the_engine_is_removing_itself_are_waited_for(home: Path
 def test_an_action_of_another_step_touches_nothing(home: Path) -> None:
     fleet = Fleet({"sw1": Host("sw1")})
     book: Any = SimpleNamespace(fleet=fleet, params=Params(), cluster=Cluster("lab"))
-    with pytest.raises(AssertionError, match="cannot be applied: wipe-disk"):
+    with pytest.raises(AssertionError, match="cannot apply it: wipe-disk"):
         destroy.apply(book, None, {"sw1": SEEN}, [Change("sw1", Action.WIPE_DISK, ("/dev/sda",), Word.DESTROY)])
     assert fleet["sw1"].ran == []
 

@@ -86,7 +86,7 @@ def test_apply_runs_what_was_planned_and_only_there() -> None:
     assert ["wipefs" in fleet["sw1"].ran[0], "sfdisk" in fleet["sw1"].ran[1], "mkfs.btrfs" in fleet["sw1"].ran[2]] == [
         True
     ] * 3
-    with pytest.raises(AssertionError, match="cannot be applied: remove-data"):
+    with pytest.raises(AssertionError, match="cannot apply it: remove-data"):
         lay_out.apply(book, wanted, seen, [Change("sw2", Action.REMOVE_DATA, ("/",))])
     assert fleet["sw2"].ran == []
 

@@ -134,7 +134,7 @@ def test_only_labs_are_broken() -> None:
     book: Any = SimpleNamespace(
         params=SimpleNamespace(provider="softlayer", cluster="shop"), cluster=SimpleNamespace(name="shop")
     )
-    with pytest.raises(UsageError, match="labs only") as caught:
+    with pytest.raises(UsageError, match="only on lab clusters") as caught:
         Stage(book, random.Random(1))
     assert "provider: softlayer" in str(caught.value) and "swarmbook drill params/lab.yaml" in str(caught.value)
 

@@ -109,7 +109,7 @@ def test_an_order_whose_answer_is_lost_is_found(account: Account, line: Line) ->
 def test_an_order_that_no_one_saw_arrive_is_sent_again_as_the_same_one(account: Account, line: Line) -> None:
     """EC2 takes a token once, so whatever became of the first order, there is one instance."""
     line.breaks = "before"
-    with pytest.raises(OrderUncertain, match="whether it was done is unknown") as caught:
+    with pytest.raises(OrderUncertain, match="its outcome is unknown") as caught:
         account.provider().provision(ORDER)
     assert "run it again" in (caught.value.next or "").lower() and account.instances() == []
     line.breaks = ""
@@ -282,8 +282,12 @@ REFUSALS = {
         "another ec2_type",
     ),
     "InvalidSubnetID.NotFound": (400, "The subnet ID 'subnet-0' does not exist", "ec2_subnet"),
-    "UnauthorizedOperation": (403, "You are not authorized to perform this operation.", "what is needed"),
-    "Unheard.Of": (400, "No.", "fix what it reports"),
+    "UnauthorizedOperation": (
+        403,
+        "You are not authorized to perform this operation.",
+        "permissions listed in docs/rented-machines.md",
+    ),
+    "Unheard.Of": (400, "No.", "fix the error shown above"),
 }
 
 
@@ -328,9 +332,9 @@ def test_a_region_that_there_is_not(account: Account, monkeypatch: pytest.Monkey
 
     provider = account.provider(ec2_endpoint="", ec2_region="mars-1")
     monkeypatch.setattr(socket, "getaddrinfo", unknown)
-    with pytest.raises(ProviderError, match="EC2 does not answer") as caught:
+    with pytest.raises(ProviderError, match="EC2 does not respond") as caught:
         provider.machines()
-    assert "is there a region mars-1? correct ec2_region" in (caught.value.next or "")
+    assert "check ec2_region (mars-1)" in (caught.value.next or "")
 
 
 # -- what is whose -----------------------------------------------------------------------------------------------------
@@ -341,7 +345,7 @@ def test_a_cluster_of_the_same_name_is_someone_elses(account: Account, tmp_path:
     account.provider().provision(ORDER)
     here = Account(account.url, tmp_path / "another")
     for ask in (lambda p: p.machines(), lambda p: p.doomed(), lambda p: p.destroy()):
-        with pytest.raises(ForeignData, match="ordered with another SSH key") as caught:
+        with pytest.raises(ForeignData, match="created with another SSH key") as caught:
             ask(here.provider())
         assert "choose another name for `cluster`" in (caught.value.next or "")
     assert here.provider().states() == {} and here.provider().parts(["n1"]) == []
@@ -385,7 +389,7 @@ def test_an_instance_that_ends_at_once(account: Account) -> None:
     provider.provision(ORDER)
     id = account.id_of("n1")
     account.ec2.terminate_instances(InstanceIds=[id])
-    with pytest.raises(WaitTimeout, match=f"{id} has ended"):
+    with pytest.raises(WaitTimeout, match=f"{id} was terminated"):
         provider.wait(["n1"])
 
 
@@ -395,7 +399,7 @@ def test_an_instance_that_is_protected(account: Account) -> None:
     account.ec2.modify_instance_attribute(InstanceId=account.id_of("n1"), DisableApiTermination={"Value": True})
     with raises(Code.PROVIDER_SAYS_NO) as caught:
         provider.destroy()
-    assert "protected from termination" in (caught.value.next or "")
+    assert "termination protection" in (caught.value.next or "")
 
 
 # -- what the phases hear ------------------------------------------------------------------------------------------
@@ -443,9 +447,9 @@ def test_a_host_key_is_held_against_the_console(account: Account, monkeypatch: p
     provider.provision(ORDER)
     _console(monkeypatch, "ssh-rsa AAAAANOTHER root@ip", "ssh-ed25519 AAAATHEONE root@ip")
     assert provider.wait(["n1"])[0].host_key == "ssh-ed25519 AAAATHEONE"
-    assert "it has the host key that was shown" in provider._book.transcript.since(0)[-1].text
+    assert "the console confirms the host key" in provider._book.transcript.since(0)[-1].text
     _console(monkeypatch, "ssh-ed25519 AAAAOFTHEMACHINE root@ip")
-    with pytest.raises(HostKeyMismatch, match="another host key than n1"):
+    with pytest.raises(HostKeyMismatch, match="address of n1 presented a host key"):
         provider.wait(["n1"])
 
 
@@ -463,7 +467,7 @@ def test_a_console_without_host_keys_leaves_the_first_contact(
     provider = account.provider(console_s=0.1)
     provider.provision(ORDER)
     assert provider.wait(["n1"])[0].host_key.startswith("ssh-ed25519 ")
-    assert "the one that was shown is trusted" in provider._book.transcript.since(0)[-1].text
+    assert "the key from the first connection is trusted" in provider._book.transcript.since(0)[-1].text
 
 
 def test_an_instance_without_a_public_address(account: Account) -> None:
@@ -539,7 +543,7 @@ def test_credentials_that_are_missing(stranger: Account, monkeypatch: pytest.Mon
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "AKIAHALF")
     with raises(Code.CREDENTIALS_MISSING) as caught:
         credentials()
-    assert caught.value.seen == "no secret key"
+    assert caught.value.seen == "the secret key is missing"
 
 
 def test_credentials_of_a_profile(stranger: Account, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

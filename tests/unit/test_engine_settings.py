@@ -88,7 +88,7 @@ def test_nothing_there(ours: dict[str, Any], text: str) -> None:
 
 @pytest.mark.parametrize("text", ["{", "[]", "null", "7", "{'a': 1}"])
 def test_what_cannot_be_merged_into(ours: dict[str, Any], text: str) -> None:
-    with pytest.raises(WorldError, match="were left alone"):
+    with pytest.raises(WorldError, match="configuration file is invalid; it was not changed"):
         merge_settings("sw1", text, ours)
 
 

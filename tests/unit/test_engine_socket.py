@@ -40,7 +40,7 @@ def test_what_a_killed_process_left_is_replaced_and_what_one_serves_is_not(path:
     with socket.socket(socket.AF_UNIX) as served:
         served.bind(str(path))
         served.listen()
-        with pytest.raises(WorldError, match="another process serves"):
+        with pytest.raises(WorldError, match="another process is already forwarding"):
             engine_socket._prepare(path)
     assert path.exists()
 

@@ -67,14 +67,14 @@ OURS: dict[str, Any] = {
         ({"live-restore": True}, (), "live-restore: true"),
         ({"userns-remap": "default"}, (), 'userns-remap: "default"'),
         ({"cluster-store": "consul://x"}, (), "cluster-store"),
-        ({}, ("live-restore",), "start line"),
+        ({}, ("live-restore",), "dockerd command line"),
         ({}, ("storage-driver", "tlsverify"), "--storage-driver --tlsverify"),
     ],
 )
 def test_what_rules_a_swarm_out_is_refused_before_the_engine_is_touched(
     settings: dict[str, Any], options: tuple[str, ...], said: str
 ) -> None:
-    with raises(Code.ENGINE_SETTINGS_RULE_OUT, "sw1", said, "not touched"):
+    with raises(Code.ENGINE_SETTINGS_RULE_OUT, "sw1", said, "not changed"):
         merge_settings("sw1", json.dumps(settings), OURS, options)
 
 

@@ -79,7 +79,7 @@ def test_it_says_what_is_wrong_as_one_types(form: Form) -> None:
     form.fields["swarm_managers"].value = "4"
     assert (
         form.save.disabled
-        and "raft needs a majority" in form.notes["swarm_managers"].value
+        and "Raft requires a majority" in form.notes["swarm_managers"].value
         and "use 3" in form.notes["swarm_managers"].value
     )
     form.fields["nodes"].value = "sw1, SW2"
@@ -112,7 +112,7 @@ def test_it_writes_what_is_right(form: Form) -> None:
 def test_another_cluster_gets_a_file_of_its_own_which_the_notebooks_follow(form: Form, tmp_path: Path) -> None:
     (tmp_path / "taken.yaml").write_text("cluster: taken\n")
     form.fields["cluster"].value = "taken"
-    assert form.save.disabled and "taken.yaml is there already" in form.notes["cluster"].value
+    assert form.save.disabled and "taken.yaml already exists" in form.notes["cluster"].value
     form.fields["cluster"].value = "no/name"
     assert form.save.disabled
     form.fields["cluster"].value = "bar"

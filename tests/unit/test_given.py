@@ -64,7 +64,7 @@ def test_the_option_is_named_and_so_are_the_files_lines(file: Path) -> None:
         "did you mean cluster?",
         "-p swarm_managers: 5 managers, but 3 nodes",
         "-p cluster: given twice",
-        "-p nodes: not readable",
+        "-p nodes: the value cannot be parsed",
         "6 mistakes",
     ):
         assert words in said, said
@@ -83,10 +83,10 @@ def test_a_plan_is_held_to_what_it_was_made_with(file: Path, home: Path) -> None
     assert cli("plan", str(file), "-p", "wait_timeout=90", "--out", str(made))[0] == 0
     assert read_plan(made).parameters["wait_timeout"] == 90
     for more, words in (
-        ((), "wait_timeout: 90 then, 60 now"),
-        (("-p", "wait_timeout=91"), "wait_timeout: 90 then, 91 now"),
+        ((), "wait_timeout: was 90, now 60"),
+        (("-p", "wait_timeout=91"), "wait_timeout: was 90, now 91"),
         # Of one run alone, so a file that says otherwise is as good; not an option that says so.
-        (("-p", "wait_timeout=90", "-p", "recover_member=sw1"), "recover_member: '' then, 'sw1' now"),
+        (("-p", "wait_timeout=90", "-p", "recover_member=sw1"), "recover_member: was '', now 'sw1'"),
     ):
         code, said = cli("run", str(file), *more, "--plan", str(made))
         assert code == 2 and "differ from those of the plan" in said and words in said and "-p NAME=VALUE" in said, said

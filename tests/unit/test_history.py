@@ -54,7 +54,7 @@ def test_a_line_that_is_being_written_is_not_there_yet(run: Path) -> None:
 
 def test_a_ledger_that_was_changed_is_not_drawn(run: Path, shown: list[str]) -> None:
     (run / FILE).write_bytes((run / FILE).read_bytes().replace(b"sw1", b"sw9"))
-    with pytest.raises(WorldError, match="does not hold together"):
+    with pytest.raises(WorldError, match="hash chain of this run's ledger is broken"):
         history.course(Book("08", Params(), cluster=Cluster("lab")))
     assert not shown
 

@@ -120,7 +120,7 @@ def test_a_command_that_prints_without_end_is_cut_off(fleet: Callable[..., Fleet
     """Seen: 650 MiB in 8 s, all of it kept."""
     host = fleet()["sw1"]
     for flood in ("yes", "yes >&2", "yes & yes >&2"):
-        with raises(Code.OUTPUT_TOO_LONG, "sw1", "printed too much") as caught:
+        with raises(Code.OUTPUT_TOO_LONG, "sw1", "exceeded the output limit") as caught:
             host.run(flood, check=False, timeout_s=60, most=3 << 20)
         assert caught.value.wanted == "at most 3,072 KiB"
     assert host.run("echo again").stdout == "again\n"
@@ -232,7 +232,7 @@ def test_a_file_that_does_not_arrive_whole_replaces_nothing(
     monkeypatch.setattr(hosts, "execute", lambda *given: cut(*given[:4], [b"".join(given[4])[:-3]]))
     with raises(Code.COMMAND_FAILED, "sw1") as caught:
         host.put(str(target), "after, and whole")
-    assert "did not arrive whole" in str(caught.value)
+    assert "truncated in transit" in str(caught.value)
     assert target.read_text() == "before" and not (tmp_path / "settings.new").exists()
 
 
@@ -288,7 +288,7 @@ def test_another_host_key(fleet: Callable[..., Fleet], tmp_path: Path, server: S
         fleet(host_key=other)["sw1"].run("true")
     assert caught.value.wanted == other
     assert caught.value.seen == server.key
-    assert "find out who answers" in str(caught.value)
+    assert "verify which machine is" in str(caught.value)
 
 
 def test_no_pinned_host_key(fleet: Callable[..., Fleet]) -> None:
@@ -468,7 +468,7 @@ def test_fan_out_finishes_all_and_keeps_every_error() -> None:
     with pytest.raises(WorldError, match="number 0 is even") as caught:
         fan_out(work, {f"n{number}": number for number in range(6)})
     assert sorted(done) == list(range(6))
-    assert caught.value.where == "n0; failed as well: n2, n4"
+    assert caught.value.where == "n0; also failed: n2, n4"
     assert caught.value.seen == "n2: number 2 is even\nn4: number 4 is even"
 
 

@@ -283,7 +283,7 @@ def test_no_node_takes_an_image_from_a_worker(
     monkeypatch.setattr(book, "engines", lambda names=None: engines)
     monkeypatch.setattr(delivery, "local_engine", lambda: None)
     ensure_images(book, {"sw2": ["galera"]})  # it may go on with its own
-    with pytest.raises(WorldError, match="only workers") as caught:
+    with pytest.raises(WorldError, match="only on workers") as caught:
         ensure_images(book, {taker: ["galera"]})
     assert (caught.value.where, sent, image_of(book, "galera")) == (taker, [], tag)
 
@@ -310,7 +310,7 @@ def test_a_node_that_shows_other_bytes_under_the_tag_is_named(
     monkeypatch.setattr(book, "engines", lambda names=None: engines)
     monkeypatch.setattr(delivery, "local_engine", lambda: FakeEngine("this computer", {tag: CONTENT}))
     monkeypatch.setattr(delivery, "send_images", lambda *_, **__: None)
-    with pytest.raises(WorldError, match="not the one that its tag names") as caught:
+    with pytest.raises(WorldError, match="does not match its tag") as caught:
         ensure_images(book, {"sw1": ["consul"]})
     assert f"sw1: {tag}" in str(caught.value)
 

@@ -213,7 +213,7 @@ def test_a_disk_whose_loop_device_stays_attached_is_kept(tmp_path: Path) -> None
     """Without its file nothing could find the device again; the next run tries it once more."""
     lab = Lab({})
     lab.code = 1
-    with pytest.raises(WorldError, match="cannot be detached, so the disk stays"):
+    with pytest.raises(WorldError, match="cannot be detached, so the volume was not removed"):
         without_machines(lab, tmp_path).destroy("node:1")
     assert lab.of("remove_volume") == [] and len(lab.of("remove_container")) == 1
     lab.code = 0

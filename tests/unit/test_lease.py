@@ -116,7 +116,7 @@ def test_a_node_that_allows_no_further_session_is_named(tmp_path: Path, node: Ma
     cluster.save_nodes([at], "test")
     host = Host(at, cluster, Transcript())
     try:
-        with pytest.raises(HostUnreachable, match="did not say whether another run works on it"):
+        with pytest.raises(HostUnreachable, match="cannot check whether another run holds the lock"):
             Lease(host, "lab", "me")
     finally:
         host.close()
@@ -125,7 +125,7 @@ def test_a_node_that_allows_no_further_session_is_named(tmp_path: Path, node: Ma
 
 def test_what_a_node_says_instead_of_an_answer(take: Callable[..., Lease], tmp_path: Path) -> None:
     (tmp_path / "swarmbook-lab.lease").mkdir()  # nothing can be locked there
-    with pytest.raises(HostUnreachable, match="did not say whether another run works on it"):
+    with pytest.raises(HostUnreachable, match="cannot check whether another run holds the lock"):
         take("me")
 
 

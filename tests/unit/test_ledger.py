@@ -206,7 +206,7 @@ def test_reordered_or_removed_lines_are_found(
     if chosen == list(range(len(chosen))):  # a shorter ledger is one as well: the manifest knows how long it was
         assert read_chain(data).lines == len(chosen)
     else:
-        with pytest.raises(BrokenChain, match="out of order, or lines before it are missing"):
+        with pytest.raises(BrokenChain, match="out of order, or earlier lines are missing"):
             read_chain(data)
 
 
@@ -217,7 +217,7 @@ def test_what_is_no_event(line: bytes) -> None:
 
 
 def test_a_folder_that_is_gone(tmp_path: Path) -> None:
-    with pytest.raises(WorldError, match=r"ledger of the run could not be written[\s\S]*No such file"):
+    with pytest.raises(WorldError, match=r"run's ledger could not be written[\s\S]*No such file"):
         Ledger(tmp_path / "gone").append("end")
 
 

@@ -121,7 +121,7 @@ def links(listening: bool = True) -> Links:
 def test_what_came_through_is_reached() -> None:
     found = links()
     found.take({"sw1": Answers(frozenset({TCP, FULL}))}, {"sw2": {("sw1", 4789)}})
-    assert found.over and str(found) == "4 of 4 tries through"
+    assert found.over and str(found) == "4 of 4 connection tests succeeded"
     heard = found.heard("sw1", [SQL, VXLAN], 1500)
     assert (heard.closed, heard.full, heard.tried) == ({}, {"sw2": True}, {"sw2": 2})
 
@@ -220,7 +220,7 @@ def test_tries_that_take_longer_than_the_time_that_was_given(node: MakeNode) -> 
     hosts = {name: Host(name, listener, Answers(), frozenset(), None) for name in ("sw1", "sw2")}
     fleet: Any = Fleet(hosts)
     nothing: dict[str, frozenset[Port]] = {name: frozenset() for name in hosts}
-    with raises(Code.WAIT_TIMEOUT, "sw1", "0 of 4 tries through", "wait_timeout"):
+    with raises(Code.WAIT_TIMEOUT, "sw1", "0 of 4 connection tests succeeded", "wait_timeout"):
         nodes = [node(name) for name in hosts]
         try_links(fleet, nodes, [SQL], nothing, dict.fromkeys(hosts, 1500), dict.fromkeys(hosts, ""), timeout_s=0)
     assert all("rm -rf" in host.asked[-1] for host in hosts.values())

@@ -168,15 +168,15 @@ def test_no_mark_is_used_twice() -> None:
 TURNED_AWAY = {
     "a cloud image's root": (
         """echo 'Please login as the user "debian" rather than the user "root".'; sleep 0.1; exit 142""",
-        ["wants another user than", "debian@127.0.0.1"],
+        ["requires a login as a user other than", "debian@127.0.0.1"],
     ),
     "an expired password": (
         "echo 'WARNING: Your password has expired.'; echo 'Password change required but no TTY available.' >&2; exit 1",
         ["the password of", "has expired", "ssh -t -p"],
     ),
-    "no shell": ("echo 'This account is currently not available.'; exit 1", ["has no shell", "chsh -s /bin/sh"]),
-    "a forced command": ("exec date", ["does not run what it is given", "command=... in authorized_keys"]),
-    "one that says nothing": ("exit 0", ["does not run what it is given", "nothing, exit 0"]),
+    "no shell": ("echo 'This account is currently not available.'; exit 1", ["has no login shell", "chsh -s /bin/sh"]),
+    "a forced command": ("exec date", ["but cannot run commands", "command=... in authorized_keys"]),
+    "one that says nothing": ("exit 0", ["but cannot run commands", "no output, exit 0"]),
     "a menu that reads": ("cat >/dev/null; echo 'Choose: 1) reboot 2) exit'", ["1) reboot"]),
 }
 
@@ -203,7 +203,7 @@ def test_a_user_who_may_not_become_root() -> None:
     ("banner", "code", "words"),
     [
         ("", Code.LOGIN_REFUSED, "does not accept the cluster's SSH key"),
-        ("System is booting up. See pam_nologin(8)\n", Code.LOGIN_NOT_YET, "lets no one but root in yet"),
+        ("System is booting up. See pam_nologin(8)\n", Code.LOGIN_NOT_YET, "accepts only root logins"),
         ("Your account has expired; please contact your administrator", Code.LOGIN_RUNS_NOTHING, "chage -E -1 deploy"),
     ],
 )
@@ -214,12 +214,12 @@ def test_what_a_server_says_when_it_lets_nobody_in(banner: str, code: Code, word
 
 
 def test_a_user_whom_sshd_does_not_let_in(login: Callable[..., Host]) -> None:
-    with raises(Code.LOGIN_REFUSED, "sw1", "whom its sshd lets in"):
+    with raises(Code.LOGIN_REFUSED, "sw1", "sshd that allows this user"):
         login(DenyUsers=getpass.getuser()).run("true")
 
 
 def test_a_server_that_speaks_another_ssh(login: Callable[..., Host]) -> None:
-    with raises(Code.LOGIN_RUNS_NOTHING, "sw1", "share no way of talking SSH", "KexAlgorithms"):
+    with raises(Code.LOGIN_RUNS_NOTHING, "sw1", "no SSH algorithms in common", "KexAlgorithms"):
         login(KexAlgorithms="diffie-hellman-group18-sha512").run("true")
 
 

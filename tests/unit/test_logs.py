@@ -41,7 +41,7 @@ def test_since(text: str, moment: str) -> None:
 
 @pytest.mark.parametrize("text", ["", "soon", "2", "2 weeks", "-5m", "$(id)"])
 def test_since_that_is_no_time(text: str) -> None:
-    with pytest.raises(UsageError, match="is not a time"):
+    with pytest.raises(UsageError, match="is not a valid time"):
         logs.parse_since(text, NOW)
 
 
@@ -51,7 +51,7 @@ def test_page_is_bounded_and_keeps_ends() -> None:
         "sw1", [Section("system: load", "uptime", "up"), Section("galera: g", "docker logs g", big)], "now"
     )
     assert len(page.encode()) < logs._MOST
-    assert "line 0 of many" in page and "line 199999 of many" in page and "characters left out ...]" in page
+    assert "line 0 of many" in page and "line 199999 of many" in page and "characters omitted ...]" in page
     assert page.splitlines()[:4] == ["sw1, collected now by swarmbook", "", "   1 system: load", "   2 galera: g"]
     assert "$ uptime\nup\n" in page
 
@@ -85,7 +85,7 @@ def test_one_answers_one_does_not_one_is_not_made(book: Book, tmp_path: Path, mo
     assert [(n.node, n.answered, n.trouble) for n in found.nodes] == [
         ("sw1", True, ""),
         ("sw2", False, "HostUnreachable: sw2 does not answer over SSH (timed out)"),
-        ("sw3", False, "it is not in the cluster's inventory: 01 has not made it"),
+        ("sw3", False, "the node is not in the cluster's inventory, because phase 01 has not created it"),
     ]
     assert "[ERROR] it was ********" in (tmp_path / "logs" / "sw1.txt").read_text()
     assert "the provider says: container 1a2b is exited" in (tmp_path / "logs" / "sw2.txt").read_text()
@@ -108,7 +108,7 @@ def test_a_node_that_never_ends_is_left(book: Book, tmp_path: Path, monkeypatch:
     try:
         found = logs.collect(book, tmp_path, names=["sw1", "sw2"])
         assert [(n.answered, n.trouble) for n in found.nodes] == [
-            (True, "not everything came within 30 s"),
+            (True, "the output was still incomplete after 30 s"),
             (False, "no answer within 0.3 s"),
         ]
         stopped = logs.collect(book, tmp_path, names=["sw2"], stopped=lambda: True)
@@ -174,4 +174,4 @@ def test_the_script_bounds_lines_and_sections() -> None:
     )
     lines = done.stdout.splitlines()
     assert lines[0] == "[1502 earlier lines left out]" and len(lines) == 1501
-    assert lines[-2:] == ["[a line of 9000 characters left out]", "last"]
+    assert lines[-2:] == ["[a line of 9000 characters omitted]", "last"]

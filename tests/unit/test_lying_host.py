@@ -379,7 +379,7 @@ def test_a_host_whose_logs_are_a_bomb() -> None:
     assert len(many) == 300
     (one,) = _sections(f"{mark} {'n' * 5000}\tcmd\tmore\n{' module=x' * 50_000}!\n\x1b]0;t\x07end\n", mark)
     assert len(one.name) == 200 and one.command == "cmd\n  more"
-    assert one.text == "[a line of 450001 characters left out]\n\\x1b]0;t\\x07end"
+    assert one.text == "[a line of 450001 characters omitted]\n\\x1b]0;t\\x07end"
 
 
 def test_errors_carry_no_more_than_a_person_reads() -> None:

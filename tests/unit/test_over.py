@@ -48,7 +48,7 @@ def test_what_removes_machines_is_trusted_as_what_takes_a_cluster_away_is() -> N
 
 def test_the_only_node_is_not_discarded(node: Callable[..., Node]) -> None:
     only = Others((("sw1", "machine sw1"),))
-    with raises(Code.MEMBERS_NOT_SYNCED, "no member would be left without sw1"):
+    with raises(Code.MEMBERS_NOT_SYNCED, "replacing sw1 would leave no Synced member"):
         discard.plan(Params(nodes=["sw1"], swarm_managers=1, replace=["sw1"]), only)
 
 

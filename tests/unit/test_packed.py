@@ -44,7 +44,7 @@ def test_a_few_bytes_that_unpack_to_many_come_in_pieces() -> None:
 def test_what_is_not_packed_is_an_error_of_the_caller() -> None:
     with pytest.raises(WorldError, match="it broke off") as error:
         unpacked(lambda _: None, broken)(b"bash: zstd: command not found\n")
-    assert "cannot be unpacked" in error.value.seen
+    assert "decompression failed" in error.value.seen
 
 
 def test_what_the_sink_raises_passes() -> None:

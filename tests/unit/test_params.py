@@ -54,54 +54,54 @@ MISTAKES = {
     "a scalar for a list": ("nodes: sw1", 1, "nodes", "names of the nodes"),
     "a bad item": ("nodes: [sw1, SW2, sw3]", 1, "nodes: [1] not a name of 2 to 32 lowercase letters", "SW2"),
     "out of range": ("mariadb_port: 70000", 1, "mariadb_port", "65535"),
-    "duplicate key": ("cluster: a1\nwait_timeout: 20\ncluster: b1", 3, "given twice (first in line 1)", "keep one of the two"),
-    "duplicate node": ("nodes: [sw1, sw2, sw2, sw3]", 1, "sw2 is named twice", "name each node once"),
-    "two managers": ("swarm_managers: 2", 1, "2 managers: raft needs a majority", "use 1 or 3"),
+    "duplicate key": ("cluster: a1\nwait_timeout: 20\ncluster: b1", 3, "given twice (first on line 1)", "keep one of the two"),
+    "duplicate node": ("nodes: [sw1, sw2, sw2, sw3]", 1, "sw2 is listed twice", "list each node once"),
+    "two managers": ("swarm_managers: 2", 1, "2 managers: Raft requires a majority", "use 1 or 3"),
     "four managers": ("nodes: [a1, b1, c1, d1]\nswarm_managers: 4", 2, "4 managers", "use 3 or 5"),
     "no manager": ("swarm_managers: 0", 1, "0 managers", "use 1 or 3"),
     "nine managers": ("swarm_managers: 9", 1, "9 managers", "use 7"),
-    "more managers than nodes": ("swarm_managers: 5", 1, "5 managers, but 3 nodes", "use 3, or name more nodes"),
-    "overlapping subnets": ("overlay_subnet: 10.201.7.0/24", 1, "10.201.7.0/24 overlaps swarm_address_pool 10.201.0.0/16", "share an address"),
+    "more managers than nodes": ("swarm_managers: 5", 1, "5 managers, but 3 nodes", "use 3, or add nodes"),
+    "overlapping subnets": ("overlay_subnet: 10.201.7.0/24", 1, "10.201.7.0/24 overlaps swarm_address_pool 10.201.0.0/16", "do not overlap"),
     "no subnet": ("overlay_subnet: 10.200.0.0/33", 1, "overlay_subnet", "an IPv4 network such as"),
     "host bits": ("overlay_subnet: 10.200.0.5/24", 1, "has host bits set", "an IPv4 network such as"),
     "not IPv4": ("overlay_subnet: fd00::/64", 1, "overlay_subnet", "an IPv4 network such as"),
-    "a small subnet": ("overlay_subnet: 10.200.0.0/29", 1, "has 6 addresses, and 10 are needed", "a /28 or larger"),
-    "a subnet for one": ("nodes: [sw1]\nswarm_managers: 1\noverlay_subnet: 10.200.0.0/30", 3, "has 2 addresses, and 4 are needed", "a /29 or larger"),
-    "one port for two": ("mariadb_port: 8501", 1, "8501 is the port of consul_https_port", "a port of its own"),
-    "a port of the swarm's": ("docker_api_port: 2377", 1, "2377 is the port of the swarm's managers", "a port of its own"),
-    "a port of Consul's": ("consul_https_port: 8301", 1, "8301 is the port of Consul's gossip", "a port of its own"),
-    "root for an application": ("mariadb_user: root", 1, "root is a login of the server's", "such as app"),
-    "the book's own login": ("mariadb_admin: swarmbook", 1, "is a login of the server's, or of the book's", "such as app"),
-    "an application that administrates": ("mariadb_admin: app", 1, "it is mariadb_user too", "two names"),
-    "a database that is dropped": ("mariadb_database: Test", 1, "Test is the server's, or the book's own", "such as app"),
+    "a small subnet": ("overlay_subnet: 10.200.0.0/29", 1, "has 6 addresses, but 10 are required", "a /28 or larger"),
+    "a subnet for one": ("nodes: [sw1]\nswarm_managers: 1\noverlay_subnet: 10.200.0.0/30", 3, "has 2 addresses, but 4 are required", "a /29 or larger"),
+    "one port for two": ("mariadb_port: 8501", 1, "8501 is already used by consul_https_port", "an unused port"),
+    "a port of the swarm's": ("docker_api_port: 2377", 1, "2377 is already used by the swarm's managers", "an unused port"),
+    "a port of Consul's": ("consul_https_port: 8301", 1, "8301 is already used by Consul's gossip", "an unused port"),
+    "root for an application": ("mariadb_user: root", 1, "root is an account name", "such as app"),
+    "the book's own login": ("mariadb_admin: swarmbook", 1, "account name that MariaDB or swarmbook reserves", "such as app"),
+    "an application that administrates": ("mariadb_admin: app", 1, "the same as mariadb_user", "separate accounts"),
+    "a database that is dropped": ("mariadb_database: Test", 1, "Test is a database name that MariaDB or swarmbook reserves", "such as app"),
     "small pool": ("swarm_address_pool: 10.201.0.0/26", 1, "smaller than the /24", "a /16"),
     "no address": ("dns_primary: 9.9.9", 1, "'9.9.9' is not an address", "9.9.9.9"),
-    "a stranger for a member": ("galera_nodes: [sw9]", 1, "sw9 is not in nodes (sw1, sw2, sw3)", "name a node of the cluster"),
-    "a stranger to be wiped": ("wipe_disks: [sw9]", 1, "sw9 is not in nodes", "name a node of the cluster"),
-    "renewed for ever": ("certificate_days: 20", 1, "renewed on every run", "less than certificate_days (20)"),
+    "a stranger for a member": ("galera_nodes: [sw9]", 1, "sw9 is not in nodes (sw1, sw2, sw3)", "use a name from nodes"),
+    "a stranger to be wiped": ("wipe_disks: [sw9]", 1, "sw9 is not in nodes", "use a name from nodes"),
+    "renewed for ever": ("certificate_days: 20", 1, "renewed on every run", "below certificate_days (20)"),
     "a certificate for two years": ("certificate_days: 730", 1, "certificate_days", "365"),
     "a relative path": ("mariadb_data_path: data", 1, "not an absolute path", "/srv/mariadb"),
-    "half a user": ("mariadb_user: ''", 1, "go together", "give both"),
+    "half a user": ("mariadb_user: ''", 1, "must be set together", "set both"),
     "a size": ("mariadb_buffer_pool: lots", 1, "mariadb_buffer_pool", "innodb_buffer_pool_size"),
-    "rented machines without a domain": ("provider: softlayer", 1, "needs a domain for its instances", "example.com"),
-    "EC2 without an image": ("provider: ec2", 1, "needs the id of an image", "wiki.debian.org"),
+    "rented machines without a domain": ("provider: softlayer", 1, "requires a domain for its instances", "example.com"),
+    "EC2 without an image": ("provider: ec2", 1, "requires an image ID", "wiki.debian.org"),
     "EC2's groups without their network": (
-        "provider: ec2\nec2_image: ami-0123456789abcdef0\nec2_security_groups: [sg-0123456789abcdef0]", 3, "no subnet of it is named", "describe-subnets",
+        "provider: ec2\nec2_image: ami-0123456789abcdef0\nec2_security_groups: [sg-0123456789abcdef0]", 3, "security groups require a subnet", "describe-subnets",
     ),
     "a domain that is none": ("sl_domain: Example", 1, "sl_domain", "such as example.com"),
     "CentOS": ("sl_os: CENTOS_LATEST", 1, "CentOS is discontinued", "UBUNTU_24_64"),
     "one VLAN for both": ("sl_public_vlan: 5\nsl_private_vlan: 5", 2, "are the same", "slcli vlan list"),
     "hosts that are not named": ("provider: generic\nssh_key_file: key", 1, "no host for sw1, sw2, sw3", "add sw1=USER@ADDRESS"),
     "a host too few": ("provider: generic\nssh_key_file: key\nhosts: [sw1=a.example, sw3=root@10.0.0.3:22]", 3, "no host for sw2", "add sw2=USER@ADDRESS"),
-    "a host too many": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c, sw4=d]", 3, "sw4 is not in nodes (sw1, sw2, sw3)", "name a node"),
-    "a host for two": (f"{OWN}\nhosts: [sw1=a, sw2=a, sw3=c]", 3, "sw1 and sw2 are both a", "a host of its own"),
+    "a host too many": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c, sw4=d]", 3, "sw4 is not in nodes (sw1, sw2, sw3)", "use a name from nodes"),
+    "a host for two": (f"{OWN}\nhosts: [sw1=a, sw2=a, sw3=c]", 3, "sw1 and sw2 are both a", "a separate host"),
     "two hosts for one": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c, sw3=d]", 3, "sw3 is listed twice", "one entry for each"),
     "a host without its name": (f"{OWN}\nhosts: [10.0.0.1, sw2=b, sw3=c]", 3, "hosts: [0] not NAME=", "NAME=[USER@]ADDRESS[:PORT]"),
     "a host with a path": (f"{OWN}\nhosts: [sw1=a/b, sw2=b, sw3=c]", 3, "hosts: [0] not NAME=", "NAME=[USER@]ADDRESS[:PORT]"),
-    "no key for the hosts": ("provider: generic\nhosts: [sw1=a, sw2=b, sw3=c]", 1, "and no key is named", "~/.ssh/id_ed25519"),
+    "no key for the hosts": ("provider: generic\nhosts: [sw1=a, sw2=b, sw3=c]", 1, "requires an SSH key", "~/.ssh/id_ed25519"),
     "a private address that is none": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0]", 4, "not an IPv4 address", "sw1=10.0.0.11"),
     "one private address for two": (
-        f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0.1, sw2=10.0.0.1]", 4, "sw1 and sw2 are both 10.0.0.1", "a host of its own",
+        f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=10.0.0.1, sw2=10.0.0.1]", 4, "sw1 and sw2 are both 10.0.0.1", "a separate host",
     ),
     "a jump host with a shell in it": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c]\nssh_jump: \"a;b\"", 4, "ssh_jump", "[USER@]ADDRESS[:PORT]"),
     "another provider": ("provider: aws", 1, "provider", "source of the machines"),
@@ -118,7 +118,8 @@ def test_a_mistake_is_told_with_line_and_fix(tmp_path: Path, text: str, line: in
     assert what in message
     assert fix in message
     if not any(
-        words in what for words in ("renewed", "go together", "needs a domain", "no host for sw1", "no key is named")
+        words in what
+        for words in ("renewed", "must be set together", "requires a domain", "no host for sw1", "requires an SSH key")
     ):  # those lines are about a default that is in no line
         assert re.search(rf"^ +(seen: +)?line {line}: ", message, re.MULTILINE), message
 
@@ -144,7 +145,7 @@ def test_a_name_as_people_have_it_is_refused_with_one_that_can_be_used(
     with pytest.raises(ParameterError) as caught:
         load_params(file)
     said = str(caught.value)
-    assert f"fix: {near}; the name is the book's own" in said and given in said and "^[" not in said
+    assert f"fix: {near}; this name is used only by swarmbook" in said and given in said and "^[" not in said
 
 
 def test_a_bad_default_combination_is_told_at_line_one(tmp_path: Path) -> None:

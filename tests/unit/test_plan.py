@@ -182,7 +182,7 @@ def test_what_is_unknown_or_not_named_allows_nothing() -> None:
 
 def test_a_misspelt_action_is_no_change() -> None:
     for action in ("wipe", "wipe-disk", None):
-        with pytest.raises(TypeError, match="no action"):
+        with pytest.raises(TypeError, match="not an Action"):
             Change("sw1", action)  # type: ignore[arg-type]
     for things in ("/dev/sdb", (1,), [None]):
         with pytest.raises(TypeError, match="things"):
@@ -195,9 +195,9 @@ def test_every_action_has_a_sentence() -> None:
 
 def test_nothing_that_was_planned_is_skipped_in_silence() -> None:
     changes = [Change("sw1", Action.MOUNT, ("/dev/b", "/data")), Change("sw2", Action.GUARD, ("/dev/b",))]
-    with pytest.raises(AssertionError, match="planned and not applied: guard"), Todo(changes) as todo:
+    with pytest.raises(AssertionError, match="planned but not applied: guard"), Todo(changes) as todo:
         assert todo.take(Action.MOUNT) == changes[:1] and todo.take(Action.MOUNT) == []
-    with pytest.raises(AssertionError, match="planned and cannot be applied: guard"):
+    with pytest.raises(AssertionError, match="planned, but the step cannot apply it: guard"):
         refuse_unknown(changes, {Action.MOUNT: None})
     with pytest.raises(ZeroDivisionError), Todo(changes):  # what went wrong is what is raised
         _ = 1 / 0
@@ -288,5 +288,5 @@ def test_files_that_are_no_plan(tmp_path: Path) -> None:
         broken(path, json.dumps({**data, "format": other}).encode(), f"{age} swarmbook", f"format {other}")
     unknown = json.dumps(data).replace('"action": "mount"', '"action": "mout"')
     broken(path, unknown.encode(), "not a plan")
-    broken(path, json.dumps(data).encode(), "not as swarmbook wrote it")
-    broken(path, raw.replace(b'"word": "ORDER"', b'"word":"ORDER"'), "not as swarmbook wrote it")
+    broken(path, json.dumps(data).encode(), "modified after swarmbook wrote it")
+    broken(path, raw.replace(b'"word": "ORDER"', b'"word":"ORDER"'), "modified after swarmbook wrote it")

@@ -94,7 +94,7 @@ def test_what_cannot_be_known(book: PlannedBook) -> None:
 
 def test_nodes_that_nobody_will_make(book: PlannedBook) -> None:
     book.cluster.save_nodes(book.cluster.nodes[:1], "lab")
-    with pytest.raises(OutOfOrder, match="run 01 first: no machine for sw2"):
+    with pytest.raises(OutOfOrder, match="run phase 01 first: no machine exists for sw2"):
         _ = book.nodes
 
 
@@ -186,7 +186,7 @@ def test_what_costs_asks_for_the_order(from_nothing: Callable[..., Plan]) -> Non
 
 
 def test_part_of_the_book_needs_what_comes_before(from_nothing: Callable[..., Plan]) -> None:
-    with pytest.raises(OutOfOrder, match="run 01 first"):
+    with pytest.raises(OutOfOrder, match="run phase 01 first"):
         from_nothing(["03"])
     assert from_nothing(["91"]).changes == []
 
@@ -209,7 +209,7 @@ def test_no_engine_where_there_were_machines(
 
 def test_a_notebook_that_is_not_there(from_nothing: Callable[..., Plan], home: Path) -> None:
     (home / "notebooks").unlink()
-    with pytest.raises(UsageError, match="a notebook is not there"):
+    with pytest.raises(UsageError, match="a notebook was not found"):
         from_nothing()
 
 

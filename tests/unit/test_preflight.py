@@ -56,10 +56,10 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
     "too old": (
         {"release": {"ID": "debian", "VERSION_ID": "10", "PRETTY_NAME": "Debian 10"}},
         "system",
-        "Debian from 12",
+        "Debian 12 or later",
     ),
-    "another system": ({"release": {"ID": "alpine", "VERSION_ID": "3.20"}}, "system", "Debian from 12"),
-    "without systemd": ({"init": "runit"}, "system", "its first process is runit"),
+    "another system": ({"release": {"ID": "alpine", "VERSION_ID": "3.20"}}, "system", "Debian 12 or later"),
+    "without systemd": ({"init": "runit"}, "system", "PID 1 is runit"),
     "no overlay": ({"kernel": frozenset({"VXLAN"})}, "kernel", "without overlay; modprobe overlay"),
     "no VXLAN": ({"kernel": frozenset({"overlay"})}, "kernel", "without VXLAN; modprobe vxlan"),
     "Docker 24": ({"engine": "24.0.7"}, "Docker version", "docker_source: docker"),
@@ -137,7 +137,7 @@ def test_what_is_only_to_be_known() -> None:
         for check in rows(unanswered=("s2",), packages="apt-get (process 7)")
         if check.host == "s1"
     }
-    assert "no answer within" in seen["name servers, to know"] and "for s2" in seen["name servers, to know"]
+    assert "no DNS response within" in seen["name servers, to know"] and "for s2" in seen["name servers, to know"]
     assert seen["packages, to know"] == "apt-get (process 7) at work; 02 and 03 wait for it"
     assert all(check.ok for check in rows(unanswered=("s2",), packages="apt-get (process 7)"))
 

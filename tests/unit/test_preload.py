@@ -127,7 +127,7 @@ def test_the_lab_takes_the_images_that_the_cluster_runs(
 ) -> None:
     def packed(_: object, machine: str, tags: list[str]) -> str:
         if fails:
-            raise WorldError("the images cannot be packed", seen="mount: bad option")
+            raise WorldError("the images cannot be preloaded", seen="mount: bad option")
         return f"{machine} with {' '.join(tag.rpartition(':')[0].rpartition('/')[2] for tag in tags)}"
 
     monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: ("node" if recipe.name == "node" else f"{recipe.tag}-new", False))  # fmt: skip

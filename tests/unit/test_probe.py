@@ -46,7 +46,7 @@ def test_a_line_of_no_fact_is_refused() -> None:
 @pytest.mark.parametrize("answer", ["", "nothing", "id\n; rm -rf /", "id\n", "id\n ID; id > /tmp/x"])
 def test_a_node_that_lies_is_refused(answer: str) -> None:
     probe = Probe(sh("true"), lambda facts: probes.node_id("".join(facts["id"])))
-    with pytest.raises(Refused, match="nothing was done with it"):
+    with pytest.raises(Refused, match="invalid response, which was discarded"):
         probe.answer(answer, "sw1")
 
 

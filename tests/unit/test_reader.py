@@ -167,7 +167,7 @@ def test_the_ledger_alone_has_to_hold_together(cluster: Cluster, recorded: Recor
     raw = (folder / "ledger.jsonl").read_bytes()
     (folder / "ledger.jsonl").write_bytes(raw.replace(b"mounted", b"counted", 1))
     assert "was changed" in read_record(folder).broken
-    with pytest.raises(UsageError, match="does not fit"):
+    with pytest.raises(UsageError, match="hash chain is broken"):
         read_unbroken(folder)
 
 

@@ -89,7 +89,7 @@ def test_keys(client: Any, cloud: Cloud) -> None:
     assert keys.list_keys("other") == []
     with pytest.raises(SoftLayer.SoftLayerAPIError, match="already exists"):
         keys.add_key(KEY, "again")
-    with pytest.raises(SoftLayer.SoftLayerAPIError, match="no public SSH key"):
+    with pytest.raises(SoftLayer.SoftLayerAPIError, match="invalid public SSH key"):
         keys.add_key("nonsense", "again")
     assert keys.get_key(made["id"])["label"] == "mine"
     assert keys.delete_key(made["id"]) is True
@@ -273,7 +273,7 @@ def test_only_with_the_key(connect: Callable[..., Any], wire: str) -> None:
 
 
 def test_what_is_not_rehearsed_is_said(client: Any) -> None:
-    with pytest.raises(SoftLayer.SoftLayerAPIError, match="Hardware::getObject is not rehearsed"):
+    with pytest.raises(SoftLayer.SoftLayerAPIError, match="Hardware::getObject is not simulated"):
         client.call("Hardware", "getObject", id=1)
 
 

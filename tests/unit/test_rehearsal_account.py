@@ -79,7 +79,7 @@ def test_a_file_that_is_no_account(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("text", ["", "nonsense", "quota,times", "quota,kind=slow", "quota,colour=green"])
 def test_what_is_no_fault(text: str) -> None:
-    with pytest.raises(ValueError, match="wanted KIND"):
+    with pytest.raises(ValueError, match="expected KIND"):
         Fault.parse(text)
 
 

@@ -87,11 +87,11 @@ def test_what_is_no_run_to_resume(killed: Callable[..., Path], home: Path) -> No
         assert all(word in str(caught.value) for word in words), str(caught.value)
         assert caught.value.exit_code == 2
 
-    refused("not a run folder", at=home / "nowhere")
+    refused("not a run directory", at=home / "nowhere")
     path.write_bytes(b"")
-    refused("does not say which run this is")
+    refused("does not identify its run")
     path.write_bytes(raw.replace(b'"status":"completed"', b'"status":"failed"'))
-    refused("the ledger does not fit", "was changed", "swarmbook audit")
+    refused("hash chain is broken", "was changed", "swarmbook audit")
     path.write_bytes(raw.split(b"\n", 1)[0].replace(b'"format":2', b'"format":3') + b"\n")
     refused("written by a newer swarmbook", "format 3")
     path.unlink()
@@ -112,7 +112,7 @@ def test_a_ledger_that_is_not_the_sealed_one(cluster: Cluster, recorded: Recorde
     path.write_bytes(b"".join(raw.splitlines(keepends=True)[:-2]))
     for command in (["run", "--resume", str(folder)], ["diff", str(folder), str(folder)]):
         code, said = cli(*command)
-        assert code == 2 and "not the one that was sealed" in said and "swarmbook audit" in said, said
+        assert code == 2 and "modified after the run was sealed" in said and "swarmbook audit" in said, said
     path.write_bytes(raw)
     assert cli("diff", str(folder), str(folder))[0] == 0
     (folder / "manifest.json").write_text("{")
@@ -135,7 +135,7 @@ def test_the_command_refuses_what_does_not_belong_together(killed: Callable[...,
         ),
         (
             "nodes: [sw1, sw2]\nswarm_managers: 1\nmariadb_port: 3310\n",
-            ("differ from those of the run to resume", "mariadb_port: 0 then, 3310 now"),
+            ("differ from those of the run to resume", "mariadb_port: was 0, now 3310"),
         ),
     ):
         file.write_text(text)

@@ -133,11 +133,11 @@ def test_what_has_been_replaced_is_not_replaced_again_when_it_is_looked_at(there
     ("name", "params", "why"),
     [
         ("password", {"mariadb_user": "", "mariadb_database": ""}, "there is no mariadb_user"),
-        ("password", {"mariadb_password": "env:APP"}, "it is yours"),
+        ("password", {"mariadb_password": "env:APP"}, "you supply its value"),
         ("watch-password", {"with_watch": False}, "with_watch is off"),
         ("unlock-key", {"swarm_autolock": False}, "swarm_autolock is off"),
-        ("gossip-key", {"consul_gossip_key": "file:gossip"}, "it is yours"),
-        ("gossip-key", {"without": ["sw9"]}, "some are left out: sw9"),
+        ("gossip-key", {"consul_gossip_key": "file:gossip"}, "you supply its value"),
+        ("gossip-key", {"without": ["sw9"]}, "these nodes are skipped: sw9"),
     ],
 )
 def test_what_cannot_be_replaced_is_refused_by_name_and_passed_over_in_all(
@@ -183,7 +183,7 @@ def test_a_notebook_takes_what_is_left_of_an_odd_number() -> None:
 
 @pytest.mark.parametrize(
     ("gone", "why"),
-    [(["sw9"], "sw9 is no node of the cluster"), (["sw1", "sw2", "sw3"], "no manager would be left")],
+    [(["sw9"], "sw9 is not in the cluster"), (["sw1", "sw2", "sw3"], "no manager would be left")],
 )
 def test_what_cannot_be_left_out(gone: list[str], why: str) -> None:
     with pytest.raises(UsageError, match=why):

@@ -67,5 +67,5 @@ def test_the_same_things_are_the_same_bill() -> None:
 
 @pytest.mark.parametrize("purl", ["", "consul", "pkg:deb/debian/consul", "pkg:deb/@1"])
 def test_what_is_no_package_url_is_refused(purl: str) -> None:
-    with pytest.raises(ValueError, match="no package URL"):
+    with pytest.raises(ValueError, match="not a package URL"):
         Component.from_purl(purl)

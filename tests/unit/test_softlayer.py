@@ -246,9 +246,9 @@ UP = Instance(12, "sw2", "example.com", "10.0.0.2", "198.51.100.2", True, "RUNNI
         ({}, False, MachineState.UNTAGGED, ""),
         ({"provisioned": False}, False, MachineState.COMING_UP, "id 12, not provisioned yet"),
         ({"provisioned": False, "transaction": "SETUP"}, False, MachineState.COMING_UP, "id 12, SETUP"),
-        ({"public_address": ""}, False, MachineState.COMING_UP, "id 12, runs, but has no public address"),
+        ({"public_address": ""}, False, MachineState.COMING_UP, "id 12 is running, but has no public address"),
         ({"public_address": ""}, True, MachineState.UNTAGGED, ""),
-        ({"private_address": ""}, True, MachineState.COMING_UP, "id 12, runs, but has no private address"),
+        ({"private_address": ""}, True, MachineState.COMING_UP, "id 12 is running, but has no private address"),
         ({"power": "HALTED"}, False, MachineState.HALTED, "halted"),
         ({"power": "HALTED", "transaction": "REBOOT"}, False, MachineState.COMING_UP, "id 12, REBOOT"),
     ],
@@ -336,7 +336,7 @@ def test_a_lost_answer_to_an_order_that_was_not_taken(provider: Callable[..., So
         one.provision([Change("sw1", Action.ORDER)])
     reported = str(caught.value)
     assert (
-        "ordering sw1.example.com: sent, and no answer came" in reported
+        "ordering sw1.example.com: the request was sent but no response arrived" in reported
         and "slcli vs list --hostname sw1" in reported
         and "500" in reported
     )
@@ -397,7 +397,9 @@ def test_names_that_somebody_else_has(
     for guest in cloud.guests.values():
         guest.tags[:] = ["theirs"]
         guest.spec = {**guest.spec, "userData": []}
-    with pytest.raises(ForeignData, match=r"sw[123]\.example\.com that is not this cluster's") as caught:
+    with pytest.raises(
+        ForeignData, match=r"sw[123]\.example\.com already exists and does not belong to this cluster"
+    ) as caught:
         provider().machines()
     assert "tags: theirs" in str(caught.value) and "swarmbook-lab" in str(caught.value)
     assert [thing for thing in provider(phase="91").doomed() if "instance" in thing] == []
@@ -584,9 +586,9 @@ def test_what_is_not_offered_is_said_before_ordering(
     [
         (Fault("quota", ORDER), ProviderError, ["ordering sw1.example.com: SoftLayer refused", "SoftLayer_Exception_Public: REHEARSAL: the account has reached its limit"]),
         (Fault("unknown-datacenter", ORDER), ProviderError, ["ordering sw1.example.com", "no such datacenter"]),
-        (Fault("rate-limit", ORDER), ProviderError, ["too many calls", "Rate limit of 50 requests", "failed as well: sw2, sw3"]),
-        (Fault("bad-credentials"), ProviderError, ["does not accept the credentials", "Invalid API token.", "SL_API_KEY"]),
-        (Fault("http-500", "Account::getVirtualGuests"), ProviderError, ["the account's instances: SoftLayer does not answer", "in 5 tries", "500"]),
+        (Fault("rate-limit", ORDER), ProviderError, ["rate limit was exceeded", "Rate limit of 50 requests", "also failed: sw2, sw3"]),
+        (Fault("bad-credentials"), ProviderError, ["rejected the credentials", "Invalid API token.", "SL_API_KEY"]),
+        (Fault("http-500", "Account::getVirtualGuests"), ProviderError, ["the account's instances: SoftLayer does not respond", "in 5 attempts", "500"]),
     ],
 )  # fmt: skip
 def test_the_services_no_is_kept(
@@ -649,7 +651,7 @@ def test_one_without_a_private_address(provider: Callable[..., SoftLayerProvider
     cloud.faults.add(Fault("no-private-address", "sw3"))
     one = provider()
     one.provision(one.plan(NAMES, one.machines()))
-    with pytest.raises(WaitTimeout, match=r"sw3: id [0-9]+, runs, but has no private address"):
+    with pytest.raises(WaitTimeout, match=r"sw3: id [0-9]+ is running, but has no private address"):
         _hasty(one, 3).wait(NAMES)
 
 

@@ -79,7 +79,7 @@ def test_nobody_knows(api: SoftLayerApi, error: Exception) -> None:
 def test_looked_again(api: SoftLayerApi, pauses: list[float], error: Exception) -> None:
     assert api._read("the thing", Failing(error, 4)) == "answer"
     assert pauses == [0.5, 1.0, 2.0, 4.0]
-    with pytest.raises(ProviderError, match=r"the thing: (SoftLayer does not answer|too many calls)"):
+    with pytest.raises(ProviderError, match=r"the thing: (SoftLayer does not respond|the API rate limit was exceeded)"):
         api._read("the thing", Failing(error, 5))
 
 
@@ -103,6 +103,6 @@ def test_the_words_are_kept_without_secrets(api: SoftLayerApi) -> None:
 
 
 def test_nobody_there(api: SoftLayerApi, pauses: list[float]) -> None:
-    with pytest.raises(ProviderError, match="an answer within 60 s, in 5 tries") as caught:
+    with pytest.raises(ProviderError, match="a response within 60 s, in 5 attempts") as caught:
         api.keys("any")
     assert "Connection refused" in str(caught.value) and len(pauses) == 4

@@ -71,7 +71,7 @@ def test_the_step_takes_the_key_that_is_named(tmp_path: Path, home: Path) -> Non
     assert step(mine) == [f"SSH key taken from {mine}"]
     assert ssh_keys.same_key(cluster.key_file.with_suffix(".pub").read_text(), mine.with_suffix(".pub").read_text())
     assert step(mine) == step("") == []
-    with pytest.raises(ForeignData, match="has another SSH key already") as caught:
+    with pytest.raises(ForeignData, match="already has a different SSH key") as caught:
         step(other)
     assert ssh_keys.fingerprint(ssh_keys.public_part(mine)) in str(caught.value) and ssh_keys.fingerprint(
         ssh_keys.public_part(other)

@@ -72,10 +72,10 @@ def test_a_fresh_standby_begins_where_its_backup_ends() -> None:
 @pytest.mark.parametrize(
     ("seen", "why"),
     [
-        (pair(), "nothing was restored here"),
-        (pair(origin=f"{B}-{B}-5"), "nothing was restored here"),
-        (pair(origin=f"{A}-{A}-10"), "it was restored since"),
-        (pair(origin=f"{A}-{A}-5", row=replace(FOLLOWS, wanted=False)), "it took over"),
+        (pair(), "no backup with GTIDs of the source"),
+        (pair(origin=f"{B}-{B}-5"), "no backup with GTIDs of the source"),
+        (pair(origin=f"{A}-{A}-10"), "the source was restored after the backup"),
+        (pair(origin=f"{A}-{A}-5", row=replace(FOLLOWS, wanted=False)), "this cluster was promoted"),
     ],
 )
 def test_what_does_not_fit_is_not_followed(seen: Pair, why: str) -> None:
@@ -105,7 +105,7 @@ def test_where_it_is_followed_already_nothing_is_done() -> None:
     assert Follow().plan(same, pair(row=row, there=None)) == [], "a source that is away may come back"
     moved = Follow().plan(replace(same, row=replace(same.row, hosts="10.0.0.9:3306")), pair(row=row))
     assert [change.action for change in moved] == [Action.FOLLOW]
-    with pytest.raises(WorldError, match="cannot be followed"):
+    with pytest.raises(WorldError, match="none of its members is serving"):
         Follow().plan(same, pair(there=None))
     assert Follow().plan(wanted("lost"), pair(row=row, there=None)) == []
 
@@ -123,12 +123,12 @@ def test_a_takeover_by_switch() -> None:
     assert begun.there is not None
     waits = replace(begun, there=replace(begun.there, members={"f1": Member("", "", Row("near/galera"))}))
     assert [change.action for change in TakeOver().plan(takes("switch"), waits)] == [Action.TAKE_OVER], "fenced before"
-    with pytest.raises(WorldError, match="does not answer"):
+    with pytest.raises(WorldError, match="does not respond"):
         TakeOver().plan(takes("switch"), pair(row=ROW, there=None))
     for replica in (None, Replica("stopped"), Replica("runs", BEHIND_S + 1)):
         late = pair(row=ROW)
         late = replace(late, here=replace(late.here, says={"n1": says(replica=replica)}))
-        with pytest.raises(WorldError, match="not close enough"):
+        with pytest.raises(WorldError, match="stopped or too far behind"):
             TakeOver().plan(takes("switch"), late)
 
 
@@ -149,13 +149,13 @@ def test_a_source_with_a_new_history_is_refused() -> None:
 def test_a_takeover_by_loss() -> None:
     (change,) = TakeOver().plan(takes("lost"), pair(row=ROW, there=None, here=f"{A}-{A}-7"))
     assert (change.action, change.word) == (Action.TAKE_OVER, Word.PROMOTE) and "behind transaction 7 is lost" in change.because  # fmt: skip
-    with pytest.raises(WorldError, match="it is not lost"):
+    with pytest.raises(WorldError, match="cannot be treated as lost"):
         TakeOver().plan(takes("lost"), pair(row=ROW))
 
 
 def test_who_follows_no_one_takes_no_place() -> None:
     for row, how in ((None, "switch"), (None, "lost"), (Row(OWNER), "switch")):
-        with pytest.raises(OutOfOrder, match="does not follow"):
+        with pytest.raises(OutOfOrder, match="is not replicating from"):
             TakeOver().plan(takes(how), pair(row=row))
     (change,) = TakeOver().plan(takes("lost"), pair(row=Row(OWNER), there=None))
     assert change.word is Word.PROMOTE, "it was fenced, and the other one is lost: it takes its place back"

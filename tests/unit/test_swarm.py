@@ -48,8 +48,8 @@ def test_05_names_a_stopped_engine_and_what_starts_it() -> None:
 @pytest.mark.parametrize(
     ("silence", "code", "what"),
     [
-        ("stopped", Code.ENGINE_STOPPED, "the engine of sw3 does not run"),
-        (NOT_INSTALLED, Code.OUT_OF_ORDER, "run 03 first: no engine on sw3"),
+        ("stopped", Code.ENGINE_STOPPED, "Docker is not running on sw3"),
+        (NOT_INSTALLED, Code.OUT_OF_ORDER, "run phase 03 first: Docker is not installed on sw3"),
     ],
 )
 def test_what_needs_the_swarm_says_which_engine_is_missing(silence: str, code: Code, what: str) -> None:
@@ -123,7 +123,7 @@ def test_a_worker_that_calls_itself_a_manager_is_sent_no_secret(asked: list[str]
     down, worker = (SwarmState.NONE, False), (SwarmState.ACTIVE, False)
     fleet = Fleet(sw1=Host("sw1", down), sw2=Host("sw2", PART), sw3=Host("sw3", worker))
     one: Any = SimpleNamespace(fleet=fleet, params=Params(swarm_managers=1), ready=lambda: asked)
-    with pytest.raises(WorldError, match="sw2 calls itself a manager, and by the parameters is a worker"):
+    with pytest.raises(WorldError, match="sw2 reports that it is a manager, but the parameters define it as a worker"):
         require_swarm(one)
 
 
@@ -131,5 +131,5 @@ def test_a_new_machine_does_not_join_the_swarm_of_a_worker() -> None:
     liar = Local(SwarmState.ACTIVE, "id-sw2", manager=True, swarm="s" * 25)
     fleet = Fleet(sw2=Host("sw2", (node("sw2"),)))
     one: Any = SimpleNamespace(fleet=fleet, params=Params(nodes=["sw1", "sw2"], swarm_managers=1), ready=list)
-    with pytest.raises(WorldError, match="sw2 calls itself a manager"):
+    with pytest.raises(WorldError, match="sw2 reports that it is a manager"):
         state.read(one, {"sw1": Local(), "sw2": liar})

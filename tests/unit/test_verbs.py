@@ -61,6 +61,6 @@ def test_a_step_that_observes_changes_nothing(cluster: Cluster) -> None:
 
     for acts in (runs, puts):
         book = Book("02", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
-        with pytest.raises(AssertionError, match="only asked"):
+        with pytest.raises(AssertionError, match="read-only while a step observes"):
             made_step("acting", observe=acts, plan=lambda wanted, seen: [])(book)
         book.close()

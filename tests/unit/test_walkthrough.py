@@ -76,7 +76,7 @@ def test_as_bash_reads_it(text: str, name: str, value: object) -> None:
 def test_nothing_is_run(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     taken = parameters_of(text, "mine")
-    assert "sl_domain" not in taken.values and taken.notes == ("line 1: no setting, and not run",)
+    assert "sl_domain" not in taken.values and taken.notes == ("line 1: not a setting; ignored",)
     assert list(tmp_path.iterdir()) == []
 
 

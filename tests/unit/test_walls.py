@@ -96,9 +96,9 @@ def test_what_another_database_has_written_is_kept() -> None:
     ("wall", "seen"),
     [
         (Wall(loaded=True, intact=True, boots=True), "stands"),
-        (Wall(), "not loaded; run 03 again"),
-        (Wall(loaded=True, boots=True), "changed by hand; run 03 again"),
-        (Wall(loaded=True, intact=True), "not loaded at boot; run 03 again"),
+        (Wall(), "not loaded; to repair it: swarmbook run PARAMS --only 03"),
+        (Wall(loaded=True, boots=True), "modified manually; to repair it: swarmbook run PARAMS --only 03"),
+        (Wall(loaded=True, intact=True), "not loaded at boot; to repair it: swarmbook run PARAMS --only 03"),
     ],
 )
 def test_a_wall_that_does_not_stand_is_reported(wall: Wall, seen: str) -> None:

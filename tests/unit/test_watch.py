@@ -155,8 +155,8 @@ def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
 @pytest.mark.parametrize(
     ("line", "said"),
     [
-        ("nodes: [prometheus, sw2, sw3]", "a service that watches"),
-        ("mariadb_cluster_name: shop-watch", "what watches it"),
+        ("nodes: [prometheus, sw2, sw3]", "reserved for a monitoring service"),
+        ("mariadb_cluster_name: shop-watch", "monitoring services of another database"),
         ("watch_interval: 0", "watch_interval"),
         ("overlay_subnet: 10.200.0.0/28\nwith_watch: true", "three for each node"),
     ],

@@ -173,7 +173,7 @@ def test_each_host_with_the_key_of_its_entry_by_way_of_two_jump_hosts(
         cluster.known_hosts.write_text(cluster.known_hosts.read_text().replace(f":{far.port} ", f":{changed.port} "))
         inventory = cluster.file.read_text().replace(f'"port": {far.port}', f'"port": {changed.port}')
         cluster.file.write_text(inventory)
-        with raises(Code.HOST_KEY_CHANGED, "another host key"):
+        with raises(Code.HOST_KEY_CHANGED, "differs from the key that was pinned"):
             provider(config.replace(f"Port {far.port}", f"Port {changed.port}")).wait(["n2"])
     finally:
         changed.stop()
@@ -203,15 +203,15 @@ def test_the_keys_of_an_agent(
     # Gone from the agent, or with it.
     agent.call("-d", keys[2])
     host = Host(named._book.cluster.nodes[0], named._book.cluster, Transcript())
-    with raises(Code.SSH_AGENT_LACKS_KEY, "does not hold the key any more", print_of(public_beside(keys[2]))):
+    with raises(Code.SSH_AGENT_LACKS_KEY, "no longer loaded in the SSH agent", print_of(public_beside(keys[2]))):
         host.run(sh("true"))
     with raises(Code.LOGIN_REFUSED, "none of the 2 keys", "ssh-copy-id"):
         named.wait(["n1"])
     agent.call("-D")
-    with raises(Code.SSH_AGENT_LACKS_KEY, "holds no key", "ssh-add"):
+    with raises(Code.SSH_AGENT_LACKS_KEY, "has no keys", "ssh-add"):
         named.wait(["n1"])
     agent.stop()
-    with raises(Code.SSH_AGENT_LACKS_KEY, "does not answer"):
+    with raises(Code.SSH_AGENT_LACKS_KEY, "does not respond"):
         named.wait(["n1"])
     assert not named.prerequisites()[0].ok
 
@@ -223,9 +223,9 @@ def test_a_key_that_wants_a_passphrase_is_taken_from_the_agent(
     agent.add(other)
     one, two = servers(locked, MaxAuthTries=1), servers(locked, MaxAuthTries=1)
     config = entries(one, two, key=locked, more=" IdentitiesOnly yes\n")
-    with raises(Code.SSH_AGENT_LACKS_KEY, "the agent does not hold it", f"ssh-add {locked}"):
+    with raises(Code.SSH_AGENT_LACKS_KEY, "not loaded in the agent", f"ssh-add {locked}"):
         provider(config, ssh_agent="SSH_AUTH_SOCK").wait(["n1"])
-    with raises(Code.SSH_KEY_UNUSABLE, "wants a passphrase", "ssh_agent: SSH_AUTH_SOCK"):
+    with raises(Code.SSH_KEY_UNUSABLE, "has a passphrase", "ssh_agent: SSH_AUTH_SOCK"):
         provider(config).wait(["n1"])
     agent.add(locked)
     provided = provider(config, ssh_agent="SSH_AUTH_SOCK")
@@ -256,10 +256,10 @@ def test_the_step_says_what_logs_in(tmp_path: Path, agent: Agent, provider: Call
 
 def test_no_key_at_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
-    with raises(Code.SSH_AGENT_LACKS_KEY, "no ssh-agent is known here", 'eval "$(ssh-agent)"'):
+    with raises(Code.SSH_AGENT_LACKS_KEY, "no SSH agent was found", 'eval "$(ssh-agent)"'):
         held_by("SSH_AUTH_SOCK")
     way = Asked(tmp_path).way("a.example")
-    with pytest.raises(UsageError, match="no key is known with which n1 lets us in"):
+    with pytest.raises(UsageError, match="no usable SSH key was found for n1"):
         identities_of(way, "n1")
 
 

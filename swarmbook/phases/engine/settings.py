@@ -117,10 +117,10 @@ def settings_for(params: Params, node: Node, nameservers: tuple[str, ...], drive
 
 #: What an engine may be set to so that no swarm, or none of the book's services, runs on it; and in whose words.
 _RULES_OUT = {
-    "live-restore": "live-restore is incompatible with swarm mode",
-    "cluster-store": "cluster-store belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
-    "cluster-advertise": "cluster-advertise belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
-    "userns-remap": "userns-remap prevents containers from using the host network, which Consul requires",
+    "live-restore": "it is incompatible with swarm mode",
+    "cluster-store": "it belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
+    "cluster-advertise": "it belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
+    "userns-remap": "it prevents containers from using the host network, which Consul requires",
 }
 
 

@@ -9,4 +9,4 @@ observed:
   strangers:
     sw5: [orders]
 error: WorldError
-says: [sw5 also carries a member of orders, orders_sw5, take sw5 out of galera_nodes]
+says: [sw5 also runs a member of orders, orders_sw5, remove sw5 from galera_nodes]

@@ -2,4 +2,4 @@ case: fstab mounts another disk there beside ours; that line is its owner's
 observed:
   sw1: {content: LVM lv:data btrfs:docker, done: "noatime", entered: UUID=u-8 defaults}
 error: ForeignData
-says: ["that line is not ours to change"]
+says: ["that swarmbook did not create"]

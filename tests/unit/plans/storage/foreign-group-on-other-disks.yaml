@@ -3,4 +3,4 @@ params: {wipe_disks: [sw1]}
 observed:
   sw1: {content: [LVM2_member, "vg:system", volumes root], shared: system}
 error: ForeignData
-says: ["part of a volume group that lies on other disks, too", system, vgreduce]
+says: ["a volume group that includes other disks", system, vgreduce]

@@ -4,4 +4,4 @@ observed:
   sw1: {content: ext4 photos u9, mounts: [/photos]}
   sw2: {content: ext4}
 error: ForeignData
-says: ["the second disk of sw1 holds data", "ext4 photos u9, mounted at /photos", "nothing was touched", "wipe_disks: [sw1]", "swarmbook ssh sw1"]
+says: ["the second disk of sw1 contains data", "ext4 photos u9, mounted at /photos", "nothing was changed", "wipe_disks: [sw1]", "swarmbook ssh sw1"]

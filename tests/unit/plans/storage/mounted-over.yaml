@@ -2,4 +2,4 @@ case: another file system is mounted there
 observed:
   sw1: {taken: tmpfs tmpfs}
 error: ForeignData
-says: ["something else is mounted at /var/lib/docker on sw1", "tmpfs tmpfs", "storage_layout: existing"]
+says: ["another file system is mounted at /var/lib/docker on sw1", "tmpfs tmpfs", "storage_layout: existing"]

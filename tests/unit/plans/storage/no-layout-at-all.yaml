@@ -2,4 +2,4 @@ case: a kernel that can carry nothing
 observed:
   sw1: {kernel: [xfs]}
 error: WorldError
-says: ["can carry no layout", "storage_layout: existing"]
+says: ["supports none of the storage layouts", "storage_layout: existing"]

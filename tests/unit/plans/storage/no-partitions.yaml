@@ -3,4 +3,4 @@ params: {storage_layout: lvm-xfs}
 observed:
   sw1: {bare: true}
 error: WorldError
-says: ["reads no partitions of /dev/disk/second", "storage_layout: btrfs"]
+says: ["cannot read partitions on /dev/disk/second", "storage_layout: btrfs"]

@@ -3,4 +3,4 @@ params: {wipe_disks: [sw1], docker_disk: /dev/sda}
 observed:
   sw1: {device: /dev/sda, content: "gpt (2 partitions: vfat, ext4)", mounts: [/boot/efi, /], system: true}
 error: WorldError
-says: ["the one that it runs from", "/dev/sda", "nothing was touched"]
+says: ["is its system disk", "/dev/sda", "nothing was changed"]
