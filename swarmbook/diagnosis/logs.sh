@@ -3,10 +3,10 @@
 # would not be known as one.
 
 bound() {
-    awk '{ if (length($0) > 8000) $0 = "[a line of " length($0) " characters left out]"; line[NR] = $0 }
+    awk '{ if (length($0) > 8000) $0 = "[a line of " length($0) " characters omitted]"; line[NR] = $0 }
          END { size = 0
                for (first = NR; first > 0 && NR - first < 1500; first--) { size += length(line[first]) + 1; if (size > 131072) break }
-               if (first > 0) print "[" first " earlier lines left out]"
+               if (first > 0) print "[" first " earlier lines omitted]"
                for (at = first + 1; at <= NR; at++) print line[at] }'
 }
 

@@ -139,7 +139,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "swarm_managers",
-            f"{many(p.swarm_managers, 'manager')}, but only {many(len(set(p.nodes)), 'node')}",
+            f"{many(p.swarm_managers, 'manager')}, but {many(len(set(p.nodes)), 'node')}",
             f"use {fitting}, or add nodes",
         )
     if p.certificate_renew_days >= p.certificate_days and "certificate_days" not in bad:

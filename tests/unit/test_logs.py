@@ -88,7 +88,7 @@ def test_one_answers_one_does_not_one_is_not_made(book: Book, tmp_path: Path, mo
         ("sw3", False, "the node is not in the cluster's inventory, because phase 01 has not created it"),
     ]
     assert "[ERROR] it was ********" in (tmp_path / "logs" / "sw1.txt").read_text()
-    assert "the provider says: container 1a2b is exited" in (tmp_path / "logs" / "sw2.txt").read_text()
+    assert "provider status: container 1a2b is exited" in (tmp_path / "logs" / "sw2.txt").read_text()
     assert {path.name for path in (tmp_path / "logs").iterdir()} == {"sw1.txt", "sw2.txt", "sw3.txt"}
     assert str(found.lines[0]).startswith("sw2  node: does not answer: HostUnreachable")
     assert "sw1  galera: g: [ERROR] it was ********" in [str(line) for line in found.lines]

@@ -35,7 +35,9 @@ class Manager:
         return probe.answer(self.run(probe.command).stdout, self.name)
 
 
-@pytest.mark.parametrize(("leader", "error", "words"), [(True, OutOfOrder, "run 07 first"), (False, WorldError, SAID)])
+@pytest.mark.parametrize(
+    ("leader", "error", "words"), [(True, OutOfOrder, "run phase 07 first"), (False, WorldError, SAID)]
+)
 def test_a_member_without_a_container(
     monkeypatch: pytest.MonkeyPatch, leader: bool, error: type[Exception], words: str
 ) -> None:

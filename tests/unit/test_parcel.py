@@ -38,6 +38,6 @@ def test_nothing_is_replaced_where_one_does_not_arrive_whole(tmp_path: Path) -> 
     files = {f"{tmp_path}/first": (b"new", 0o644), f"{tmp_path}/second": (b"longer than what arrives", 0o644)}
     with pytest.raises(subprocess.CalledProcessError) as failure:
         put_all(Shell(most=10), files)  # type: ignore[arg-type]
-    assert b"did not arrive whole" in failure.value.stderr
+    assert b"truncated in transit" in failure.value.stderr
     assert (tmp_path / "first").read_text() == "as it was"
     assert not (tmp_path / "second").exists()

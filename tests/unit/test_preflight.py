@@ -60,8 +60,8 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
     ),
     "another system": ({"release": {"ID": "alpine", "VERSION_ID": "3.20"}}, "system", "Debian 12 or later"),
     "without systemd": ({"init": "runit"}, "system", "PID 1 is runit"),
-    "no overlay": ({"kernel": frozenset({"VXLAN"})}, "kernel", "without overlay; modprobe overlay"),
-    "no VXLAN": ({"kernel": frozenset({"overlay"})}, "kernel", "without VXLAN; modprobe vxlan"),
+    "no overlay": ({"kernel": frozenset({"VXLAN"})}, "kernel", "without overlay; run modprobe -a overlay"),
+    "no VXLAN": ({"kernel": frozenset({"overlay"})}, "kernel", "without VXLAN; run modprobe -a vxlan"),
     "Docker 24": ({"engine": "24.0.7"}, "Docker version", "docker_source: docker"),
     "Debian 12 without package lists": (
         {"release": {"ID": "debian", "VERSION_ID": "12"}},
@@ -72,7 +72,7 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
     "no xt_addrtype": ({"netfilter": frozenset({"modules"})}, "packet filtering", "kernel-modules-extra"),
     "no nftables for IPv4": ({"netfilter": frozenset({"iptables-nft"})}, "packet filtering", "iptables-legacy"),
     "a node of another cluster": ({"owner": "shop"}, "cluster on this host", "shop"),
-    "a full disk": ({"free": 2**29}, "free disk", "0.5 GiB; make room"),
+    "a full disk": ({"free": 2**29}, "free disk", "0.5 GiB; free some disk space"),
     "another name": ({"hostname": "db-a.example.com"}, "hostname", "nodes: [db-a, s2]"),
     "a clone": ({"machine": "ms2"}, "a machine of its own", "the same as s2"),
     "another address": (
@@ -80,8 +80,8 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
         "address among the nodes",
         "private_addresses: [s1=ADDRESS]",
     ),
-    "a wrong name": ({"names": {"s2": "10.9.9.9"}}, "names of the others", "s2 is 10.9.9.9"),
-    "a clock ahead": ({"clock": (7.5, 0.1)}, "clock", "7.5 s ahead of s2; timedatectl"),
+    "a wrong name": ({"names": {"s2": "10.9.9.9"}}, "names of the others", "s2 resolves to 10.9.9.9"),
+    "a clock ahead": ({"clock": (7.5, 0.1)}, "clock", "7.5 s ahead of s2; run timedatectl"),
     "a clock behind": ({"clock": (-7.5, 0.1)}, "clock", "7.5 s behind s2"),
     "a port on all addresses": (
         {"listeners": (Listener("tcp", "*", 2377, "nginx"),)},
@@ -152,7 +152,7 @@ def test_forwarding_is_told_for_nodes_that_only_ssh_leads_to() -> None:
     assert row().ok
     barred = row(barred=((2376, "Administratively prohibited"),))
     assert not barred.ok and barred.code is Code.FORWARDING_REFUSED
-    assert "not to 2376 (Administratively prohibited); AllowTcpForwarding local" in barred.seen
+    assert "not to 2376 (Administratively prohibited); set AllowTcpForwarding local" in barred.seen
     assert not any(check.name == "SSH forwards connections" for check in rows())
 
 
@@ -161,7 +161,7 @@ def test_what_does_not_arrive() -> None:
     wrong = {check.name: check.seen for check in rows(heard) if not check.ok}
     assert set(wrong) == {"ports of the others", "MTU to the others"}
     assert (
-        "4789/udp of s2; open them from 10.0.0.1 to 10.0.0.2" in wrong["ports of the others"]
+        "4789/udp of s2; allow these ports from 10.0.0.1 to 10.0.0.2" in wrong["ports of the others"]
         and "overlay_mtu" in wrong["MTU to the others"]
     )
     small = PARAMS.model_copy(update={"overlay_mtu": 1400})

@@ -105,7 +105,7 @@ def test_what_a_killed_run_has_left_goes_first(tmp_path: Path) -> None:
 
 def test_where_it_cannot_be_made_nothing_is_left(tmp_path: Path) -> None:
     api = Api(exit=1)
-    with pytest.raises(WorldError, match="packed") as caught:
+    with pytest.raises(WorldError, match="cannot be preloaded") as caught:
         with_images(machines(api, tmp_path), "node", IMAGES)
     assert caught.value.seen == "overlay2: not supported" and [*api.images] == ["node"]
     assert {"remove_container", "remove_volume"} <= {*api.calls}

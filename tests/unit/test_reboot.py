@@ -49,4 +49,4 @@ def test_of_one_that_stays_down_the_error_says_what_both_said(provider: Mock) ->
     provider.machines.side_effect = AWAY
     with pytest.raises(WaitTimeout) as caught:
         reboot(chain(["this boot"], repeat(DOWN)), timeout_s=0.1)
-    assert caught.value.seen == "connection refused; its provider: 503"
+    assert caught.value.seen == "connection refused; provider error: 503"

@@ -132,7 +132,7 @@ def test_what_has_been_replaced_is_not_replaced_again_when_it_is_looked_at(there
 @pytest.mark.parametrize(
     ("name", "params", "why"),
     [
-        ("password", {"mariadb_user": "", "mariadb_database": ""}, "there is no mariadb_user"),
+        ("password", {"mariadb_user": "", "mariadb_database": ""}, "mariadb_user is not set"),
         ("password", {"mariadb_password": "env:APP"}, "you supply its value"),
         ("watch-password", {"with_watch": False}, "with_watch is off"),
         ("unlock-key", {"swarm_autolock": False}, "swarm_autolock is off"),

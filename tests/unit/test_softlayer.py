@@ -367,7 +367,7 @@ def test_a_run_that_was_killed_before_its_tags(
 ) -> None:
     cloud.faults.add(Fault("rate-limit", "Virtual_Guest::setTags"))
     impatient = Book("01", params().model_copy(update={"sl_wait_timeout": 0}), cluster=Cluster("lab", home))
-    with pytest.raises(WaitTimeout, match=r"(?s)tagging instance.*Rate limit.*swarmbook run PARAMS"):
+    with pytest.raises(WaitTimeout, match=r"(?s)instance \d+ is tagged.*Rate limit.*swarmbook run PARAMS"):
         up(book=impatient)
     assert [guest.tags for guest in cloud.guests.values()] == [[], [], []]
     cloud.faults.clear()

@@ -184,5 +184,5 @@ def test_a_member_is_read() -> None:
         ("row", ["row\ta'b\t\t\t\t1"]),
         ("row", ["row\ta\t1', 0); DROP DATABASE app; -- \t\t\t1"]),
     ):
-        with pytest.raises(ValueError, match="no "):
+        with pytest.raises(ValueError, match="invalid "):
             read_member({**facts, key: value})

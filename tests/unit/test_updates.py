@@ -25,7 +25,7 @@ def service(state: str | None, before: Mapping[str, Any] | None) -> Service:
     [
         (None, None, None),  # new
         (None, {"TaskTemplate": NEW}, None),  # other labels, the same containers
-        (None, {"TaskTemplate": OLD}, "not begun"),  # deployed just now: the one that answers is the old container
+        (None, {"TaskTemplate": OLD}, "not started"),  # deployed just now: the one that answers is the old container
         ("updating", {"TaskTemplate": OLD}, "updating"),
         ("paused", {"TaskTemplate": OLD}, "paused"),
         ("completed", {"TaskTemplate": OLD}, None),

@@ -76,8 +76,8 @@ def test_the_figures_and_the_picture_say_the_same() -> None:
 @pytest.mark.parametrize(
     ("verdict", "said"),
     [
-        (Verdict(70, ((1, 7),), (), (), (), TOTAL, 0, 0), "1 not there: 7 of writer 1"),
-        (Verdict(70, (), ((2, 3),), (), (), TOTAL, 0, 0), "1 there twice: 3 of writer 2"),
+        (Verdict(70, ((1, 7),), (), (), (), TOTAL, 0, 0), "1 missing: 7 of writer 1"),
+        (Verdict(70, (), ((2, 3),), (), (), TOTAL, 0, 0), "1 duplicated: 3 of writer 2"),
         (Verdict(70, (), (), ((9, 1),), (), TOTAL, 0, 0), "1 present, but never sent with these values: 1 of writer 9"),
         (Verdict(70, tuple((1, n) for n in range(9)), (), (), (), TOTAL, 0, 0), "4 of writer 1, ..."),
         (Verdict(70, (), (), (), (3, 4), TOTAL, 0, 0), "all but 3, 4"),

@@ -174,7 +174,7 @@ class Create(Step[Overlay, Network]):
             return []
         if wanted.encrypted and (lacking := [name for name, there in seen.esp.items() if not there]):
             raise WorldError(
-                f"the kernel of {', '.join(lacking)} does not support ESP, which an encrypted overlay requires",
+                f"an encrypted overlay requires ESP, which is missing from the kernel of {', '.join(lacking)}",
                 where=", ".join(lacking),
                 wanted="ESP with AES-GCM, xt_policy and xt_bpf in every node's kernel",
                 seen="ip xfrm state add or iptables failed",

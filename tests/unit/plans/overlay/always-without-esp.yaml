@@ -5,4 +5,4 @@ observed:
   mtu: {sw1: 1500, sw2: 1500}
   esp: {sw1: true, sw2: false}
 error: WorldError
-says: ["the kernel of sw2 does not support ESP", "overlay_encrypted: auto"]
+says: ["ESP, which is missing from the kernel of sw2", "overlay_encrypted: auto"]
