@@ -71,7 +71,7 @@ def test_failures_are_named_with_the_next_command() -> None:
     error = caught.value
     assert (error.exit_code, error.where, error.next) == (1, "sw2", "swarmbook run PARAMS --from 03")
     assert "sw2: nodes: expected 3, actual 2" in str(error)
-    assert "sw2: leaders: wanted 1, seen 0" in str(error)
+    assert "sw2: leaders: expected 1, actual 0" in str(error)
 
 
 def test_a_single_check_is_not_counted() -> None:

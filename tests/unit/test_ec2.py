@@ -111,7 +111,7 @@ def test_an_order_that_no_one_saw_arrive_is_sent_again_as_the_same_one(account: 
     line.breaks = "before"
     with pytest.raises(OrderUncertain, match="its outcome is unknown") as caught:
         account.provider().provision(ORDER)
-    assert "run it again" in (caught.value.next or "").lower() and account.instances() == []
+    assert "safe to run again" in (caught.value.next or "") and account.instances() == []
     line.breaks = ""
     account.provider().provision(ORDER)  # another process, soon after
     first, second = line.tokens

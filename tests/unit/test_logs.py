@@ -173,5 +173,5 @@ def test_the_script_bounds_lines_and_sections() -> None:
         ["sh", "-c", f"{bound}\n{{ {said}; }} | bound"], capture_output=True, text=True, timeout=60, check=True
     )
     lines = done.stdout.splitlines()
-    assert lines[0] == "[1502 earlier lines left out]" and len(lines) == 1501
+    assert lines[0] == "[1502 earlier lines omitted]" and len(lines) == 1501
     assert lines[-2:] == ["[a line of 9000 characters omitted]", "last"]

@@ -133,7 +133,7 @@ def _row(cells: list[str], history: str) -> Row:
 
 def _gtids(text: str) -> str:
     if text and not all(_GTID.fullmatch(each) for each in text.split(",")):
-        raise ValueError(f"no GTIDs: {line(text)[:80]!r}")
+        raise ValueError(f"invalid GTIDs: {line(text)[:80]!r}")
     return text
 
 
