@@ -91,7 +91,7 @@ def test_a_second_time_needs_no_lock(book: Book) -> None:
 def test_what_is_still_not_as_wanted_fails_the_step(book: Book) -> None:
     with pytest.raises(CheckFailed, match="the check failed") as caught:
         Phase(book, at=1, stuck=True).step()
-    assert "sw1: count: wanted 3, seen 1" in str(caught.value)
+    assert "sw1: count: expected 3, actual 1" in str(caught.value)
     assert "swarmbook run PARAMS --from 02" in str(caught.value)
 
 

@@ -126,7 +126,7 @@ def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
     [
         ("nodes: [writer, sw2, sw3]", "galera-writer"),
         ("mariadb_cluster_name: shop-reader", "endpoint or monitoring services of another database"),
-        ("mariadb_database: swarmbook", "the book's own"),
+        ("mariadb_database: swarmbook", "MariaDB or swarmbook reserves"),
         ("mariadb_port: 3307\nendpoint_writer_port: 3307", "3307 is already used by mariadb_port"),
         ("overlay_subnet: 10.200.0.0/28\nwith_endpoint: true", "four for each node"),
     ],

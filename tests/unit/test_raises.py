@@ -16,7 +16,7 @@ def test_the_code_and_what_is_named() -> None:
 
 
 def test_another_code_another_name_or_no_error_at_all() -> None:
-    with pytest.raises(AssertionError, match="but .*unexpected was raised"), raises(Code.KEY_GONE):
+    with pytest.raises(AssertionError, match=r"but .*unexpected was raised"), raises(Code.KEY_GONE):
         raise WorldError("the key is gone")
     with pytest.raises(AssertionError, match="does not mention n2"), raises(Code.KEY_GONE, "n2"):
         raise WorldError("the key is gone", where="n1", code=Code.KEY_GONE)
