@@ -34,7 +34,7 @@ def test_a_name_that_differs(lab: Lab) -> None:
     fails(
         lab,
         "p2: hostname: expected p2, actual other",
-        "hostnamectl set-hostname p2, or nodes: [p1, other]",
+        "hostnamectl set-hostname p2, or set nodes: [p1, other]",
         "swarmbook explain name-differs",
     )
     p2.sh("hostname p2")
@@ -89,7 +89,7 @@ def test_a_link_that_is_narrower_than_it_says(lab: Lab) -> None:
 def test_names_that_lead_elsewhere(lab: Lab) -> None:
     p1 = lab.machine("p1")
     p1.sh("cp /etc/hosts /root/; echo 192.0.2.77 p2 >> /etc/hosts")
-    fails(lab, "p1: addresses that other nodes' names resolve to", "actual p2 is 192.0.2.77; correct /etc/hosts")
+    fails(lab, "p1: addresses that other nodes' names resolve to", "actual p2 resolves to 192.0.2.77; correct /etc/hosts")
     p1.sh("cat /root/hosts > /etc/hosts")
 
 
@@ -103,7 +103,7 @@ def test_a_clock_that_is_off(lab: Lab) -> None:
     fails(
         lab,
         "p1: clock: expected within 2 s of the others', actual",
-        "s behind p2; timedatectl set-ntp true",
+        "s behind p2; run timedatectl set-ntp true",
         "s ahead of p1",
         "swarmbook explain clocks-differ",
     )
@@ -146,7 +146,7 @@ def test_a_first_start_that_is_not_through_is_waited_for(lab: Lab) -> None:
     )
     lab.book("run", "--only", "01", wait_timeout=10).refused(
         3,
-        "after 10 s waiting for: the first start of p1 is through",
+        "after 10 s waiting for: p1 has finished its first boot",
         "cloud-init is at work: Unpacking jq",
         "swarmbook explain starts-yet",
     )
@@ -171,12 +171,12 @@ def test_a_package_manager_that_is_at_work_is_waited_for(lab: Lab) -> None:
     lab.book("run", "--only", "01").expect(0)
     lab.book("run", "--only", "02", packages=["jq"], wait_timeout=10).refused(
         3,
-        "after 10 s waiting for: the package manager of p1 is free",
+        "after 10 s waiting for: the package manager on p1 is free",
         "perl (process",
         "swarmbook explain packages-locked",
     )
     running = lab.start("run", "--only", "02", packages=["jq"])
-    running.until(lambda: "the package manager of p1 is free" in running.said)
+    running.until(lambda: "the package manager on p1 is free" in running.said)
     p1.sh("systemctl stop upgrades")
     running.wait().expect(0)
     assert p1.sh("jq --version").startswith("jq-")

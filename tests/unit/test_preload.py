@@ -105,7 +105,7 @@ def test_what_a_killed_run_has_left_goes_first(tmp_path: Path) -> None:
 
 def test_where_it_cannot_be_made_nothing_is_left(tmp_path: Path) -> None:
     api = Api(exit=1)
-    with pytest.raises(WorldError, match="packed") as caught:
+    with pytest.raises(WorldError, match="cannot be preloaded") as caught:
         with_images(machines(api, tmp_path), "node", IMAGES)
     assert caught.value.seen == "overlay2: not supported" and [*api.images] == ["node"]
     assert {"remove_container", "remove_volume"} <= {*api.calls}
@@ -127,7 +127,7 @@ def test_the_lab_takes_the_images_that_the_cluster_runs(
 ) -> None:
     def packed(_: object, machine: str, tags: list[str]) -> str:
         if fails:
-            raise WorldError("the images cannot be packed", seen="mount: bad option")
+            raise WorldError("the images cannot be preloaded", seen="mount: bad option")
         return f"{machine} with {' '.join(tag.rpartition(':')[0].rpartition('/')[2] for tag in tags)}"
 
     monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: ("node" if recipe.name == "node" else f"{recipe.tag}-new", False))  # fmt: skip

@@ -143,7 +143,7 @@ def read_disk(facts: Facts, device: str) -> Disk:
     sections = {name: list(found) for name, found in facts.items()}
     for needed in ("kernel", "disks", "signatures", "ids", "fstab", "mount", "under", "guard", "occupied", "partscan"):
         if needed not in sections:
-            raise ValueError(f"nothing about {needed}")
+            raise ValueError(f"the probe output has no {needed} section")
     found = _Found(sections, _signatures(sections["signatures"]))
     disks = json.loads("\n".join(sections["disks"]) or "{}").get("blockdevices", [])
     common = Disk(
