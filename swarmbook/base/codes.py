@@ -155,6 +155,7 @@ class Code(str, Enum):
     MEMBER_PORT_TAKEN = "member-port-taken"
     MEMBERS_DIFFER = "members-differ"
     TABLES_NOT_REPLICATED = "tables-not-replicated"
+    TOO_MANY_CONNECTIONS = "too-many-connections"
     EVENTS_NOT_RUNNING = "events-not-running"
     NO_WRITER = "no-writer"
     BACKUP_FAILED = "backup-failed"

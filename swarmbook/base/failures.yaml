@@ -595,7 +595,7 @@ events-not-running:
 
 too-many-connections:
   title: A member has reached max_connections
-  codes: []
+  codes: [too-many-connections]
   means: The member is healthy, but refuses new clients with error 1040. swarmbook does not change the writer for this, because the same clients would fill the next one.
   fix: |
     Run `SHOW PROCESSLIST` as root on the member to find the clients, and reduce the size of their connection pools.

@@ -244,9 +244,7 @@ def test_a_writer_without_free_connections_shows_in_status(lab):
                 stack.enter_context(connect(lab, NODES[0], WRITER))
         time.sleep(1)  # the agent's report is at most a second old
         lab.book("status").expect(1, "max_connections")
+        lab.book("verify").refused(3, "swarmbook explain too-many-connections")
         assert "swarmbook_member_connections_exhausted 1" in inside(lab, node, "curl -s http://127.0.0.1:9200/metrics")
-    lab.swarmbook("explain", "too-many-connections").expect(
-        0, "max_connections"
-    )  # swarmbook explain too-many-connections
     until(lambda: lab.book("status").code == 0)
     assert writer(lab) == node

@@ -99,3 +99,4 @@
 07 accounts:
 - 'cluster: login: login swarmbook, let in by a certificate of /CN=operator'
 - 'cluster: login: login app, let in by ed25519, over TLS'
+07 table conversion: []

@@ -18,7 +18,7 @@ from swarmbook.access.pki import Authority, Use
 from swarmbook.agent import announcer as module
 from swarmbook.agent.announcer import Announcer, Check, Consul, checks
 
-SERVES = {"fresh": True, "state": "Synced", "primary": True, "members": 3, "term": 0, "writer": False, "reader": True}
+SERVES = {"fresh": True, "state": "Synced", "primary": True, "members": 3, "term": 0, "writer": False, "reads": True}
 ABOUT = {
     "GALERA_MEMBER": "galera-sw1", "GALERA_CLUSTER": "galera", "CONSUL_ADDR": "127.0.0.1:8501", "CONSUL_SERVICE_ADDRESS": "10.0.0.1",
     "CONSUL_SERVICE_PORT": "3306",
@@ -52,7 +52,7 @@ def test_there_is_a_writer_once_there_is_an_election() -> None:
 
 
 def test_a_look_that_comes_late_costs_the_writer_its_name_and_the_member_not() -> None:
-    late = {"fresh": False, "state": "Synced", "term": 4, "writer": False, "reader": False}
+    late = {"fresh": False, "state": "Synced", "term": 4, "writer": False, "reads": False}
     found = checks(late, {**SERVES, "term": 4, "writer": True}, "")
     assert [each.status for each in found] == ["passing", "critical", "critical"]
     assert checks(late, {}, "")[0].status == "critical"

@@ -191,6 +191,7 @@ def test_the_agent_says_it_for_prometheus(tmp_path: Path, monkeypatch: pytest.Mo
     assert found == {
         "swarmbook_member_writer": 1, "swarmbook_member_synced": 1, "swarmbook_member_primary": 1, "swarmbook_member_open": 1,
         "swarmbook_member_term": 7, "swarmbook_member_fresh": 1, "swarmbook_member_diverged_datadirs": 0, "swarmbook_certificate_end_seconds": 1800000000,
+        "swarmbook_member_connections_exhausted": 0,
     }  # fmt: skip
     old = read(metrics(word, False, False, False))
     assert old["swarmbook_member_primary"] == old["swarmbook_member_open"] == old["swarmbook_member_fresh"] == 0, (

@@ -65,12 +65,14 @@ def connect(
         except Exception as error:
             if not foreign(error):
                 raise
+            full = error.args[:1] == (1040,)
             raise WorldError(
                 f"{known_as} does not let us in",
                 where=name,
                 wanted=f"{VERIFIER}, by a certificate",
                 seen=words(error),
-                next="swarmbook run PARAMS --from 07",
+                next="swarmbook status PARAMS" if full else "swarmbook run PARAMS --from 07",
+                code=Code.TOO_MANY_CONNECTIONS if full else None,
             ) from None
         book.transcript.record(
             name,  # typed here, recorded with its node, so that the order is the same every time
