@@ -109,6 +109,10 @@ class Guest:
             self.process = None
 
     def try_sh(self, script):
+        # User-Mode Linux 6.12 can panic in flush_tlb_mm when a fork is interrupted. A real server would reboot after a panic.
+        if self.process is not None and self.process.poll() is not None:
+            self.power_off()
+            self.power_on()
         options = ["BatchMode=yes", "ConnectTimeout=10", f"UserKnownHostsFile={self.folder}/known_hosts"]
         options += ["StrictHostKeyChecking=accept-new", "LogLevel=ERROR"]
         ssh = ["ssh", "-F", "none", "-i", str(self.folder / "id"), *(f"-o{option}" for option in options)]
