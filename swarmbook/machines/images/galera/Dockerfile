@@ -83,7 +83,8 @@ RUN set -eu; \
 COPY prefer_innodb.c /usr/share/swarmbook/
 RUN set -eu; \
     export DEBIAN_FRONTEND=noninteractive; \
-    cd /tmp; \
+    mkdir /tmp/build; \
+    cd /tmp/build; \
     dpkg-query -W -f '${Package}\n' | sort > before; \
     apt-get update -q; \
     legacy="$(apt-cache pkgnames tzdata-legacy)"; \
@@ -101,6 +102,7 @@ RUN set -eu; \
       echo "SET SESSION wsrep_on = OFF, sql_log_bin = OFF;"; \
       echo "ALTER TABLE time_zone COMMENT 'tzdata $(dpkg-query -W -f '${Version}' tzdata)';"; } > /usr/share/swarmbook/time_zones.sql; \
     dpkg-query -W -f '${Package}\n' | sort | comm -13 before - | xargs apt-get purge -q -y; \
+    cd /; \
     apt-get clean; \
     rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /var/lib/dpkg/*-old
 
