@@ -349,14 +349,14 @@ class Params(BaseModel):
     )
     endpoint_writer_port: int = _p(
         0,
-        "01 03 05 09 20 30",
+        "01 03 05 07 09 20 30",
         "port on every node that forwards to the writer; 0: reachable only on the overlay network",
         ge=0,
         le=65535,
     )
     endpoint_reader_port: int = _p(
         0,
-        "01 03 05 09 20 30",
+        "01 03 05 07 09 20 30",
         "port on every node that forwards to the Synced members; 0: reachable only on the overlay network",
         ge=0,
         le=65535,

@@ -103,17 +103,18 @@ class WordPress:
 
     def __init__(self, run, folder):
         self.run = run
-        rest = "$table_prefix = 'wp_'; define('WP_HTTP_BLOCK_EXTERNAL', true); define('DISABLE_WP_CRON', true);"
+        rest = "$table_prefix = 'wp_'; define('DISABLE_WP_CRON', true);"
         config = f"<?php\n{example('WordPress')}{rest}\nrequire_once ABSPATH . 'wp-settings.php';"
         (folder / self.HOME / "wp-config.php").write_text(config)
         self.php(
             "require ABSPATH . 'wp-admin/includes/upgrade.php'; wp_install('Blog', 'admin', 'admin@example.invalid', false);",
-            before="define('WP_INSTALLING', true); function wp_mail() {} function wp_install_maybe_enable_pretty_permalinks() {}",
+            before="define('WP_INSTALLING', true); function wp_mail() {}",
         )
 
     def php(self, code, before=""):
         start = "$_SERVER['HTTP_HOST'] = 'localhost'; define('WP_SITEURL', 'http://localhost');"
-        return self.run("php", "-r", f"{start} {before} require 'wp-load.php'; {code}", cwd=self.HOME)
+        offline = "add_filter('pre_http_request', fn() => new WP_Error('offline'));"
+        return self.run("php", "-r", f"{start} {before} require 'wp-load.php'; {offline} {code}", cwd=self.HOME)
 
     def add(self, name):
         self.php(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Any
@@ -57,12 +57,14 @@ class Parts:
     scripts: Scripts = field(default_factory=Scripts)
 
 
-def certificate_names(params: Params, node: Node) -> list[str]:
+def certificate_names(params: Params, node: Node, nodes: Sequence[Node]) -> list[str]:
     """List the names by which clients know a member: its own, the database's, and those by which outsiders reach it.
 
     ``localhost`` stands for the database at the near end of a tunnel: every member holds all of it, so a client that does
-    not name a member means any.
+    not name a member means any. A published endpoint forwards from every node to every member, so the certificate then
+    names all nodes.
     """
+    entrances = nodes if params.endpoint_writer_port or params.endpoint_reader_port else [node]
     cluster = params.mariadb_cluster_name
     names = [
         member_name(params, node.name),
@@ -73,9 +75,8 @@ def certificate_names(params: Params, node: Node) -> list[str]:
             for role in ROLES
             for name in (endpoint_name(params, role), f"{endpoint_name(params, role)}.service.consul")
         ),
-        node.name,
-        node.private_address,
-        *([] if ip_address(node.public_address).is_loopback else [node.public_address]),
+        *(name for each in entrances for name in (each.name, each.private_address)),
+        *(each.public_address for each in entrances if not ip_address(each.public_address).is_loopback),
         "localhost",
     ]
     return list(dict.fromkeys(names))
@@ -132,7 +133,9 @@ def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -
         member = member_name(params, name)
         # A donor checks the joiner by this name, so a member has no other.
         peer = book.leaf(Purpose.REPLICATION, member, [member], Use.PEER)
-        server = book.leaf(Purpose.DATABASE, member, certificate_names(params, nodes[name]), Use.SERVER)
+        server = book.leaf(
+            Purpose.DATABASE, member, certificate_names(params, nodes[name], book.cluster.nodes), Use.SERVER
+        )
         files = {
             **shared,
             "cert.pem": peer.certificate,
