@@ -215,7 +215,7 @@ def _apply(book: Book, host: Host, way: Way, logs: list[_Fetched], image: str, n
     # It writes a log itself: in that its own numbers can be read. What is lost in a crash is done again from the beginning.
     options = [
         f"--tmpdir={work}/scratch", f"--log-error={work}/said.err", f"--log-bin={work}/done", "--log-slave-updates=ON", "--sync-binlog=0", "--max-allowed-packet=1G",
-        "--innodb-flush-log-at-trx-commit=0", "--skip-slave-start",
+        "--innodb-flush-log-at-trx-commit=0", "--skip-slave-start", "--log-bin-trust-function-creators=ON",
     ]  # fmt: skip
     again = "swarmbook restore PARAMS --to MOMENT; the database was not touched"
     started(book, host, name, image, folder, options, again)
