@@ -30,6 +30,7 @@ package() {
         mariadb) echo mariadb-client-core ;;
         pt-table-checksum) echo percona-toolkit ;;
         stress-ng) echo stress-ng ;;             # keeps a computer busy
+        zstd) echo zstd ;;                       # decompresses as a member does
         gpg | gpgv | curl | unzip) echo "$1" ;;  # a signed release, and refused ones
         promtool)                                # tries alerts' rules; Debian 12 has it in prometheus's own package
             if apt-cache show promtool > /dev/null 2>&1; then echo promtool; else echo prometheus; fi ;;

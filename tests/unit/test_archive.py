@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import struct
+import subprocess
 import tarfile
 import zlib
 from dataclasses import replace
@@ -18,6 +19,7 @@ from hypothesis import strategies as st
 
 from swarmbook.access.binlog import Held, Reader, Statement, Unwhole, index_file, no_logs
 from swarmbook.access.channel import Output
+from swarmbook.access.packed import packed
 from swarmbook.access.restic import Restic
 from swarmbook.base.codes import Code
 from swarmbook.model.archive import Piece, Span, index_text, lacking, number_of, read_pieces, superseded, tags_of
@@ -28,7 +30,7 @@ from swarmbook.phases.backup import find_statements
 from swarmbook.phases.backup.archiving import _Run
 from swarmbook.phases.backup.logs import Log, Written
 from swarmbook.phases.backup.source import Member
-from swarmbook.phases.restore.replay import _require_one_line
+from swarmbook.phases.restore.replay import _require_one_line, extracted
 from swarmbook.testing.errors import raises
 
 NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=timezone.utc)
@@ -529,3 +531,9 @@ def test_a_damaged_log_is_an_error_only_if_no_member_has_a_copy() -> None:
 
 def test_a_member_that_ran_without_a_binary_log_does_not_hide_the_gap() -> None:
     assert archive_run(Node("sw3", 10, [40], unlogged=int(at(60).timestamp()))) == ([("", None)], [(11, 40)])
+
+
+def test_a_segment_is_extracted_whatever_padding_follows_it(tmp_path):
+    segment = b"".join(packed(iter([index_file(b"1 2 3\n") + no_logs() + bytes(1 << 20)])))
+    subprocess.run(["bash", "-o", "pipefail", "-c", extracted(str(tmp_path))], input=segment, check=True)
+    assert [file.read_bytes() for file in tmp_path.iterdir()] == [b"1 2 3\n"]

@@ -160,8 +160,7 @@ def _fetch(
         )
         host.run(made)
         reader = Reader(way.source, after=part.after, through=part.through, before=way.before)
-        extract = sh("@!{unpack} | tar --extract --file=- --directory=@{to}", unpack=UNPACK, to=f"{AT}/{inner}")
-        unpack = container(name, folder, image, "bash", ["-o", "pipefail", "-c", extract])
+        unpack = container(name, folder, image, "bash", ["-o", "pipefail", "-c", extracted(f"{AT}/{inner}")])
         flow = Flow(sent=packed(segment(restic, part.piece, reader)))
         done = host.run(unpack, check=False, timeout_s=book.params.backup_timeout, flow=flow)
         if not done.ok:
@@ -181,6 +180,12 @@ def _fetch(
         if held.beyond:
             return found, replace(reached, beyond=f"{way.source}-{held.beyond[0]}, started {shown(held.beyond[1])}")
     return found, reached
+
+
+def extracted(folder: str) -> Script:
+    """Build the command that extracts a compressed segment from its standard input into a folder."""
+    # Without --ignore-zeros, tar may exit before the padding at the end arrives, and zstd then fails with SIGPIPE.
+    return sh("@!{unpack} | tar --extract --ignore-zeros --file=- --directory=@{to}", unpack=UNPACK, to=folder)
 
 
 def _require_one_line(way: Way, part: Part, held: Held, latest: datetime | None) -> None:
