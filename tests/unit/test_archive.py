@@ -19,7 +19,6 @@ from hypothesis import strategies as st
 
 from swarmbook.access.binlog import Held, Reader, Statement, Unwhole, index_file, no_logs
 from swarmbook.access.channel import Output
-from swarmbook.access.packed import packed
 from swarmbook.access.restic import Restic
 from swarmbook.base.codes import Code
 from swarmbook.model.archive import Piece, Span, index_text, lacking, number_of, read_pieces, superseded, tags_of
@@ -534,6 +533,6 @@ def test_a_member_that_ran_without_a_binary_log_does_not_hide_the_gap() -> None:
 
 
 def test_a_segment_is_extracted_whatever_padding_follows_it(tmp_path):
-    segment = b"".join(packed(iter([index_file(b"1 2 3\n") + no_logs() + bytes(1 << 20)])))
+    segment = zstandard.compress(index_file(b"1 2 3\n") + no_logs() + bytes(1 << 20))
     subprocess.run(["bash", "-o", "pipefail", "-c", extracted(str(tmp_path))], input=segment, check=True)
     assert [file.read_bytes() for file in tmp_path.iterdir()] == [b"1 2 3\n"]
