@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import io
+import json
+import tarfile
+import tempfile
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime, timezone
 from pathlib import Path
 
 from swarmbook.access.docker_api import Engine
@@ -195,14 +200,30 @@ def import_image(engine: Engine, archive: Path, tag: str, label: str, architectu
         label: ``name=value``, put on it.
         architecture: The CPU architecture, if it differs from the engine's.
     """
-    repository, _, version = tag.rpartition(":")
-    options = {"fromSrc": "-", "repo": repository, "tag": version, "changes": f"LABEL {label}"}
-    api = engine.client.api
-    # The SDK's import_image cannot name a platform.
-    with engine.asked(f"docker import {tag}"), archive.open("rb") as data:
-        api._raise_for_status(
-            api._post(api._url("/images/create"), data=data, params={**options, "platform": _platform(architecture)})
-        )
+    # `docker import` ignores the platform before Docker 23, so this loads an image with one layer instead.
+    digest = hashlib.sha256()
+    with archive.open("rb") as layer:
+        while data := layer.read(1 << 20):
+            digest.update(data)
+    created = datetime.now(timezone.utc).isoformat()
+    config = {
+        "architecture": architecture or engine.about().architecture,
+        "os": "linux",
+        "created": created,
+        "config": {"Labels": dict([label.split("=", 1)])},
+        "history": [{"created": created}],
+        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{digest.hexdigest()}"]},
+    }
+    manifest = [{"Config": "config.json", "RepoTags": [tag], "Layers": ["layer.tar"]}]
+    with engine.asked(f"docker load {tag}"), tempfile.TemporaryFile() as image:
+        with tarfile.open(fileobj=image, mode="w") as tar:
+            tar.add(archive, "layer.tar")
+            for name, content in (("config.json", json.dumps(config)), ("manifest.json", json.dumps(manifest))):
+                member = tarfile.TarInfo(name)
+                member.size = len(content)
+                tar.addfile(member, io.BytesIO(content.encode()))
+        image.seek(0)
+        engine.client.images.load(image)
 
 
 def commit_image(engine: Engine, container: str, tag: str, *, like: str, labels: Mapping[str, str]) -> None:
