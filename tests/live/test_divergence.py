@@ -122,7 +122,11 @@ def test_the_documented_commands_resynchronize_a_member(lab: Lab) -> None:
 @pytest.mark.long
 def test_verify_names_a_system_versioned_table_that_is_not_replicated(lab: Lab) -> None:
     lab.need()
-    ask(lab, "d1", "EXECUTE IMMEDIATE 'CREATE TABLE versioned (id INT PRIMARY KEY) ENGINE=MyISAM WITH SYSTEM VERSIONING'")
+    ask(
+        lab,
+        "d1",
+        "EXECUTE IMMEDIATE 'CREATE TABLE versioned (id INT PRIMARY KEY) ENGINE=MyISAM WITH SYSTEM VERSIONING'",
+    )
     try:
         lab.book("verify").refused(1, "app.versioned (MyISAM)")
     finally:
