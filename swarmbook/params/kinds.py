@@ -186,7 +186,7 @@ Table = Annotated[
 Setting = Annotated[
     str,
     kind(
-        r"^([A-Za-z][A-Za-z0-9_-]{0,63}=[A-Za-z0-9_./:,;%+@= -]{0,1000}|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)$",
+        r"^([A-Za-z][A-Za-z0-9_-]{0,63}=[A-Za-z0-9_./:,%+@= -]{0,1000}|wsrep[-_]provider[-_]options=[A-Za-z0-9_.;= ]{0,1000}|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)$",
         "a setting such as max_connections=500, or file:my.cnf",
         4096,
     ),

@@ -45,7 +45,7 @@ class Table:
 
     @property
     def name(self) -> str:
-        return line(f"{self.database}.{self.table}")
+        return f"{self.database}.{self.table}"
 
     @property
     def why(self) -> str:
@@ -64,9 +64,10 @@ def tables_of(service: str) -> Probe[tuple[Table, ...] | None]:
 
 
 def _table(database: object, table: object, engine: object, plain: object) -> Table:
-    if str(table).endswith(NEW):
-        return Table(str(database), str(table).removesuffix(NEW), CONVERTING)
-    return Table(str(database), str(table), line(str(engine)), bool(plain))
+    schema, name = line(str(database)), line(str(table))
+    if name.endswith(NEW):
+        return Table(schema, name.removesuffix(NEW), CONVERTING)
+    return Table(schema, name, line(str(engine)), bool(plain))
 
 
 def _listed(tables: Sequence[Table], more: str) -> str:

@@ -2,6 +2,6 @@ case: a list that broke off says nothing
 probe: swarmbook.phases.galera.tables:tables_of
 arguments: [galera_sw1]
 answer: |
-  tables
-   ["app", "m", "MyISAM"]
+  rows
+   ["app", "m", "MyISAM", true]
 gives: null

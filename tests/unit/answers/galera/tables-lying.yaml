@@ -2,7 +2,7 @@ case: a list that is none
 probe: swarmbook.phases.galera.tables:tables_of
 arguments: [galera_sw1]
 answer: |
-  tables
+  rows
    {"app": 1}
    whole
 refused: true

@@ -2,8 +2,8 @@ case: tables that are not replicated, and one without a primary key
 probe: swarmbook.phases.galera.tables:tables_of
 arguments: [galera_sw1]
 answer: |
-  tables
-   ["app", "m", "MyISAM"]
-   ["app", "it's \"x\"", "InnoDB"]
+  rows
+   ["app", "m", "MyISAM", true]
+   ["app", "it's \"x\"", "InnoDB", true]
    whole
-gives: [{name: app.m, engine: MyISAM}, {name: "app.it's \"x\"", engine: InnoDB}]
+gives: [{database: app, table: m, engine: MyISAM, plain: true}, {database: app, table: "it's \"x\"", engine: InnoDB, plain: true}]
