@@ -202,7 +202,7 @@ def import_image(engine: Engine, archive: Path, tag: str, label: str, architectu
     """
     # `docker import` ignores the platform before Docker 23, so this loads an image with one layer instead.
     digest = hashlib.sha256()
-    with archive.open("rb") as layer:
+    with engine.asked(f"docker load {tag}"), archive.open("rb") as layer:
         while data := layer.read(1 << 20):
             digest.update(data)
     created = datetime.now(timezone.utc).isoformat()
