@@ -125,7 +125,7 @@ def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, by
                     for chunk in chunks:
                         archive += chunk
                         if len(archive) > _MOST:
-                            raise WorldError("the file is too large to read", where=f"{image}: {path}")
+                            raise WorldError("a file is too large to be read", where=f"{image}: {path}")
             except WorldError as error:
                 if error.code is not Code.NOT_FOUND:
                     raise
@@ -202,7 +202,7 @@ def import_image(engine: Engine, archive: Path, tag: str, label: str, architectu
     """
     # `docker import` ignores the platform before Docker 23, so this loads an image with one layer instead.
     digest = hashlib.sha256()
-    with archive.open("rb") as layer:
+    with engine.asked(f"docker load {tag}"), archive.open("rb") as layer:
         while data := layer.read(1 << 20):
             digest.update(data)
     created = datetime.now(timezone.utc).isoformat()
@@ -296,6 +296,6 @@ def build_image(
                     f"the image {tag} could not be built",
                     where=dockerfile,
                     seen="\n".join([*lines[-_TAIL:], words]),
-                    next="fix the error shown above and run again; the build resumes at the failed step",
+                    next="fix what the last lines report and run again: it continues from there",
                     code=recognise(words) or Code.BUILD_FAILED,
                 )

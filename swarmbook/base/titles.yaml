@@ -186,7 +186,7 @@ value:
   passes, does not: delivered, dropped
   used up, or none: consumed, or none
   not in its log any more: no longer in the log
-  no member said: no member responded
+  no member answered: no member responded
   all, or the writer alone: all, or only the writer
   the writer alone: only the writer
   there or not: present or absent
