@@ -69,7 +69,9 @@ def main(arguments: Sequence[str]) -> None:
         rows = [["seconds without a commit: median (all)", options.commit, "now"]]
         for fault in options.faults:
             gaps = [[_gap(lab, fault, seed) for lab in labs] for seed in range(1, options.repeat + 1)]
-            rows.append([fault, *(f"{statistics.median(each):.2f} {each}" for each in zip(*gaps))])
+            rows.append(
+                [fault, *(f"{statistics.median(each):.2f} {[round(gap, 2) for gap in each]}" for each in zip(*gaps))]
+            )
         print(columns(rows))
 
 
