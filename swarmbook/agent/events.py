@@ -133,10 +133,12 @@ class Events:
 
     def _restore(self, statuses: Statuses) -> None:
         for event, status in statuses.items():
-            try:
-                self._ask("SET NAMES utf8mb4, wsrep_on = OFF, sql_log_bin = OFF;", _restoring(event, status))
-            except Trouble as error:  # verify reports the event, and the others still run
-                self._log(f"the event {bytes.fromhex(event.name).decode()!r} was not restored: {error}")
+            # A server that does not answer raises Trouble, so the next call tries again. A failed statement is only logged.
+            for row in self._server.ask(
+                "SET NAMES utf8mb4, wsrep_on = OFF, sql_log_bin = OFF;", _restoring(event, status)
+            ):
+                if row[0].startswith("ERROR"):
+                    self._log(f"the event {bytes.fromhex(event.name).decode()!r} was not restored: {row[0]}")
         self._server.close()
 
     def start_scheduler(self) -> None:

@@ -261,7 +261,7 @@ class Supervisor:
             datadir.keep_series()
             STARTING.unlink()
             self._upgrade = False
-        self._has_time_zones = self._has_time_zones or time_zones.update(self._processes)
+        self._has_time_zones = self._has_time_zones or time_zones.update(self._processes, self._settings.timeout_s)
 
 
 def main() -> None:

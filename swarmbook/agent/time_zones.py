@@ -16,14 +16,15 @@ _CLIENT = [*AS_MYSQL, "mariadb", "--user=mysql", "--batch", "--skip-column-names
 _LOADED = "SELECT QUOTE(TABLE_COMMENT) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'mysql' AND TABLE_NAME = 'time_zone'"
 
 
-def update(processes: Processes) -> bool:
+def update(processes: Processes, timeout_s: int) -> bool:
     """Load the image's time zones unless the server has them. Return False if the server did not answer."""
-    loaded = subprocess.run([*_CLIENT, "-e", _LOADED], capture_output=True, text=True, check=False)
+    client = ["timeout", str(timeout_s), *_CLIENT]
+    loaded = subprocess.run([*client, "-e", _LOADED], capture_output=True, text=True, check=False)
     if loaded.returncode:
         return False
     if not SCRIPT.read_text("utf-8").endswith(f" {loaded.stdout.strip()};\n"):
         log("loading the time zone tables")
         with SCRIPT.open("rb") as script:
-            if processes.run(_CLIENT, RUN / "time_zones.log", stdin=script):
+            if processes.run(client, RUN / "time_zones.log", stdin=script):
                 show_errors(RUN / "time_zones.log")
     return True

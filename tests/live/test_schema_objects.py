@@ -130,7 +130,7 @@ def test_existing_tables_are_converted_with_the_writers_rows(lab):
 def test_an_interrupted_conversion_continues_and_a_failed_one_changes_nothing(lab):
     make = "EXECUTE IMMEDIATE 'CREATE TABLE {} ENGINE=MyISAM'".format
     app(lab, make("half__unreplicated (id INT PRIMARY KEY)"), "INSERT INTO half__unreplicated VALUES (1), (2)")
-    app(lab, "CREATE TABLE half__innodb (id INT PRIMARY KEY)", "INSERT INTO half__innodb VALUES (1)")
+    app(lab, "CREATE TABLE half__swarmbook (id INT PRIMARY KEY)", "INSERT INTO half__swarmbook VALUES (1)")
     app(lab, make("odd (a INT, id INT AUTO_INCREMENT, PRIMARY KEY (a, id))"), "INSERT INTO odd (a) VALUES (7)")
     lab.book("run", "--only", "07", mariadb_convert_tables=True).expect(3, "1075")
     assert everywhere(lab, "SELECT SUM(id) FROM half") == "3"

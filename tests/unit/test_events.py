@@ -2,7 +2,8 @@
 
 import pytest
 
-from swarmbook.agent.events import Event, to_record, to_restore
+from swarmbook.agent.client import Client, Trouble
+from swarmbook.agent.events import Event, Events, to_record, to_restore
 from swarmbook.phases.galera.events import run_once
 
 EVENT, ALTERED = Event("61", "65", 100), Event("61", "65", 101)
@@ -50,3 +51,20 @@ def test_the_check(statuses, on, ok, seen):
 def test_no_answer_is_not_taken_for_no_events():
     assert run_once({"sw1": ()}) == []
     assert [check.ok for check in run_once({"sw1": None})] == [False]
+
+
+def test_restoring_is_repeated_after_a_timeout(monkeypatch):
+    attempts = []
+
+    def ask(_, *statements):
+        if "ALTER DEFINER" in statements[-1]:
+            attempts.append(statements)
+            raise Trouble("no answer in time")
+        return [["61", "65", "100", "ENABLED" if "swarmbook_events" in statements[0] else UNKNOWN]]
+
+    monkeypatch.setattr(Client, "ask", ask)
+    events = Events(print)
+    for _ in range(2):
+        with pytest.raises(Trouble):
+            events.keep()
+    assert len(attempts) == 2

@@ -34,7 +34,7 @@ def test_the_check(found, known, one_writer, fine, seen):
 
 
 def test_an_interrupted_conversion_fails_the_check():
-    found = tables_of("galera_sw1").answer('rows\n ["app", "m__innodb", "InnoDB", true]\n whole\n', "sw1")
+    found = tables_of("galera_sw1").answer('rows\n ["app", "m__swarmbook", "InnoDB", true]\n whole\n', "sw1")
     check = replicated(found, [], one_writer=True)
     assert (check.ok, check.seen) == (False, "app.m (conversion not finished)")
 

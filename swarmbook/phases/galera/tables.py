@@ -13,7 +13,7 @@ from swarmbook.phases.support.members import rows_of
 __all__ = ["CONVERTING", "KEPT", "NEW", "Table", "replicated", "tables_of"]
 
 #: During a conversion, the InnoDB table and the original have these suffixes. The original keeps its suffix afterwards.
-NEW, KEPT = "__innodb", "__unreplicated"
+NEW, KEPT = "__swarmbook", "__unreplicated"
 #: Reported as the engine of a table whose conversion has not finished.
 CONVERTING = "conversion not finished"
 #: The number of tables that are read, and the number that a check names.
