@@ -2,7 +2,8 @@
 
 Usage: python -m tools.idle COMMIT [--repeat 3] [--faults FAULT...]
 
-Both labs run side by side, so that the machine's speed affects both alike. Each has three nodes and the endpoint.
+Each lab has three nodes and the endpoint. CPU use is measured in both during the same minute. The drills run with one lab
+at a time, because the lab with the higher idle load would slow down the other's recovery.
 """
 
 from __future__ import annotations
@@ -41,10 +42,26 @@ def _idle_cores(labs: Sequence[Lab]) -> list[float]:
     ]
 
 
-def _gap(lab: Lab, fault: str, seed: int) -> float:
-    """Inject a fault, and return the longest time without a commit."""
-    lab.command("drill", "--fault", fault, "--seed", str(seed))
-    return float(json.loads((lab.newest / "drill.json").read_text("utf-8"))["gap_s"])
+def _drills(lab: Lab, faults: Sequence[str], repeat: int) -> dict[str, str]:
+    """Inject each fault repeatedly. Return the write pause and the time until all members serve again: median (all)."""
+    figures = {}
+    for fault in faults:
+        results = []
+        for seed in range(1, repeat + 1):
+            lab.command("drill", "--fault", fault, "--seed", str(seed))
+            results.append(json.loads((lab.newest / "drill.json").read_text("utf-8")))
+        for title, key in (("write pause", "gap_s"), ("all members serve", "whole_s")):
+            each = [round(result[key], 2) for result in results]
+            figures[f"{fault}: {title}"] = f"{statistics.median(each):.2f} {each}"
+    return figures
+
+
+def _built(stack: contextlib.ExitStack, source: Path) -> Lab:
+    """Build a lab with the endpoint from a checkout. The stack removes it."""
+    lab = stack.enter_context(a_lab(3, source))
+    lab.params.write_text(yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | _ENDPOINT), "utf-8")
+    lab.run()
+    return lab
 
 
 def main(arguments: Sequence[str]) -> None:
@@ -60,19 +77,15 @@ def main(arguments: Sequence[str]) -> None:
         archive = subprocess.run(["git", "archive", options.commit], cwd=ROOT, stdout=subprocess.PIPE, check=True)
         subprocess.run(["tar", "-x"], cwd=earlier, input=archive.stdout, check=True)
         subprocess.run([sys.executable, "-m", "compileall", "-qq", "swarmbook"], cwd=earlier, check=True)
-        labs = [stack.enter_context(a_lab(3, source)) for source in (earlier, ROOT)]
-        for lab in labs:
-            lab.params.write_text(yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | _ENDPOINT), "utf-8")
-            lab.run()
-        before, now = _idle_cores(labs)
+        with contextlib.ExitStack() as first:
+            old = _built(first, earlier)
+            times = [_drills(old, options.faults, options.repeat)]
+            new = _built(stack, ROOT)
+            before, now = _idle_cores([old, new])
         print(f"idle CPU: {before:.3f} cores at {options.commit}, {now:.3f} now, ratio {now / before:.2f}", flush=True)
-        rows = [["seconds without a commit: median (all)", options.commit, "now"]]
-        for fault in options.faults:
-            gaps = [[_gap(lab, fault, seed) for lab in labs] for seed in range(1, options.repeat + 1)]
-            rows.append(
-                [fault, *(f"{statistics.median(each):.2f} {[round(gap, 2) for gap in each]}" for each in zip(*gaps))]
-            )
-        print(columns(rows))
+        times.append(_drills(new, options.faults, options.repeat))
+        rows = [[name, *(each[name] for each in times)] for name in times[0]]
+        print(columns([["seconds: median [all]", options.commit, "now"], *rows]))
 
 
 if __name__ == "__main__":

@@ -193,6 +193,8 @@ class Agent:
             self._note(f"{decision.action.value}: {decision.why}")
         if self._act(decision, seen):  # what it says now holds from the next look on
             seen = self._look(causal=False)
+            if decision.action is Action.CLAIM and seen.row is not None and seen.row.writer.uuid == seen.me.uuid:
+                return self._once()  # clients are waiting, so open without a pause
         self._follower.look(seen.following, seen.serves, mine and not self._memory.stopping, time.monotonic())
         self._speak(seen)
         if self._scheduler and seen.row is not None and not self._elected.is_set():
