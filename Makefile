@@ -134,7 +134,7 @@ words:
 .PHONY: bench
 bench: $(DEV) ## time building clusters of 3, 5 and 7 nodes; writes bench-results/ (NODES="3 15" REPEAT=5 PROFILE=1 FLOOR=1)
 	@tools/needs.sh docker
-	@$(BIN)/python -m tools.bench $(if $(NODES),--nodes $(NODES)) $(if $(REPEAT),--repeat $(REPEAT)) $(if $(PROFILE),--profile) $(if $(FLOOR),--floor)
+	@$(BIN)/python -m benchmarks.build $(if $(NODES),--nodes $(NODES)) $(if $(REPEAT),--repeat $(REPEAT)) $(if $(PROFILE),--profile) $(if $(FLOOR),--floor)
 
 .PHONY: drills
 drills: $(DEV) ## inject each fault under load and check every commit; writes docs/what-happens-when.md (ONLY="kill cut" SEEDS=3)
@@ -144,41 +144,41 @@ drills: $(DEV) ## inject each fault under load and check every commit; writes do
 .PHONY: bench-ratio
 bench-ratio: $(DEV) ## detect speed regressions against a raw Docker script (REPEAT=5; KEEP=1 saves the result in docs/speed.json)
 	@tools/needs.sh root docker mmdebstrap
-	@$(BIN)/python -m tools.ratio $(if $(REPEAT),--repeat $(REPEAT)) $(if $(KEEP),--keep)
+	@$(BIN)/python -m benchmarks.ratio $(if $(REPEAT),--repeat $(REPEAT)) $(if $(KEEP),--keep)
 
 .PHONY: bench-idle
 bench-idle: $(DEV) ## compare an idle lab's CPU use and failover time with an earlier commit (AGAINST=COMMIT REPEAT=3)
 	@tools/needs.sh root docker
-	@$(BIN)/python -m tools.idle $(or $(AGAINST),2463755) $(if $(REPEAT),--repeat $(REPEAT))
+	@$(BIN)/python -m benchmarks.idle $(or $(AGAINST),2463755) $(if $(REPEAT),--repeat $(REPEAT))
 
 .PHONY: bench-operate
 bench-operate: $(DEV) ## measure rolling restarts, scaling and endpoint overhead; writes bench-results/ (ONLY=roll, calm or proxy; REPEAT=5)
 	@tools/needs.sh root docker sysbench stress-ng
-	@$(BIN)/python -m tools.operate $(if $(REPEAT),--repeat $(REPEAT)) $(if $(ONLY),--only $(ONLY))
+	@$(BIN)/python -m benchmarks.operate $(if $(REPEAT),--repeat $(REPEAT)) $(if $(ONLY),--only $(ONLY))
 
 .PHONY: bench-outage
 bench-outage: $(DEV) ## time recovery after all nodes lose power; writes bench-results/ (NODES=3 REPEAT=5)
 	@tools/needs.sh root docker
-	@$(BIN)/python -m tools.outage $(if $(NODES),--nodes $(NODES)) $(if $(REPEAT),--repeat $(REPEAT))
+	@$(BIN)/python -m benchmarks.outage $(if $(NODES),--nodes $(NODES)) $(if $(REPEAT),--repeat $(REPEAT))
 
 .PHONY: bench-backup
 bench-backup: $(DEV) ## time backup, test restore and restore; writes bench-results/ (GB=1 REPEAT=3)
 	@tools/needs.sh root docker restic
-	@$(BIN)/python -m tools.copies $(if $(GB),--gb $(GB)) $(if $(REPEAT),--repeat $(REPEAT))
+	@$(BIN)/python -m benchmarks.backup $(if $(GB),--gb $(GB)) $(if $(REPEAT),--repeat $(REPEAT))
 
 .PHONY: bench-transfers
 bench-transfers: $(DEV) ## time full and incremental state transfers; writes bench-results/ (GB=2 TRANSACTIONS=720000 REPEAT=3)
 	@tools/needs.sh root docker
-	@$(BIN)/python -m tools.transfers $(if $(GB),--gb $(GB)) $(if $(TRANSACTIONS),--transactions $(TRANSACTIONS)) $(if $(REPEAT),--repeat $(REPEAT))
+	@$(BIN)/python -m benchmarks.transfers $(if $(GB),--gb $(GB)) $(if $(TRANSACTIONS),--transactions $(TRANSACTIONS)) $(if $(REPEAT),--repeat $(REPEAT))
 
 .PHONY: bench-hosts
 bench-hosts: $(DEV) ## measure the runner against 10, 50 and 100 simulated hosts; writes bench-results/ (HOSTS="10 100" REPEAT=5)
-	@$(BIN)/python -m tools.many $(if $(HOSTS),--hosts $(HOSTS)) $(if $(REPEAT),--repeat $(REPEAT))
+	@$(BIN)/python -m benchmarks.hosts $(if $(HOSTS),--hosts $(HOSTS)) $(if $(REPEAT),--repeat $(REPEAT))
 
 .PHONY: first-hour
 first-hour: $(DEV) ## remove the built images, then time a first cluster and failover from a fresh clone; writes bench-results/
 	@tools/needs.sh root docker
-	@$(BIN)/python -m tools.first_hour
+	@$(BIN)/python -m benchmarks.first_hour
 
 .PHONY: destroy
 destroy: $(READY) ## delete the lab cluster, its machines and its data without asking (PARAMS=FILE)

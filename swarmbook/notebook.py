@@ -14,23 +14,23 @@ from collections.abc import Mapping, MutableMapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from swarmbook.access.cluster import home
-from swarmbook.access.followed import followed
-from swarmbook.base.border import border
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_settled
 from swarmbook.base.hints import use_file
 from swarmbook.base.markup import tag
+from swarmbook.base.translate import border
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
 from swarmbook.model.phases import PHASES
 from swarmbook.model.rundir import RunFolder
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace
 from swarmbook.params.names import for_cluster
-from swarmbook.show.widgets import somebody_watches
+from swarmbook.render.widgets import somebody_watches
+from swarmbook.state.active_params import followed
+from swarmbook.state.cluster import home
 
 if TYPE_CHECKING:
-    from swarmbook.runner.by_hand import ByHand
+    from swarmbook.runner.interactive import ByHand
 
 __all__ = ["open_book", "warm"]
 
@@ -140,7 +140,7 @@ def _record(phase: str, book: Book, params: Params) -> None:
     """Record what is run from now on as a run of this notebook; the one before is sealed."""
     from IPython import get_ipython
 
-    from swarmbook.runner.by_hand import ByHand
+    from swarmbook.runner.interactive import ByHand
 
     if _records:
         _records.pop().close()

@@ -12,7 +12,7 @@ import re
 import sys
 from pathlib import Path
 
-from swarmbook.base.known import known
+from swarmbook.base.catalog import known
 from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, phase_params
 

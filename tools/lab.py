@@ -201,7 +201,7 @@ def _versions() -> dict[str, str]:
 
 
 def _engine() -> str:
-    from swarmbook.access.docker_api import local_engine
+    from swarmbook.docker.api import local_engine
 
     engine = local_engine()
     return engine.about().version if engine is not None else ""

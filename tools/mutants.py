@@ -6,7 +6,7 @@ A mistake is another comparison or boolean operator, a condition turned round, a
 only on lines that the tests run. Each is tried on a copy of the repository by the tests that run its line, so the checkout stays as it is.
 Exit 1 when one survives: a test is lacking there, or the change is of no consequence, which only a reader can tell.
 
-Example: python tools/mutants.py --seed 3 --count 20 swarmbook/access/pki.py
+Example: python tools/mutants.py --seed 3 --count 20 swarmbook/state/pki.py
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from swarmbook.record.reader import read_record
-from swarmbook.show.drawing import timeline, with_here
+from swarmbook.render.drawing import timeline, with_here
 
 DOCS = Path(__file__).resolve().parents[1] / "docs"
 

@@ -13,16 +13,16 @@ import threading
 from collections.abc import Callable
 from pathlib import Path
 
-from swarmbook.access.commands import sh
-from swarmbook.application.tally import Seen
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.book.book import Book
+from swarmbook.components.endpoint.addresses import writer_now
+from swarmbook.components.endpoint.switch import switch_writer
+from swarmbook.components.galera.members import member_name, of_service, service_name
+from swarmbook.components.workload.folder import claimed
 from swarmbook.params import load_params
-from swarmbook.phases.endpoint.switch import switch_writer
-from swarmbook.phases.endpoint.ways import writer_now
-from swarmbook.phases.support.members import member_name, of_service, service_name
-from swarmbook.phases.use.folder import claimed
-from swarmbook.phases.use.step import clean, figures_table, held, picture, run_it
+from swarmbook.phases.workload.step import clean, figures_table, held, picture, run_it
+from swarmbook.ssh.commands import sh
+from swarmbook.workload.tally import Seen
 
 FILE = Path(__file__).resolve().parents[1] / "docs" / "use.svg"
 #: When the writer is killed, when the next one hands over, and when it ends; seconds.

@@ -32,16 +32,16 @@ from swarmbook.agent import commit_index, durability
 from swarmbook.agent.client import ANSWER_S, LOCK_S, Client, NoServer, Trouble
 from swarmbook.agent.election import Action, Decision, Memory, Place, Row, Seen, decide
 from swarmbook.agent.events import Events
+from swarmbook.agent.eviction import Outcast, end
+from swarmbook.agent.evs_timeouts import LARGE, PATIENT, Patience, as_options, statements
+from swarmbook.agent.http_server import Heard, Server
 from swarmbook.agent.links import Links
-from swarmbook.agent.listener import Heard, Server
-from swarmbook.agent.outcast import Outcast, end
-from swarmbook.agent.pace import CALM_S, EVERY_S, FRESH_S, Pace
 from swarmbook.agent.paths import SAVED_VIEW
-from swarmbook.agent.patience import LARGE, PATIENT, Patience, as_options, statements
 from swarmbook.agent.peers import PORT, own_report
+from swarmbook.agent.polling import CALM_S, EVERY_S, FRESH_S, Pace
 from swarmbook.agent.replica import QUERY as _FOLLOWING
 from swarmbook.agent.replica import Follower, read_following
-from swarmbook.agent.word import Word, metrics
+from swarmbook.agent.status import Word, metrics
 
 #: Seconds at most between the word that no new client is to come, and the fence: HAProxy asks every 100 ms, and on a busy machine later.
 #: Who is there goes on meanwhile. One that came after the fence would be refused, and again at its second try.

@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from swarmbook.agent.evs_timeouts import LARGE, MOST, PATIENT, Timeouts
 from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SETTINGS, SOCKET
-from swarmbook.agent.patience import LARGE, MOST, PATIENT, Timeouts
 from swarmbook.agent.processes import Failure
 
 __all__ = ["Settings", "read_settings", "write_private"]

@@ -10,9 +10,9 @@ import time
 from dataclasses import replace
 
 from swarmbook.agent import bootstrap, certificates, datadir, peers, time_zones
+from swarmbook.agent.evs_timeouts import MOST
 from swarmbook.agent.history import NOTHING, Condition, Data, Position
 from swarmbook.agent.paths import DATA, READY, REPORT, RUN, SOCKET, STARTING, VISIBLE
-from swarmbook.agent.patience import MOST
 from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, ServerEnded, Stopped, as_mysql, log, show_errors
 from swarmbook.agent.settings import Settings, read_settings, write_private
 from swarmbook.agent.startup import Action, Decision, Report, State, decide

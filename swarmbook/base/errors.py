@@ -23,7 +23,7 @@
     └── Interrupted                exit 130 SIGINT or SIGTERM
 
 Messages say what, where, seen against wanted, and the next command. Nothing reads them back: programs, known failures
-(:mod:`swarmbook.base.known`) and tests go by an error's :class:`~swarmbook.base.codes.Code`.
+(:mod:`swarmbook.base.catalog`) and tests go by an error's :class:`~swarmbook.base.codes.Code`.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.hints import with_file
-from swarmbook.base.plain import plain
+from swarmbook.base.sanitize import plain
 
 __all__ = [
     "ERROR_MIME",
@@ -102,7 +102,7 @@ class SwarmbookError(Exception):
             self.code = Code(code)
 
     def __str__(self) -> str:
-        from swarmbook.base.known import find  # here, since most processes never show an error
+        from swarmbook.base.catalog import find  # here, since most processes never show an error
 
         failure = find(self.code, self.seen)
         fields = {

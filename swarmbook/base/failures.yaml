@@ -46,7 +46,7 @@ secret-lost:
     Restore the file from a copy of `clusters/NAME/`.
 
     If there is no copy, delete the file's line from `clusters/NAME/generated`. For a CA, also delete its directory under `pki/`. Then run `swarmbook run PARAMS`, which generates and deploys a replacement. Expect an outage, and give your applications the new password or CA certificate.
-  test: tests/unit/test_lost_files.py::test_a_lost_secret_is_not_replaced
+  test: tests/unit/state/test_lost_files.py::test_a_lost_secret_is_not_replaced
 
 secret-unfit:
   title: A secret is too weak or has the wrong format
@@ -529,7 +529,7 @@ lab-port-taken:
   means: A lab machine keeps the same published ports across restarts, so that its addresses stay valid. Another program on the control host is now using one of those ports.
   fix: |
     Find the program with `ss -ltnp` and stop it. Alternatively, recreate the machine with `swarmbook replace PARAMS NODE`, which requires a Synced member on another node.
-  test: tests/unit/test_lab_machines.py::test_a_port_that_is_taken_is_left_to_its_owner
+  test: tests/unit/providers/lab/test_machines.py::test_a_port_that_is_taken_is_left_to_its_owner
 
 member-port-taken:
   title: A database port is in use
@@ -707,7 +707,7 @@ standby-diverged:
     The standby may hold the only copy of those transactions, so first save any data that you need from it.
 
     Take a new backup with `swarmbook backup SOURCE_PARAMS`; an older backup may belong to the old history. Then run `swarmbook restore PARAMS --of CLUSTER` and `swarmbook standby PARAMS`.
-  test: tests/unit/test_standby.py::test_a_source_with_a_new_history_is_refused
+  test: tests/unit/phases/test_standby.py::test_a_source_with_a_new_history_is_refused
 
 standby-lags:
   title: The standby is too far behind, or its source still accepts writes

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
 
 __all__ = ["use_file", "with_file"]
 

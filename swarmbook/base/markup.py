@@ -5,7 +5,7 @@ from __future__ import annotations
 import html
 from collections.abc import Iterable
 
-from swarmbook.base.plain import plain
+from swarmbook.base.sanitize import plain
 
 __all__ = ["Markup", "escape", "joined", "tag"]
 

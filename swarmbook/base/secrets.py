@@ -28,7 +28,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_private
 from swarmbook.base.redaction import MASK, Finder, forms, pem_pieces
-from swarmbook.base.strength import SHORTEST, unfit
+from swarmbook.base.secret_policy import SHORTEST, unfit
 
 __all__ = [
     "MASK", "REFERENCE", "Secret", "StreamMask", "gossip_key", "mask", "mask_data", "password", "register", "register_references",

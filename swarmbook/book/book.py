@@ -9,21 +9,21 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import timedelta
 from pathlib import Path
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.docker_api import Engine, connect
-from swarmbook.access.fleet import HOSTS_AT_ONCE, Fleet, fan_out
-from swarmbook.access.hosts import PATIENCE_S, Host
-from swarmbook.access.node import Endpoint, Node
-from swarmbook.access.pki import Authority, Leaf, Purpose, Use, operator
 from swarmbook.base.errors import EngineUnavailable
 from swarmbook.base.wait import scaled
 from swarmbook.book.display import display
+from swarmbook.docker.api import Engine, connect
 from swarmbook.model.names import keep_names
+from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.phases import PHASES
 from swarmbook.model.rundir import RunFolder
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
-from swarmbook.show.widgets import confirm_box, somebody_watches
+from swarmbook.render.widgets import confirm_box, somebody_watches
+from swarmbook.ssh.fleet import HOSTS_AT_ONCE, Fleet, fan_out
+from swarmbook.ssh.hosts import PATIENCE_S, Host
+from swarmbook.state.cluster import Cluster
+from swarmbook.state.pki import Authority, Leaf, Purpose, Use, operator
 
 __all__ = ["Book"]
 

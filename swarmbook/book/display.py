@@ -6,7 +6,7 @@ import contextlib
 from typing import Any
 
 from swarmbook.base.secrets import mask
-from swarmbook.show.drawing import as_image
+from swarmbook.render.drawing import as_image
 
 __all__ = ["LivePicture", "display", "show_picture"]
 

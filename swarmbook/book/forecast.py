@@ -10,14 +10,14 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.fleet import Fleet
-from swarmbook.access.node import Endpoint, Node
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
+from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.plan import PlannedStep
 from swarmbook.params import Params
+from swarmbook.ssh.fleet import Fleet
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["Forecast", "PlannedBook", "foresee"]
 

@@ -10,14 +10,14 @@ import uuid
 from collections.abc import Iterator
 from datetime import datetime, timezone
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.fleet import HOSTS_AT_ONCE, fan_out
-from swarmbook.access.hosts import Host
-from swarmbook.access.lease import SILENCE_S, Lease
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import LockHeld
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
+from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.lease import SILENCE_S, Lease
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["leased"]
 

@@ -7,15 +7,15 @@ from typing import Any
 
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.secrets import mask, mask_data
-from swarmbook.base.words import many
+from swarmbook.base.text import many
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.model.results import Counts, RecordedChange
 from swarmbook.model.step_output import STEP_MIME, StepOutput
 from swarmbook.model.transcript import Command
-from swarmbook.show.changes import grouped, sentence
-from swarmbook.show.commands import as_html
-from swarmbook.show.drawing import as_image
+from swarmbook.render.changes import grouped, sentence
+from swarmbook.render.commands import as_html
+from swarmbook.render.drawing import as_image
 
 __all__ = ["StepResult"]
 

@@ -14,24 +14,24 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar, Generic, TypeVar
 
-from swarmbook.base.border import foreign, ours
 from swarmbook.base.errors import CheckFailed, SwarmbookError
-from swarmbook.base.lately import forget
+from swarmbook.base.probe_cache import forget
 from swarmbook.base.titles import title_of
+from swarmbook.base.translate import foreign, ours
+from swarmbook.book.approval import confirm, held_plan
 from swarmbook.book.book import Book
-from swarmbook.book.consent import confirm, held_plan
 from swarmbook.book.display import display
 from swarmbook.book.lease import leased
 from swarmbook.book.result import StepResult
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check, CheckTable, Table
-from swarmbook.model.material import Material
+from swarmbook.model.deployed import Material
 from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import Plan
 from swarmbook.params import Params
-from swarmbook.show.changes import refuse, sentence
-from swarmbook.show.drawing import timeline, with_here
-from swarmbook.show.progress import AtWork
+from swarmbook.render.changes import refuse, sentence
+from swarmbook.render.drawing import timeline, with_here
+from swarmbook.render.progress import AtWork
 
 if TYPE_CHECKING:
     from swarmbook.book.forecast import Forecast

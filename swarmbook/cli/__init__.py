@@ -14,33 +14,33 @@ from typing import Any
 import click
 
 from swarmbook import __version__
-from swarmbook.base.border import ours
 from swarmbook.base.hints import use_file
 from swarmbook.base.signals import handled
+from swarmbook.base.translate import ours
 from swarmbook.cli.terminal import say
 from swarmbook.runner.forks import start_ahead
 
 __all__ = ["main"]
 
 #: The modules that hold the commands. One is imported when one of its commands is meant: the shell's Tab would otherwise wait for all.
-_ROOMS = {
-    "running": ("cancel", "destroy", "plan", "rebuild", "run", "verify"),
-    "batching": ("batch",),
-    "caring": ("drill", "recover", "replace", "roll", "scale"),
-    "keeping": ("archive", "backup", "find-statement", "restore"),
-    "rotating": ("rotate",),
-    "serving": ("endpoint", "switch-writer"),
-    "using": ("use",),
-    "looking": ("explain", "logs", "ls", "params", "scp", "ssh", "status"),
-    "engines": ("env", "tunnel"),
-    "following": ("standby",),
+_MODULES = {
+    "run": ("cancel", "destroy", "plan", "rebuild", "run", "verify"),
+    "batch": ("batch",),
+    "maintenance": ("drill", "recover", "replace", "roll", "scale"),
+    "backup": ("archive", "backup", "find-statement", "restore"),
+    "rotate": ("rotate",),
+    "endpoint": ("endpoint", "switch-writer"),
+    "workload": ("use",),
+    "status": ("explain", "logs", "ls", "params", "scp", "ssh", "status"),
+    "docker": ("env", "tunnel"),
+    "standby": ("standby",),
     "images": ("images", "prune"),
     "records": ("audit", "diff", "report"),
-    "scheduling": ("schedule",),
-    "listing": ("export", "hosts"),
-    "watching": ("alerts", "dashboard", "metrics", "prometheus"),
-    "rehearsing": ("lab-hosts", "rehearse"),
-    "starting": ("completion", "init"),
+    "schedule": ("schedule",),
+    "inventory": ("export", "hosts"),
+    "monitoring": ("alerts", "dashboard", "metrics", "prometheus"),
+    "simulators": ("lab-hosts", "rehearse"),
+    "init": ("completion", "init"),
 }
 
 
@@ -52,28 +52,28 @@ class _Commands(MutableMapping[str, click.Command]):
     """The commands by name; the module of one is imported when it is read."""
 
     def __init__(self) -> None:
-        self._rooms = {name: room for room, names in _ROOMS.items() for name in names}
+        self._modules = {name: module for module, names in _MODULES.items() for name in names}
         self._read: dict[str, click.Command] = {}
 
     def __getitem__(self, name: str) -> click.Command:
         if name not in self._read:
-            room = import_module(f"swarmbook.cli.{self._rooms[name]}")
-            found = [each for each in vars(room).values() if isinstance(each, click.Command)]
-            self._read |= {each.name: each for each in found if each.name in _ROOMS[self._rooms[name]]}
+            module = import_module(f"swarmbook.cli.{self._modules[name]}")
+            found = [each for each in vars(module).values() if isinstance(each, click.Command)]
+            self._read |= {each.name: each for each in found if each.name in _MODULES[self._modules[name]]}
         return self._read[name]
 
     def __setitem__(self, name: str, command: click.Command) -> None:
-        self._rooms[name], self._read[name] = "", command
+        self._modules[name], self._read[name] = "", command
 
     def __delitem__(self, name: str) -> None:
-        del self._rooms[name]
+        del self._modules[name]
         self._read.pop(name, None)
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._rooms)
+        return iter(self._modules)
 
     def __len__(self) -> int:
-        return len(self._rooms)
+        return len(self._modules)
 
 
 class _Group(click.Group):

@@ -9,12 +9,12 @@ import click
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, UsageError
-from swarmbook.base.words import many
+from swarmbook.base.text import many
 from swarmbook.cli.common import say
 from swarmbook.model.change import Word, typed
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.record.evidence import user
-from swarmbook.show.changes import sentence
+from swarmbook.render.changes import sentence
 
 __all__ = ["approve"]
 

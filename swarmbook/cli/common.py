@@ -13,11 +13,11 @@ import click
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.base.hints import use_file
-from swarmbook.cli.names import node_names
+from swarmbook.cli.completion import node_names
 from swarmbook.cli.terminal import say
 from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params
-from swarmbook.params.given import OPTION
+from swarmbook.params.overrides import OPTION
 from swarmbook.params.without import left_out
 
 __all__ = [
@@ -113,7 +113,7 @@ def require_machines(params: Params, verb: str) -> None:
     Raises:
         OutOfOrder: The cluster has no machines.
     """
-    from swarmbook.access.cluster import Cluster
+    from swarmbook.state.cluster import Cluster
 
     if not Cluster(params.cluster).exists():
         raise OutOfOrder(
@@ -167,9 +167,9 @@ def known_secrets(params: Params) -> None:
     Raises:
         UsageError: One leads nowhere: its value could neither be used nor masked. Or it is one that may not be a secret.
     """
-    from swarmbook.access.cluster import Cluster
     from swarmbook.base import secrets
     from swarmbook.model.names import keep_names
+    from swarmbook.state.cluster import Cluster
 
     makers = {
         "consul_gossip_key": secrets.gossip_key,

@@ -14,7 +14,7 @@ from swarmbook.model.checks import Table
 from swarmbook.params import Params
 
 if TYPE_CHECKING:
-    from swarmbook.access.docker_api import Engine
+    from swarmbook.docker.api import Engine
 
 __all__ = ["images", "prune"]
 
@@ -34,9 +34,9 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
     The list shows which images the cluster uses. Each tag is derived from the image's build files and content, so the
     same tag always refers to the same image.
     """
-    from swarmbook.machines.host_engine import engine_there
-    from swarmbook.phases.support.images import image_of
-    from swarmbook.phases.support.refresh import images_of, refresh_images
+    from swarmbook.components.images.delivery import image_of
+    from swarmbook.components.images.refresh import images_of, refresh_images
+    from swarmbook.docker.host_engine import engine_there
 
     book = open_book(params)
     if refresh:
@@ -57,8 +57,8 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
 
 
 def _built(engine: Engine | None, runs: set[str], cluster: str) -> Table:
-    from swarmbook.access.docker_images import labelled_images
-    from swarmbook.machines.images.labels import BASE, LABEL
+    from swarmbook.docker.images import labelled_images
+    from swarmbook.images.labels import BASE, LABEL
 
     rows = [
         [
@@ -77,8 +77,8 @@ def _built(engine: Engine | None, runs: set[str], cluster: str) -> Table:
 
 
 def _sizes(engine: Engine | None, runs: set[str]) -> Table:
-    from swarmbook.machines.images.labels import PREFIX
-    from swarmbook.machines.images.sizes import sizes_in
+    from swarmbook.images.labels import PREFIX
+    from swarmbook.images.sizes import sizes_in
 
     rows = [
         [tag.removeprefix(PREFIX).partition(":")[0], what, f"{size / 2**20:.1f}"]
@@ -96,8 +96,8 @@ def prune(as_json: bool) -> None:
 
     If swarmbook started the local Docker Engine and nothing is running on it, the engine is also stopped.
     """
-    from swarmbook.machines.host_engine import engine_there, stop_own_engine
-    from swarmbook.machines.images import remove_images
+    from swarmbook.docker.host_engine import engine_there, stop_own_engine
+    from swarmbook.images import remove_images
 
     client = engine_there()
     removed = remove_images(client) if client else []

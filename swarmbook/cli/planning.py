@@ -6,10 +6,10 @@ import threading
 import time
 from collections.abc import Sequence
 
-from swarmbook.access.cluster import Cluster
 from swarmbook.cli.common import say
 from swarmbook.model.plan import Plan
 from swarmbook.params import Params
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["planned"]
 
@@ -29,7 +29,7 @@ def planned(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
         SwarmbookError: What the run itself would stop at.
     """
     from swarmbook.phases.planner import make_plan
-    from swarmbook.show.progress import line
+    from swarmbook.render.progress import line
 
     made = threading.Event()
     began = time.monotonic()

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from swarmbook.access.cluster import home
 from swarmbook.base.errors import UsageError, WorldError
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
 from swarmbook.cli.common import example, say, with_json
+from swarmbook.state.cluster import home
 
 if TYPE_CHECKING:
     from swarmbook.record.audit import Report
-    from swarmbook.record.succession import Succession
+    from swarmbook.record.audit_all import Succession
 
 __all__ = ["audit", "diff", "report"]
 
@@ -64,7 +64,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
     from swarmbook.record.audit import audit as hold
     from swarmbook.record.index import write_index
     from swarmbook.record.manifest import FILE
-    from swarmbook.record.misfit import UNVOUCHED
+    from swarmbook.record.mismatch import UNVOUCHED
     from swarmbook.record.report import write_report
     from swarmbook.record.runs import STAMP
 
@@ -120,9 +120,9 @@ def audit(
     """
     from swarmbook.model.ledger import FILE
     from swarmbook.record.audit import audit as hold
-    from swarmbook.record.misfit import UNVOUCHED
+    from swarmbook.record.audit_all import audit_all
+    from swarmbook.record.mismatch import UNVOUCHED
     from swarmbook.record.runs import runs_in
-    from swarmbook.record.succession import audit_all
     from swarmbook.record.trust import remember_signer
 
     report: Report | Succession

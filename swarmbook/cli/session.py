@@ -13,10 +13,9 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from swarmbook.access.cluster import Cluster, home
 from swarmbook.base.codes import Code
 from swarmbook.base.limits import allow_open_files
-from swarmbook.base.words import many
+from swarmbook.base.text import many
 from swarmbook.cli.approval import approve
 from swarmbook.cli.common import known_secrets, open_book, say, typed_file
 from swarmbook.cli.planning import planned
@@ -26,7 +25,8 @@ from swarmbook.model.phases import PHASES, Kind
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.model.rundir import RunFolder
 from swarmbook.params import Params
-from swarmbook.show.changes import summary
+from swarmbook.render.changes import summary
+from swarmbook.state.cluster import Cluster, home
 
 if TYPE_CHECKING:
     from swarmbook.model.results import Chapter, ChapterRecord, RunResult
@@ -149,7 +149,7 @@ class Session:
     def _execute(
         self, cluster: Cluster, chapters: list[Chapter], plan: Plan | None, approvals: list[Approval]
     ) -> RunResult:
-        from swarmbook.machines.providers import rehearsed
+        from swarmbook.providers import rehearsed
         from swarmbook.record.evidence import Evidence
         from swarmbook.record.signing import Signing
         from swarmbook.record.stamp import new_folder
@@ -204,7 +204,7 @@ class Session:
 
 def wants_approval(params: Params, numbers: Sequence[str]) -> bool:
     """Tell whether these notebooks may do what has to be approved: order what costs, or destroy."""
-    from swarmbook.machines.providers import costs_money
+    from swarmbook.providers import costs_money
 
     phases = [PHASES[number] for number in numbers]
     costs = any(phase.orders for phase in phases) and costs_money(params)
@@ -253,7 +253,7 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
     allow_open_files()
     known_secrets(params)
     if "07" in numbers and params.mariadb_init_scripts:
-        from swarmbook.phases.galera.scripts import initial_scripts
+        from swarmbook.components.galera.scripts import initial_scripts
 
         # Once the cluster is founded, no one reads them any more.
         initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())

@@ -14,7 +14,7 @@ from swarmbook import __version__
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, OutOfOrder, WorldError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
 
 __all__ = ["MARK", "Difference", "copy_to", "differences", "shipped"]
 

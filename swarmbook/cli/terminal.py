@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from swarmbook.base.hints import with_file
-from swarmbook.base.plain import plain
+from swarmbook.base.sanitize import plain
 
 __all__ = ["say"]
 

@@ -13,17 +13,17 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from swarmbook.access.cluster import Cluster
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
-from swarmbook.diagnosis.shared_look import Page, SharedLook
+from swarmbook.diagnosis.shared_poll import Page, SharedLook
 from swarmbook.diagnosis.status import Row, status
 from swarmbook.model.checks import Table
 from swarmbook.model.health import Agent, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.params import Params
-from swarmbook.show.drawing import Card, Part, as_image, topology
-from swarmbook.show.widgets import somebody_watches
+from swarmbook.render.drawing import Card, Part, as_image, topology
+from swarmbook.render.widgets import somebody_watches
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["Board", "cards", "watch"]
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
+from swarmbook.components.endpoint.addresses import Way
+from swarmbook.components.galera.agents import Says
+from swarmbook.components.galera.members import endpoint_stack
 from swarmbook.params import Params
-from swarmbook.phases.endpoint.agents import Says
-from swarmbook.phases.endpoint.ways import Way
-from swarmbook.phases.support.members import endpoint_stack
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["deployed", "endpoint_lines", "role_of"]
 

@@ -14,19 +14,19 @@ from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
-from swarmbook.access.commands import Script, lines, sh
-from swarmbook.access.fleet import Fleet
-from swarmbook.access.hosts import Host
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.plain import plain
+from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
+from swarmbook.components.galera.data import data_folder
 from swarmbook.diagnosis.symptoms import Line, Section, pick
-from swarmbook.machines.providers import provider_for
 from swarmbook.model.transcript import Transcript
-from swarmbook.phases.support.member_data import data_folder
+from swarmbook.providers import provider_for
+from swarmbook.ssh.commands import Script, lines, sh
+from swarmbook.ssh.fleet import Fleet
+from swarmbook.ssh.hosts import Host
 
 __all__ = ["Collected", "NodeLogs", "collect", "parse_since", "since_text"]
 

@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.pki import Purpose, end_of
 from swarmbook.book.book import Book
 from swarmbook.diagnosis.status import Row, status
 from swarmbook.model.health import Component, ContainerState, EngineState, GaleraState, Role
 from swarmbook.params import Params
+from swarmbook.state.cluster import Cluster
+from swarmbook.state.pki import Purpose, end_of
 
 __all__ = ["Metric", "exposition", "metrics_of", "row_metrics"]
 

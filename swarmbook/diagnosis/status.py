@@ -6,20 +6,20 @@ import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.commands import sh
-from swarmbook.access.hosts import Host
-from swarmbook.access.node import Endpoint, Node
-from swarmbook.access.probe import Facts, Probe
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
 from swarmbook.book.book import Book
+from swarmbook.components.endpoint.addresses import ways
+from swarmbook.components.galera.agents import agents_of
+from swarmbook.components.galera.probe import Member, found_on
 from swarmbook.diagnosis.endpoint import deployed, endpoint_lines, role_of
 from swarmbook.model.checks import Table
 from swarmbook.model.health import Agent, Component, ContainerState, EngineState, GaleraState, Role, SwarmState
-from swarmbook.phases.endpoint.agents import agents_of
-from swarmbook.phases.endpoint.ways import ways
-from swarmbook.phases.galera.members import Member, found_on
+from swarmbook.model.node import Endpoint, Node
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Facts, Probe
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["Row", "by_ssh", "endpoints", "how_to_reach", "outage", "read_row", "status"]
 

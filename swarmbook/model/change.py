@@ -1,4 +1,4 @@
-"""A change: what a step is about to do, as data. Its sentence is made by :mod:`swarmbook.show.changes`."""
+"""A change: what a step is about to do, as data. Its sentence is made by :mod:`swarmbook.render.changes`."""
 
 from __future__ import annotations
 

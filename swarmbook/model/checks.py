@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed
 from swarmbook.base.markup import Markup, tag
-from swarmbook.base.plain import plain
+from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
+from swarmbook.base.text import by_number, many, named
 from swarmbook.base.titles import title_of
-from swarmbook.base.words import by_number, many, named
 
 if TYPE_CHECKING:
     import pandas

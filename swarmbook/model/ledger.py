@@ -23,7 +23,7 @@ from typing import Any
 
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.secrets import mask
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
 from swarmbook.model.formats import Format
 from swarmbook.model.rundir import RunFolder
 

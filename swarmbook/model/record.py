@@ -9,7 +9,7 @@ from typing import Any
 
 from swarmbook.model import states
 from swarmbook.model.checks import Check
-from swarmbook.model.material import Material
+from swarmbook.model.deployed import Material
 from swarmbook.model.results import ChapterRecord, StepRecord
 from swarmbook.model.transcript import Command
 

@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.codes import Code
+from swarmbook.base.text import many
 from swarmbook.base.titles import title_of
-from swarmbook.base.words import many
 from swarmbook.model import states
 from swarmbook.model.checks import Check
 from swarmbook.model.transcript import Command

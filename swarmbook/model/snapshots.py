@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
-from swarmbook.base.plain import plain
+from swarmbook.base.sanitize import plain
 
 __all__ = ["MARK", "OLD_MARK", "Snapshot", "chosen", "kept_by", "read_snapshots", "tagged", "tags_of"]
 

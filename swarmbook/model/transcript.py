@@ -7,12 +7,12 @@ import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from swarmbook.base.plain import plain
+from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check
+from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import Ledger
-from swarmbook.model.material import Material
 from swarmbook.model.plan import change_to_json
 
 __all__ = ["Command", "Transcript"]

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from swarmbook.base.words import many
-from swarmbook.model.moments import read_moment
+from swarmbook.base.text import many
+from swarmbook.model.pitr import read_moment
 from swarmbook.params.server_settings import refusals
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from typing import Annotated, Any, Literal
 from pydantic import BeforeValidator, Field, StringConstraints
 
 from swarmbook.base.secrets import REFERENCE
-from swarmbook.model.moments import PATTERN as MOMENT
+from swarmbook.model.pitr import PATTERN as MOMENT
 
 __all__ = [
     "WORDS", "Address", "AddressEntry", "ConsulVersion", "Database", "DiskDevice", "Domain", "Endpoint", "HookTarget", "HostEntry", "HostFolder", "HostLogin", "Image", "Kept", "Label", "LocalPath", "MachineImage", "MachineType", "Moment", "Name", "Network", "Package", "Port", "RentedDomain", "Repository", "Rotates", "SecretReference", "SecurityGroup", "Series", "ServiceUrl", "Size", "SnapshotId", "Subnet", "SubnetId", "SystemCode", "SystemUser", "User", "Word", "kind", "near_name",

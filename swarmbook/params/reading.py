@@ -13,15 +13,15 @@ from pydantic import ValidationError
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ParameterError
 from swarmbook.base.secrets import REFERENCE
-from swarmbook.base.words import many
+from swarmbook.base.text import many
 from swarmbook.model.phases import PHASES
 from swarmbook.params.checks import Mistake, cross_checks
 from swarmbook.params.flat import RETIRED, read_flat
-from swarmbook.params.given import OPTION, read_given
 from swarmbook.params.kinds import (
     WORDS,
     near_name,
 )  # fmt: skip
+from swarmbook.params.overrides import OPTION, read_given
 from swarmbook.params.schema import Params, phase_params
 from swarmbook.params.server_settings import as_entries
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.words import subject
+from swarmbook.base.text import subject
 from swarmbook.params.schema import Params
 
 __all__ = ["left_out"]

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.pki import Authority, Purpose, days_left, end_of
-from swarmbook.base.words import many
+from swarmbook.base.text import many
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
+from swarmbook.components.ca_rotation import alarm_days
+from swarmbook.components.galera.members import member_name
 from swarmbook.model.checks import Check, CheckTable
-from swarmbook.phases.support.authorities import alarm_days
-from swarmbook.phases.support.members import member_name
+from swarmbook.state.cluster import Cluster
+from swarmbook.state.pki import Authority, Purpose, days_left, end_of
 
 __all__ = ["checks", "left", "of_members", "summary"]
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from swarmbook.access.commands import sh
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
+from swarmbook.components.images.delivery import image_there
+from swarmbook.components.preconditions import require_consul, require_swarm
+from swarmbook.components.swarm import stack
 from swarmbook.model.checks import Check, CheckTable, equal
-from swarmbook.phases.support import stack
-from swarmbook.phases.support.images import image_there
-from swarmbook.phases.support.preconditions import require_consul, require_swarm
+from swarmbook.ssh.commands import sh
 
 __all__ = ["from_containers", "servers_found"]
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from swarmbook.base.errors import WorldError
-from swarmbook.base.words import by_number, typed
+from swarmbook.base.text import by_number, typed
 from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
@@ -14,7 +14,7 @@ from swarmbook.model.checks import Table
 from swarmbook.model.ledger import FILE, BrokenChain, read_chain
 from swarmbook.model.rundir import RunFolder
 from swarmbook.record.reader import from_chain
-from swarmbook.show.drawing import HERE, busy, timeline, with_here
+from swarmbook.render.drawing import HERE, busy, timeline, with_here
 
 __all__ = ["course"]
 

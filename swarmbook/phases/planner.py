@@ -9,16 +9,16 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook import __version__
-from swarmbook.access.cluster import Cluster
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.book.forecast import PlannedBook, foresee
 from swarmbook.book.step import Look, Step
-from swarmbook.machines.providers import provider_for
 from swarmbook.model.change import NEW_NODE
 from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import Cost, Plan
 from swarmbook.params import Params
+from swarmbook.providers import provider_for
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["make_plan", "notebook_file", "notebook_hash", "steps_of"]
 

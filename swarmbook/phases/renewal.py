@@ -15,22 +15,22 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta, timezone
 from typing import NamedTuple
 
-from swarmbook.access.commands import Script, lines, sh
-from swarmbook.access.hosts import Host
-from swarmbook.access.pki import Authority, Leaf, Purpose, Use, describe, end_of
-from swarmbook.access.probe import Facts, Probe, name, number
 from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.consul.config import FOLDER as AGENT
+from swarmbook.components.engine.probe import tasks
+from swarmbook.components.engine.restart import is_well
+from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
 from swarmbook.params import Params
-from swarmbook.phases.consul.config import FOLDER as AGENT
-from swarmbook.phases.engine.probe import tasks
-from swarmbook.phases.engine.restart import is_well
-from swarmbook.phases.support import stack
+from swarmbook.ssh.commands import Script, lines, sh
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Facts, Probe, name, number
+from swarmbook.state.pki import Authority, Leaf, Purpose, Use, describe, end_of
 
 __all__ = ["renew"]
 

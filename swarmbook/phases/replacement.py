@@ -10,14 +10,14 @@ from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.machines.providers import provider_for
+from swarmbook.components.galera.probe import Member, found_on
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm.state import listed
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.health import Role
 from swarmbook.params import Params
-from swarmbook.phases.galera.members import Member, found_on
-from swarmbook.phases.support.preconditions import require_swarm
-from swarmbook.phases.swarm.state import listed
+from swarmbook.providers import provider_for
 
 __all__ = ["Others", "discard"]
 

@@ -6,20 +6,20 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from weakref import WeakKeyDictionary
 
-from swarmbook.access.commands import sh
-from swarmbook.access.pki import Authority, Purpose, Stage
 from swarmbook.base import secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
+from swarmbook.components.galera.members import watch_stack
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm.autolock import keep_new_key
+from swarmbook.components.swarm.join_tokens import NEW_JOIN_TOKENS
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.phases import ROTATIONS
-from swarmbook.phases.support.autolock import keep_new_key
-from swarmbook.phases.support.join_tokens import NEW_JOIN_TOKENS
-from swarmbook.phases.support.members import watch_stack
-from swarmbook.phases.support.preconditions import require_swarm
+from swarmbook.ssh.commands import sh
+from swarmbook.state.pki import Authority, Purpose, Stage
 
 __all__ = ["begin", "two_stages"]
 

@@ -10,11 +10,12 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.words import many, subject
+from swarmbook.base.text import many, subject
 from swarmbook.model import ledger
 from swarmbook.model.ledger import RUN_FORMAT, BrokenChain, Chain, read_chain
-from swarmbook.record import envelope, links, manifest
-from swarmbook.record.misfit import CHANGED, UNREAD, UNVOUCHED, Misfit
+from swarmbook.record import chain as links
+from swarmbook.record import envelope, manifest
+from swarmbook.record.mismatch import CHANGED, UNREAD, UNVOUCHED, Misfit
 from swarmbook.record.policy import Policy, policy_for
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import BadSignature, fingerprint, verify

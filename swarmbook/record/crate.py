@@ -16,7 +16,7 @@ from typing import Any
 from urllib.parse import quote
 
 from swarmbook.base.files import write_atomic
-from swarmbook.base.words import many
+from swarmbook.base.text import many
 from swarmbook.model import states
 from swarmbook.model.record import Record
 from swarmbook.model.results import ChapterRecord

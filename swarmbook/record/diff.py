@@ -11,8 +11,8 @@ from enum import Enum
 from pathlib import Path
 from typing import Any
 
+from swarmbook.base.text import cut
 from swarmbook.base.titles import title_of
-from swarmbook.base.words import cut
 from swarmbook.model.checks import Check, Table
 from swarmbook.model.record import Record
 from swarmbook.record.reader import read_unbroken

@@ -21,9 +21,9 @@ from cryptography.hazmat.primitives.serialization import load_ssh_public_key
 from swarmbook.base.codes import Code
 from swarmbook.base.files import write_atomic
 from swarmbook.model import ledger
+from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import Chain, read_chain
-from swarmbook.model.material import Material
-from swarmbook.record.misfit import UNREAD, Misfit
+from swarmbook.record.mismatch import UNREAD, Misfit
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import Signing, fingerprint
 

@@ -19,18 +19,18 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from swarmbook import __version__
-from swarmbook.access.cluster import Cluster
 from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.model.ledger import FORMAT, Ledger
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.record import environment
+from swarmbook.record.chain import link_to_last
 from swarmbook.record.journal import Journal
-from swarmbook.record.links import link_to_last
 from swarmbook.record.manifest import seal
 from swarmbook.record.resume import Parent
 from swarmbook.record.signing import Signing
+from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
     from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord

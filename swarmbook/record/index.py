@@ -8,7 +8,7 @@ from pathlib import Path
 from swarmbook.base.files import write_atomic
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
-from swarmbook.base.words import many
+from swarmbook.base.text import many
 from swarmbook.model import states
 from swarmbook.model.results import ChapterRecord
 from swarmbook.record.page import framed, mark, note, table, verdict

@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from swarmbook.base.markup import Markup, joined, tag
-from swarmbook.base.words import by_number, cut, many
+from swarmbook.base.text import by_number, cut, many
 from swarmbook.model import states
 from swarmbook.model.phases import PHASES
 from swarmbook.model.record import Record
 from swarmbook.model.results import StepRecord
 from swarmbook.record.page import muted, verdict
-from swarmbook.show.drawing import HERE, busy, stretches, without
+from swarmbook.render.drawing import HERE, busy, stretches, without
 
 __all__ = ["lanes", "topology"]
 

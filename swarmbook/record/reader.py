@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
 from swarmbook.model import ledger, states
+from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import BrokenChain, Chain, read_chain, read_run
-from swarmbook.model.material import Material
 from swarmbook.model.record import Approved, Failure, HeldPlan, Link, Record
 from swarmbook.model.results import ChapterRecord, Counts, RecordedChange, StepRecord, read_check
 from swarmbook.model.transcript import Command

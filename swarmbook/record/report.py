@@ -8,7 +8,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.markup import Markup, joined, tag
 from swarmbook.base.secrets import mask
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
 from swarmbook.model.record import Record
 from swarmbook.record import sections
 from swarmbook.record.page import framed, utc

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
 from swarmbook.model import states
 from swarmbook.model.ledger import Chain
 from swarmbook.model.phases import PHASES

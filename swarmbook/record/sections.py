@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from swarmbook.base.hints import with_file
 from swarmbook.base.markup import Markup, joined, tag
-from swarmbook.base.words import many, named
+from swarmbook.base.text import many, named
 from swarmbook.model import states
 from swarmbook.model.checks import Check, alike
 from swarmbook.model.record import Record

@@ -26,11 +26,11 @@ from cryptography.hazmat.primitives.serialization import (
     load_ssh_public_key,
 )
 
-from swarmbook.access.cluster import Cluster
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.files import write_atomic, write_private
 from swarmbook.base.secrets import watch
 from swarmbook.record.journal import Journal
+from swarmbook.state.cluster import Cluster
 
 __all__ = [
     "CLUSTER_KEY",

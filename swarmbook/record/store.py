@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from swarmbook.base.border import words
 from swarmbook.base.errors import UsageError
-from swarmbook.base.words import many
+from swarmbook.base.text import many
+from swarmbook.base.translate import words
 from swarmbook.model import ledger
 from swarmbook.model.ledger import BrokenChain, read_chain
 from swarmbook.record.evidence import BY_HAND

@@ -12,15 +12,16 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
 from swarmbook.model.ledger import Chain, read_run
 from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.plan import Plan
-from swarmbook.record import links, manifest
+from swarmbook.record import chain as links
+from swarmbook.record import manifest
 from swarmbook.record.audit import audit
 from swarmbook.record.journal import Journal
-from swarmbook.record.misfit import UNVOUCHED, Misfit
+from swarmbook.record.mismatch import UNVOUCHED, Misfit
 from swarmbook.record.policy import named_list, policy_for
 from swarmbook.record.signing import CLUSTER_KEY, BadSignature, Signing, allowed_signers, remember, verify
 

@@ -13,10 +13,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
 from swarmbook.base.hints import with_file
-from swarmbook.base.plain import plain
+from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
+from swarmbook.base.text import cut, many
 from swarmbook.base.titles import title_of
-from swarmbook.base.words import cut, many
 from swarmbook.model import states
 
 if TYPE_CHECKING:

@@ -18,11 +18,11 @@ from swarmbook.base.errors import Interrupted, WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.hints import with_file
 from swarmbook.base.secrets import StreamMask, mask, mask_data
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
 from swarmbook.model.states import COMPLETED, FAILED, INTERRUPTED, KERNEL_DIED, NOT_RUN, PENDING, RUNNING, TIMEOUT
 from swarmbook.runner.kernels import Kernel, KernelPool, log
-from swarmbook.runner.pulse import Pulse, never_asleep
 from swarmbook.runner.stop import StopSignals
+from swarmbook.runner.watchdog import Pulse, never_asleep
 
 __all__ = [
     "COMPLETED", "FAILED", "INTERRUPTED", "KERNEL_DIED", "NOT_RUN", "PENDING", "RUNNING", "TIMEOUT",

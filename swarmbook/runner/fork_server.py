@@ -18,7 +18,7 @@ import sys
 import time
 from typing import Any
 
-from swarmbook.base.absent import absent
+from swarmbook.base.imports import absent
 
 __all__ = ["serve"]
 

@@ -14,14 +14,14 @@ from typing import Any
 
 import requests
 
-from swarmbook.access.answers import bound
-from swarmbook.base.border import foreign, words
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WaitTimeout
-from swarmbook.base.plain import plain
+from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask, mask_data, resolve
+from swarmbook.base.translate import foreign, words
 from swarmbook.base.wait import wait_for
 from swarmbook.model.results import RunResult
+from swarmbook.net.http import bound
 from swarmbook.params import Params
 
 __all__ = ["FORMAT", "Hook", "call", "deliver", "hooks_of", "summary"]

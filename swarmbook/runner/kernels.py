@@ -22,7 +22,7 @@ from typing import Any, TypeVar
 from jupyter_client.kernelspec import KernelSpec
 from jupyter_client.manager import AsyncKernelManager
 
-from swarmbook.base import lately
+from swarmbook.base import probe_cache
 from swarmbook.base.errors import WorldError
 from swarmbook.runner.fork_provisioner import ForkProvisioner
 from swarmbook.runner.forks import ForkServer, fork_server, is_ahead
@@ -300,7 +300,7 @@ class KernelPool:
         shared = self._home() / "lately"
         shared.mkdir(mode=0o700, exist_ok=True)
         try:
-            await kernel.spawn({**self._env, lately.FOLDER: str(shared)}, self._cwd)
+            await kernel.spawn({**self._env, probe_cache.FOLDER: str(shared)}, self._cwd)
             await kernel.ready(timeout)
             if warm_up:
                 asked = kernel.kc.execute(warm_up, silent=True, store_history=False)

@@ -15,12 +15,12 @@ from typing import Any
 
 import nbformat
 
-from swarmbook.base.border import ours
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ERROR_MIME, Interrupted, exit_code_for
 from swarmbook.base.files import write_atomic
 from swarmbook.base.secrets import mask, mask_data, register_references, watch
 from swarmbook.base.shadows import shadows
+from swarmbook.base.translate import ours
 from swarmbook.model import states
 from swarmbook.model.names import keep_names
 from swarmbook.model.plan import Approval, Plan

@@ -16,10 +16,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from swarmbook.access.node import Node
 from swarmbook.base.errors import WaitTimeout
 from swarmbook.model.change import NEW_NODE, Action
-from swarmbook.show.changes import sentence
+from swarmbook.model.node import Node
+from swarmbook.render.changes import sentence
 
 __all__ = ["ProviderContract", "World"]
 

@@ -8,7 +8,7 @@ import json
 import struct
 from collections.abc import Iterable
 
-from swarmbook.machines.images.labels import PREFIX
+from swarmbook.images.labels import PREFIX
 
 from .conftest import LABEL, Lab, Machine
 

@@ -24,18 +24,18 @@ import pymysql
 import pytest
 import requests
 
-from swarmbook.access import hosts
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.hosts import Host
-from swarmbook.access.pki import Authority, Leaf, Purpose, operator
-from swarmbook.access.tls import NamedAdapter, NamedContext
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
+from swarmbook.components.firewall.nftables import Wall
 from swarmbook.model.checks import Check
+from swarmbook.net.tls import NamedAdapter, NamedContext
 from swarmbook.params import Params
-from swarmbook.phases.support.wall import Wall
-from swarmbook.phases.walls import step, work
-from swarmbook.phases.walls.step import Build, Wanted
+from swarmbook.phases.firewall import apply, step
+from swarmbook.phases.firewall.step import Build, Wanted
+from swarmbook.ssh import hosts
+from swarmbook.ssh.hosts import Host
+from swarmbook.state.cluster import Cluster
+from swarmbook.state.pki import Authority, Leaf, Purpose, operator
 from swarmbook.testing.errors import raises
 
 from .conftest import Done, Lab, until
@@ -601,7 +601,7 @@ def test_a_wall_that_shuts_out_ssh_falls_by_itself(lab: Lab, monkeypatch: pytest
 
     def put_up_and_knock(host: Host, rules: str) -> None:
         host.patience_s = 15  # after which the firewall is rolled back
-        work.put_up(host, rules)
+        apply.put_up(host, rules)
         shut[host.name] = gets_into(lab, [address_of(lab, host.name)], [22])
 
     monkeypatch.setattr(step, "put_up", put_up_and_knock)

@@ -27,9 +27,9 @@ import pytest
 import requests
 import yaml
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.tls import NamedAdapter, NamedContext
 from swarmbook.model.ledger import read_run
+from swarmbook.net.tls import NamedAdapter, NamedContext
+from swarmbook.state.cluster import Cluster
 
 from .conftest import ADMIN, COMMAND_S, Lab, Watch, program, until
 

@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 from swarmbook.base.secrets import Secret
-from swarmbook.phases.galera.logins import ED25519, password_hash
+from swarmbook.components.galera.users import ED25519, password_hash
 
 from ..canaries import files_below, search
 from .conftest import Done, Lab, Watch

@@ -15,15 +15,15 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.access.parcel import taking
 from swarmbook.base.errors import ConfirmationMissing, ForeignData, WorldError
 from swarmbook.book.result import StepResult
+from swarmbook.components.host.esp import HAS_ESP
 from swarmbook.model.change import Action
 from swarmbook.phases import destroy
 from swarmbook.phases.post_provision import disks as storage
 from swarmbook.phases.post_provision import software
-from swarmbook.phases.support.esp import HAS_ESP
-from swarmbook.show.changes import sentence
+from swarmbook.render.changes import sentence
+from swarmbook.ssh.upload import taking
 
 from . import uml
 

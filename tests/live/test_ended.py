@@ -22,7 +22,7 @@ LIFE_S = 300
 #: A year that passes in minutes: where the book signs for a year, it signs for this long. All else is as it always is.
 YEAR = """
 import datetime
-from swarmbook.access import pki
+from swarmbook.state import pki
 
 signed = pki.Authority.sign
 

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from swarmbook.access.node import Endpoint, Node
+from swarmbook.components.firewall.outside import looked_at
+from swarmbook.components.firewall.ports import wanted_ports
+from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
-from swarmbook.phases.support.outside import looked_at
-from swarmbook.phases.support.ports import wanted_ports
 from swarmbook.record.reader import read_record
 
 from .conftest import Lab, Running, free_ports, program

@@ -11,13 +11,13 @@ from typing import Any
 
 import pytest
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.ssh_keys import generate_key, take_key
 from swarmbook.book.book import Book
-from swarmbook.machines.lab.hosts import stand_up, take_down
-from swarmbook.machines.providers.generic import GenericProvider
-from swarmbook.machines.providers.lab import LabProvider
 from swarmbook.params import Params
+from swarmbook.providers.generic.provider import GenericProvider
+from swarmbook.providers.lab.hosts import stand_up, take_down
+from swarmbook.providers.lab.provider import LabProvider
+from swarmbook.ssh.keys import generate_key, take_key
+from swarmbook.state.cluster import Cluster
 from swarmbook.testing.provider import ProviderContract, World
 
 from .conftest import LABEL, free_ports

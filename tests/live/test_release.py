@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
-from swarmbook.access.docker_api import Engine
-from swarmbook.machines.images.bases import find_base
+from swarmbook.docker.api import Engine
+from swarmbook.images.bases import find_base
 
 #: Two installations from the package index, and an environment of the clone's own.
 pytestmark = pytest.mark.long

@@ -17,11 +17,11 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.access.restic import Contents, Restic
-from swarmbook.access.ssh_keys import generate_key
 from swarmbook.base.codes import Code
 from swarmbook.base.secrets import Secret
+from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.model.snapshots import Snapshot, tags_of
+from swarmbook.ssh.keys import generate_key
 from swarmbook.testing.errors import raises
 from tests.unit.sshd import Server, free_port
 

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from swarmbook.access.docker_api import local_engine
-from swarmbook.machines.images import Recipe, ensure_image
-from swarmbook.machines.images.builder import foreign_architecture
+from swarmbook.docker.api import local_engine
+from swarmbook.images import Recipe, ensure_image
+from swarmbook.images.builder import foreign_architecture
 
 from .conftest import free_ports
 

@@ -86,7 +86,7 @@ def ask(lab: Lab, code: str, **changes: Any) -> Any:
     """What Prometheus answers, by the library, as a process of its own: `asked` is its API."""
     script = (
         "import json, sys\nfrom swarmbook.book.book import Book\nfrom swarmbook.params import load_params\n"
-        "from swarmbook.phases.watch.api import prometheus\nbook = Book('', load_params(sys.argv[1]))\n"
+        "from swarmbook.components.monitoring.api import prometheus\nbook = Book('', load_params(sys.argv[1]))\n"
         f"with prometheus(book) as asked:\n    print(json.dumps({code}))\nbook.close()\n"
     )
     return lab.call([sys.executable, "-c", script, lab.file(**changes)]).expect(0).json
@@ -128,7 +128,7 @@ def test_the_short_story(lab: Lab) -> None:
 
     # Every query of the dashboard is one, and gives data.
     board = json.loads(lab.swarmbook("dashboard").expect(0).out)
-    assert board == json.loads(files("swarmbook.phases.watch").joinpath("dashboard.json").read_text())
+    assert board == json.loads(files("swarmbook.phases.monitoring").joinpath("dashboard.json").read_text())
     queries = [target["expr"] for panel in board["panels"] for target in panel["targets"]]
     counts = ask(lab, f"[(query, len(asked.value(query))) for query in {queries!r}]")
     assert not [query for query, count in counts if not count], counts

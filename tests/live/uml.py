@@ -17,15 +17,15 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import IO
 
-from swarmbook.access.channel import MOST, Flow
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.hosts import Host, Output
-from swarmbook.access.node import Endpoint, Node
 from swarmbook.base.errors import CommandFailed
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
+from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
+from swarmbook.ssh.channel import MOST, Flow
+from swarmbook.ssh.hosts import Host, Output
+from swarmbook.state.cluster import Cluster
 
 _PACKAGES = [
     "systemd",

@@ -22,7 +22,7 @@ import pytest
 from papermill.exceptions import PapermillExecutionError
 
 from swarmbook.base.errors import Interrupted, WorldError
-from swarmbook.runner import execution, pulse
+from swarmbook.runner import execution, watchdog
 from swarmbook.runner.kernels import KernelPool
 from swarmbook.runner.papermill_engine import register
 from swarmbook.runner.stop import StopSignals
@@ -97,8 +97,8 @@ get_ipython().kernel.shell_handlers["execute_request"] = lost
 @pytest.mark.parametrize("what", LOSES)
 def test_a_cell_that_its_kernel_has_lost(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, what: str) -> None:
     """Seen under fire: an interrupt between two cells made the kernel drop a request, and the run waited without end."""
-    monkeypatch.setattr(pulse, "EVERY_S", 0.5)
-    monkeypatch.setattr(pulse, "GRACE_S", 0.5)
+    monkeypatch.setattr(watchdog, "EVERY_S", 0.5)
+    monkeypatch.setattr(watchdog, "GRACE_S", 0.5)
     out, ran = tmp_path / "out.ipynb", tmp_path / "ran"
     path = book.notebook("a", LOSES[what], f"open({str(ran)!r}, 'w').close()", "3", traced=False)
     with pytest.raises(PapermillExecutionError) as caught:
@@ -112,8 +112,8 @@ def test_a_cell_that_its_kernel_has_lost(book: Any, tmp_path: Path, monkeypatch:
 
 
 def test_a_long_cell_is_not_lost(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pulse, "EVERY_S", 0.2)
-    monkeypatch.setattr(pulse, "GRACE_S", 0.2)
+    monkeypatch.setattr(watchdog, "EVERY_S", 0.2)
+    monkeypatch.setattr(watchdog, "GRACE_S", 0.2)
     out = tmp_path / "out.ipynb"
     run(book.notebook("a", "import time; time.sleep(4)", "2"), out)
     assert book.statuses(out, "a") == ["completed", "completed"]

@@ -17,7 +17,7 @@ from swarmbook.base import secrets
 from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.results import Chapter, ChapterRecord, RunResult
 from swarmbook.record.audit import audit
-from swarmbook.record.misfit import UNVOUCHED
+from swarmbook.record.mismatch import UNVOUCHED
 from swarmbook.runner.console import Console
 from swarmbook.runner.run import run_chapters
 

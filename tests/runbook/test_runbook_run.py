@@ -17,7 +17,7 @@ from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.results import Chapter, RunResult, StepRecord
 from swarmbook.record.audit import audit
 from swarmbook.record.diff import compare_folders as compare
-from swarmbook.record.misfit import UNVOUCHED
+from swarmbook.record.mismatch import UNVOUCHED
 from swarmbook.record.notebooks import step_titles
 from swarmbook.runner import console as console_module
 from swarmbook.runner.console import Console

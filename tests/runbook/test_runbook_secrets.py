@@ -10,7 +10,6 @@ from typing import Any
 import nbformat
 import pytest
 
-from swarmbook.access.cluster import Cluster
 from swarmbook.base import secrets
 from swarmbook.model.names import keep_names
 from swarmbook.model.results import Chapter
@@ -19,6 +18,7 @@ from swarmbook.record.evidence import Evidence
 from swarmbook.record.signing import Signing
 from swarmbook.runner.console import Console
 from swarmbook.runner.run import run_chapters
+from swarmbook.state.cluster import Cluster
 
 from ..canaries import clothes, files_below, search
 

@@ -11,27 +11,27 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.docker_api import Engine
-from swarmbook.access.fleet import Fleet
-from swarmbook.access.node import Endpoint, Node
-from swarmbook.access.ssh_keys import generate_key
 from swarmbook.base import secrets
 from swarmbook.base.errors import EngineUnavailable
 from swarmbook.book.book import Book
-from swarmbook.machines import host_engine
-from swarmbook.machines.images import builder
-from swarmbook.machines.providers import lab
+from swarmbook.docker import host_engine
+from swarmbook.docker.api import Engine
+from swarmbook.images import builder
 from swarmbook.model.checks import Check
 from swarmbook.model.ledger import Ledger
+from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import Plan
 from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.phases import planner
+from swarmbook.providers.lab import provider
 from swarmbook.record.evidence import Evidence
 from swarmbook.record.signing import Signing
+from swarmbook.ssh.fleet import Fleet
+from swarmbook.ssh.keys import generate_key
+from swarmbook.state.cluster import Cluster
 
 from .sshd import Server
 
@@ -223,8 +223,8 @@ def fleet(server: Server, node: Callable[..., Node]) -> Iterator[Callable[..., F
 def from_nothing(home: Path, root: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Plan]:
     """Plans in a home that holds the notebooks and nothing else, on a computer where no engine runs."""
     (home / "notebooks").symlink_to(root / "notebooks")
-    monkeypatch.setattr(lab, "local_engine", lambda: None)
-    monkeypatch.setattr(lab, "ensure_engine", _forbidden)
+    monkeypatch.setattr(provider, "local_engine", lambda: None)
+    monkeypatch.setattr(provider, "ensure_engine", _forbidden)
 
     def make(numbers: list[str] | None = None, **params: Any) -> Plan:
         return planner.make_plan(

@@ -8,12 +8,12 @@ from typing import Any
 
 import boto3
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.node import Endpoint
-from swarmbook.access.ssh_keys import generate_key
 from swarmbook.book.book import Book
-from swarmbook.machines.providers.ec2 import Ec2Provider
+from swarmbook.model.node import Endpoint
 from swarmbook.params import Params
+from swarmbook.providers.ec2.provider import Ec2Provider
+from swarmbook.ssh.keys import generate_key
+from swarmbook.state.cluster import Cluster
 
 #: One that moto brings along; its first disk is /dev/sda1.
 IMAGE = "ami-785db401"

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.access.ssh_keys import generate_key
+from swarmbook.ssh.keys import generate_key
 
 SSHD = shutil.which("sshd", path=os.environ.get("PATH", "") + ":/usr/sbin:/usr/local/sbin")
 

@@ -6,7 +6,7 @@ import inspect
 
 import pytest
 
-from swarmbook.access.hosts import Host
+from swarmbook.ssh.hosts import Host
 
 from ..live import uml
 

@@ -27,8 +27,8 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
 from swarmbook.params import load_params
-from swarmbook.phases.drill.course import Result, hold
 from swarmbook.phases.drill.faults import FAULTS
+from swarmbook.phases.drill.run import Result, hold
 from tools.drills.page import page, rows
 from tools.lab import ROOT, Failed, a_lab, columns, interrupt, machine
 

@@ -6,8 +6,8 @@ import statistics
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from swarmbook.phases.drill.course import Result
 from swarmbook.phases.drill.faults import FAULTS, NOT_HERE, Fault
+from swarmbook.phases.drill.run import Result
 
 __all__ = ["page", "rows"]
 

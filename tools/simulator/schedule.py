@@ -10,8 +10,8 @@ from swarmbook.agent import election, startup
 from swarmbook.agent.election import Place, Row, Seen
 from swarmbook.agent.history import NOTHING, Condition, Data, Position
 from swarmbook.agent.startup import Action, Decision, Orders, Report, State
-from swarmbook.phases.recovery import verdict
-from swarmbook.phases.recovery.verdict import Standing
+from swarmbook.phases.recovery import decide
+from swarmbook.phases.recovery.decide import Standing
 from tools.simulator.galera import Galera, Member, Violation
 
 #: Startup rules. They get the member too, because those of release 0.1.0 read its saved view.
@@ -141,8 +141,8 @@ class Schedule:
             self._supervise(each)
         if all(each.state is State.WAITING for each in up):
             members = {each.name: _standing(each) for each in self.members}
-            found = verdict.decide(members, {})
-            found = verdict.overrule(members, {}, member.name) if found.refused else found
+            found = decide.decide(members, {})
+            found = decide.overrule(members, {}, member.name) if found.refused else found
             for chosen in (each for each in up if each.name == found.chosen):
                 self._give_up(chosen, found.loss)
                 chosen.orders, chosen.seen = Orders(True, chosen.data.position, found.loss is not None), []
@@ -150,7 +150,7 @@ class Schedule:
         for each in up:
             each.orders = Orders()
 
-    def _give_up(self, chosen: Member, loss: verdict.Loss | None) -> None:
+    def _give_up(self, chosen: Member, loss: decide.Loss | None) -> None:
         if loss is not None:
             lost = self.galera.acknowledged.difference(chosen.log)
             if loss.transactions is not None and len(lost) > loss.transactions:

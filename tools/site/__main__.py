@@ -12,8 +12,8 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from swarmbook.access.cluster import home
 from swarmbook.base.errors import SwarmbookError
+from swarmbook.state.cluster import home
 from tools.site import player
 from tools.site.executed import held, newest
 from tools.site.links import faults

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from swarmbook.access.cluster import home
 from swarmbook.base.errors import UsageError
 from swarmbook.model import states
 from swarmbook.model.phases import PHASES, Kind
@@ -15,6 +14,7 @@ from swarmbook.record.audit import audit
 from swarmbook.record.notebooks import read_executed
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import runs_in
+from swarmbook.state.cluster import home
 
 __all__ = ["executed", "held", "newest"]
 

@@ -22,8 +22,8 @@ OWN = Path(__file__).parent / "theme"
 #: What readers of the library import: for a notebook, a phase, a provider, a program that reads records.
 MODULES = (
     "swarmbook.notebook", "swarmbook.book.book", "swarmbook.book.step", "swarmbook.book.result", "swarmbook.model.change",
-    "swarmbook.model.checks", "swarmbook.model.record", "swarmbook.record.reader", "swarmbook.record.audit", "swarmbook.access.node",
-    "swarmbook.machines.providers.base", "swarmbook.base.errors", "swarmbook.base.wait", "swarmbook.testing.provider",
+    "swarmbook.model.checks", "swarmbook.model.record", "swarmbook.record.reader", "swarmbook.record.audit", "swarmbook.model.node",
+    "swarmbook.providers.base", "swarmbook.base.errors", "swarmbook.base.wait", "swarmbook.testing.provider",
 )  # fmt: skip
 
 

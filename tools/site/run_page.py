@@ -7,12 +7,12 @@ import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
-from swarmbook.access.cluster import home
-from swarmbook.base.words import many
+from swarmbook.base.text import many
 from swarmbook.model.phases import PHASES
 from swarmbook.record.audit import audit
 from swarmbook.record.page import span, utc
 from swarmbook.record.reader import read_record
+from swarmbook.state.cluster import home
 
 __all__ = ["copy", "place", "run_page"]
 

@@ -2,7 +2,7 @@
 
 from swarmbook.phases.backup.archiving import archive, archived
 from swarmbook.phases.backup.finding import find_statements
+from swarmbook.phases.backup.restore_test import prove
 from swarmbook.phases.backup.step import snapshots, take
-from swarmbook.phases.backup.trial import prove
 
 __all__ = ["archive", "archived", "find_statements", "prove", "snapshots", "take"]

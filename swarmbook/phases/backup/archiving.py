@@ -9,25 +9,15 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
 from itertools import takewhile
 
-from swarmbook.access.binlog import Held, Reader, Unwhole, index_file, no_logs
-from swarmbook.access.channel import Flow
-from swarmbook.access.commands import Script
-from swarmbook.access.packed import unpacked
-from swarmbook.access.probe import Refused
-from swarmbook.access.restic import Contents, Restic
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostUnreachable, OutOfOrder, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.model.archive import Index, Piece, Span, index_text, lacking, read_index, span_in_words, tags_of
-from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.moments import Reach, reaches_of
-from swarmbook.phases.backup.logs import Written, closed, index_lines, lacked, stream
-from swarmbook.phases.backup.source import Member, caught_up, followed_by_any, survey
-from swarmbook.phases.backup.tidings import Tidings, tell
-from swarmbook.phases.support.members import member_name
-from swarmbook.phases.support.repository import (
+from swarmbook.components.backup.binlog import Held, Reader, Unwhole, index_file, no_logs
+from swarmbook.components.backup.logs import Written, closed, index_lines, lacked, stream
+from swarmbook.components.backup.metrics import Tidings, tell
+from swarmbook.components.backup.repository import (
     LOGS,
     alone_at,
     contents_of,
@@ -36,6 +26,16 @@ from swarmbook.phases.support.repository import (
     remember,
     repository_of,
 )
+from swarmbook.components.backup.restic import Contents, Restic
+from swarmbook.components.backup.source import Member, caught_up, followed_by_any, survey
+from swarmbook.components.galera.members import member_name
+from swarmbook.model.archive import Index, Piece, Span, index_text, lacking, read_index, span_in_words, tags_of
+from swarmbook.model.checks import Check, Table, equal
+from swarmbook.model.pitr import Reach, reaches_of
+from swarmbook.ssh.channel import Flow
+from swarmbook.ssh.commands import Script
+from swarmbook.ssh.compression import unpacked
+from swarmbook.ssh.probe import Refused
 
 __all__ = ["archive", "archived"]
 

@@ -8,14 +8,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
-from swarmbook.access.binlog import Reader, Statement
-from swarmbook.access.restic import Restic
-from swarmbook.base.plain import plain
+from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import mask
-from swarmbook.base.words import cut
+from swarmbook.base.text import cut
+from swarmbook.components.backup.binlog import Reader, Statement
+from swarmbook.components.backup.fetch import read_segment
+from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import Piece, lacking, superseded
-from swarmbook.model.moments import Moment
-from swarmbook.phases.support.unpacking import read_segment
+from swarmbook.model.pitr import Moment
 
 __all__ = ["Found", "find_statements"]
 

@@ -9,31 +9,16 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta, timezone
 
-from swarmbook.access.channel import Flow
-from swarmbook.access.commands import Script, sh
-from swarmbook.access.mbstream import About, Broken, Reader
-from swarmbook.access.packed import PACK, unpacked
-from swarmbook.access.probe import Probe, line
-from swarmbook.access.restic import Contents, Restic
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
-from swarmbook.model.archive import Piece, superseded
-from swarmbook.model.change import Action, Change, Todo
-from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.moments import expired
-from swarmbook.model.snapshots import Snapshot, tags_of
-from swarmbook.params import Params
-from swarmbook.phases.backup.logs import Written
-from swarmbook.phases.backup.source import Member, caught_up, followed_by_any, source_among, survey
-from swarmbook.phases.backup.tidings import Tidings, tell
-from swarmbook.phases.endpoint.agents import ask_agents, writer_among
-from swarmbook.phases.support.member_data import data_folder
-from swarmbook.phases.support.members import member_name, of_service, service_name
-from swarmbook.phases.support.pipes import poured_out
-from swarmbook.phases.support.repository import (
+from swarmbook.components.backup.logs import Written
+from swarmbook.components.backup.mbstream import About, Broken, Reader
+from swarmbook.components.backup.metrics import Tidings, tell
+from swarmbook.components.backup.pipes import poured_out
+from swarmbook.components.backup.repository import (
     FILE,
     contents_of,
     in_words,
@@ -43,6 +28,21 @@ from swarmbook.phases.support.repository import (
     repository_of,
     snapshots_table,
 )
+from swarmbook.components.backup.restic import Contents, Restic
+from swarmbook.components.backup.source import Member, caught_up, followed_by_any, source_among, survey
+from swarmbook.components.galera.agents import ask_agents, writer_among
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.members import member_name, of_service, service_name
+from swarmbook.model.archive import Piece, superseded
+from swarmbook.model.change import Action, Change, Todo
+from swarmbook.model.checks import Check, Table, equal
+from swarmbook.model.pitr import expired
+from swarmbook.model.snapshots import Snapshot, tags_of
+from swarmbook.params import Params
+from swarmbook.ssh.channel import Flow
+from swarmbook.ssh.commands import Script, sh
+from swarmbook.ssh.compression import PACK, unpacked
+from swarmbook.ssh.probe import Probe, line
 
 __all__ = ["BACKUP", "Backups", "Take", "snapshots", "take"]
 

@@ -9,36 +9,36 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from swarmbook.access.commands import Script, lines, sh
-from swarmbook.access.docker_api import Engine
-from swarmbook.access.hosts import Host
-from swarmbook.access.parcel import put_all
-from swarmbook.access.pki import Purpose
-from swarmbook.access.probe import number, understood
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.book.asking import ask_lately
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
+from swarmbook.book.shared_probes import ask_lately
 from swarmbook.book.step import Step
-from swarmbook.machines.images import carries
-from swarmbook.machines.images.labels import CONSUL_VERSION
+from swarmbook.components.ca_rotation import advance, replacements
+from swarmbook.components.consul import gossip
+from swarmbook.components.consul.acl import begin, let_in
+from swarmbook.components.consul.agents import wait_for_agents, wait_for_container, wait_for_updates
+from swarmbook.components.consul.api import api, patiently
+from swarmbook.components.consul.config import FOLDER, PUBLIC_CA, STACK, Wanted, wanted
+from swarmbook.components.consul.probe import NodeState, on_node
+from swarmbook.components.consul.tokens import forget_others, known_tokens, lingering, write_token
+from swarmbook.components.consul.version import about_version, raft_check, refuse_open_raft, refuse_version_change
+from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm import stack
+from swarmbook.docker.api import Engine
+from swarmbook.images import carries
+from swarmbook.images.labels import CONSUL_VERSION
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.health import Role
 from swarmbook.params import Params
-from swarmbook.phases.consul import gossip
-from swarmbook.phases.consul.acl import begin, let_in
-from swarmbook.phases.consul.agents import wait_for_agents, wait_for_container, wait_for_updates
-from swarmbook.phases.consul.config import FOLDER, PUBLIC_CA, STACK, Wanted, wanted
-from swarmbook.phases.consul.fence import about_version, raft_check, refuse_open_raft, refuse_version_change
-from swarmbook.phases.consul.probe import NodeState, on_node
-from swarmbook.phases.support import stack
-from swarmbook.phases.support.authorities import advance, replacements
-from swarmbook.phases.support.consul_api import api, patiently
-from swarmbook.phases.support.consul_tokens import forget_others, known_tokens, lingering, write_token
-from swarmbook.phases.support.images import ensure_images, image_of, nodes_without_image
-from swarmbook.phases.support.preconditions import require_swarm
+from swarmbook.ssh.commands import Script, lines, sh
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import number, understood
+from swarmbook.ssh.upload import put_all
+from swarmbook.state.pki import Purpose
 
 __all__ = ["Agents", "deploy"]
 

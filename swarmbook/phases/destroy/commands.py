@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from swarmbook.access.commands import Script, lines, sh
+from swarmbook.components.firewall.host_firewall import remove_rules
+from swarmbook.components.firewall.nftables import PULL_DOWN
+from swarmbook.components.host import layouts
+from swarmbook.components.host.packages import removal
 from swarmbook.model.change import Action, Change
 from swarmbook.model.health import EngineBefore
-from swarmbook.phases.destroy.remains import ENGINE_FILES, Remains
-from swarmbook.phases.post_provision import layouts
-from swarmbook.phases.support.added import removal
-from swarmbook.phases.support.host_firewall import remove_rules
-from swarmbook.phases.support.wall import PULL_DOWN
+from swarmbook.phases.destroy.probe import ENGINE_FILES, Remains
+from swarmbook.ssh.commands import Script, lines, sh
 
 __all__ = ["COMMANDS"]
 

@@ -7,12 +7,12 @@ from dataclasses import replace
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
+from swarmbook.components.firewall.nftables import FILES, TABLE
+from swarmbook.components.host.disk_probe import Disk
+from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.health import EngineBefore
-from swarmbook.phases.destroy.remains import HELD, RECORD, Remains
-from swarmbook.phases.post_provision.disk_probe import Disk
-from swarmbook.phases.support.engine_data import MOUNT_POINT
-from swarmbook.phases.support.wall import FILES, TABLE
+from swarmbook.phases.destroy.probe import HELD, RECORD, Remains
 
 __all__ = ["engine_stays", "plan_destroy", "refuse_blind", "refuse_mounted", "refuse_taken"]
 

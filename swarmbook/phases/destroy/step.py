@@ -5,28 +5,28 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from swarmbook.access.commands import sh
-from swarmbook.access.hosts import Host
-from swarmbook.access.probe import Probe, names
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.members import watch_stack
+from swarmbook.components.galera.positions import forget_positions
+from swarmbook.components.host import layouts
+from swarmbook.components.host.disk_probe import second_disk
+from swarmbook.components.host.distros import ENGINE_OF_OURS
+from swarmbook.components.host.packages import added_on, held_back, what_stays
+from swarmbook.components.host.readiness import run_with_packages
+from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.phases.destroy.commands import COMMANDS
 from swarmbook.phases.destroy.plan import engine_stays, plan_destroy, refuse_blind, refuse_mounted, refuse_taken
-from swarmbook.phases.destroy.remains import Remains, remains_on
-from swarmbook.phases.post_provision import layouts
-from swarmbook.phases.post_provision.disk_probe import second_disk
-from swarmbook.phases.support import stack
-from swarmbook.phases.support.added import added_on, held_back, what_stays
-from swarmbook.phases.support.member_data import data_folder
-from swarmbook.phases.support.members import watch_stack
-from swarmbook.phases.support.passing import run_with_packages
-from swarmbook.phases.support.positions import forget_positions
-from swarmbook.phases.support.systems import ENGINE_OF_OURS
-from swarmbook.show.changes import sentence
+from swarmbook.phases.destroy.probe import Remains, remains_on
+from swarmbook.render.changes import sentence
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Probe, names
 
 __all__ = ["destroy", "doomed"]
 

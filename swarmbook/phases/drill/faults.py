@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 
-from swarmbook.phases.drill.stage import Stage
-from swarmbook.phases.endpoint.switch import switch_writer
+from swarmbook.components.endpoint.switch import switch_writer
+from swarmbook.phases.drill.lab import Stage
 
 __all__ = ["FAULTS", "NOT_HERE", "Fault"]
 

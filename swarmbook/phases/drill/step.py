@@ -6,17 +6,17 @@ import json
 import random
 from dataclasses import asdict
 
-from swarmbook.application.tally import Seen
-from swarmbook.base.words import many
+from swarmbook.base.text import many
 from swarmbook.book.book import Book
 from swarmbook.book.display import LivePicture, show_picture
 from swarmbook.book.step import look
 from swarmbook.model.checks import Check, CheckTable, Table
-from swarmbook.phases.drill.course import Course, Result, hold
 from swarmbook.phases.drill.faults import FAULTS
-from swarmbook.phases.drill.stage import Stage
-from swarmbook.phases.use.step import picture
-from swarmbook.show.widgets import somebody_watches
+from swarmbook.phases.drill.lab import Stage
+from swarmbook.phases.drill.run import Course, Result, hold
+from swarmbook.phases.workload.step import picture
+from swarmbook.render.widgets import somebody_watches
+from swarmbook.workload.tally import Seen
 
 __all__ = ["course_picture", "drill", "parts", "result_checks"]
 

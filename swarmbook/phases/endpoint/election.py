@@ -5,17 +5,17 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Mapping
 
-from swarmbook.access.commands import Script, sh
 from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.galera.agents import Says, ask_agents, writer_among
+from swarmbook.components.galera.members import member_name
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.phases.endpoint.agents import Says, ask_agents, writer_among
-from swarmbook.phases.support.members import member_name
+from swarmbook.ssh.commands import Script, sh
 
 __all__ = ["elect", "statement"]
 

@@ -9,25 +9,31 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from swarmbook.access.commands import lines, sh
-from swarmbook.access.probe import Facts, Probe, line
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.endpoint.haproxy import haproxy_cfg
+from swarmbook.components.firewall.ports import holder
+from swarmbook.components.galera.members import ROLES, endpoint_name, endpoint_service, endpoint_stack, of_service
+from swarmbook.components.images.delivery import (
+    ensure_images,
+    image_materials,
+    image_of,
+    image_sboms,
+    nodes_without_image,
+)
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.node_labels import changes_for, nodes_with, only_prepared, prepare
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
-from swarmbook.model.material import Material
+from swarmbook.model.deployed import Material
 from swarmbook.params import Params
-from swarmbook.phases.endpoint.haproxy import haproxy_cfg
-from swarmbook.phases.support import stack
-from swarmbook.phases.support.images import ensure_images, image_materials, image_of, image_sboms, nodes_without_image
-from swarmbook.phases.support.members import ROLES, endpoint_name, endpoint_service, endpoint_stack, of_service
-from swarmbook.phases.support.ports import holder
-from swarmbook.phases.support.preconditions import require_swarm
-from swarmbook.phases.support.prepared import changes_for, nodes_with, only_prepared, prepare
+from swarmbook.ssh.commands import lines, sh
+from swarmbook.ssh.probe import Facts, Probe, line
 
 __all__ = ["Endpoint", "deploy", "published"]
 

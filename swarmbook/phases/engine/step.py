@@ -8,26 +8,17 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 
-from swarmbook.access.commands import Script, lines, sh
-from swarmbook.access.hosts import Host
-from swarmbook.access.node import Endpoint, Node
-from swarmbook.access.parcel import put_all
-from swarmbook.access.pki import Authority, Leaf, Purpose, Use, reason_to_renew
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, ForeignData, SwarmbookError
-from swarmbook.base.words import subject
+from swarmbook.base.text import subject
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.model.change import Action, Change, by_host, refuse_unknown
-from swarmbook.model.checks import Check, equal
-from swarmbook.model.health import EngineBefore, SwarmState
-from swarmbook.model.material import Kind, Material, found
-from swarmbook.params import Params
-from swarmbook.phases.engine.api import api_address, api_names, ask_api
-from swarmbook.phases.engine.probe import DROP_IN, ENGINE, Engine
-from swarmbook.phases.engine.restart import bring_up, does_not_start, restart
-from swarmbook.phases.engine.settings import (
+from swarmbook.components.engine.api import api_address, api_names, ask_api
+from swarmbook.components.engine.probe import DROP_IN, ENGINE, Engine
+from swarmbook.components.engine.restart import bring_up, does_not_start, restart
+from swarmbook.components.engine.rollback import MISTAKEN, TAKE_BACK, VALIDATE, keep_undo
+from swarmbook.components.engine.settings import (
     FOLDER,
     SETTINGS,
     driver_for,
@@ -36,12 +27,21 @@ from swarmbook.phases.engine.settings import (
     refuse_driver,
     settings_for,
 )
-from swarmbook.phases.engine.undo import MISTAKEN, TAKE_BACK, VALIDATE, keep_undo
-from swarmbook.phases.support.autolock import refuse_key_to_worker, unlock_manager
-from swarmbook.phases.support.engine_data import MOUNT_POINT, require_supported_engine
-from swarmbook.phases.support.ownership import claim
-from swarmbook.phases.support.passing import run_with_packages
-from swarmbook.phases.support.systems import install_engine
+from swarmbook.components.host.distros import install_engine
+from swarmbook.components.host.engine_data import MOUNT_POINT, require_supported_engine
+from swarmbook.components.host.ownership import claim
+from swarmbook.components.host.readiness import run_with_packages
+from swarmbook.components.swarm.autolock import refuse_key_to_worker, unlock_manager
+from swarmbook.model.change import Action, Change, by_host, refuse_unknown
+from swarmbook.model.checks import Check, equal
+from swarmbook.model.deployed import Kind, Material, found
+from swarmbook.model.health import EngineBefore, SwarmState
+from swarmbook.model.node import Endpoint, Node
+from swarmbook.params import Params
+from swarmbook.ssh.commands import Script, lines, sh
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.upload import put_all
+from swarmbook.state.pki import Authority, Leaf, Purpose, Use, reason_to_renew
 
 __all__ = ["Target", "Wanted", "configure"]
 

@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from swarmbook.access.pki import Purpose, Use
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.galera.members import service_name
+from swarmbook.components.galera.sql import VERIFIER, VERIFY_SCHEMA
+from swarmbook.components.galera.users import Login, Logins, applied, logins_of, password_hash, statements
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.phases.galera.logins import Login, Logins, applied, logins_of, password_hash, statements
-from swarmbook.phases.support.members import service_name
-from swarmbook.phases.support.sql import VERIFIER, VERIFY_SCHEMA
+from swarmbook.state.pki import Purpose, Use
 
 __all__ = ["accounts"]
 

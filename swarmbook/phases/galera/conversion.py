@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from swarmbook.access.commands import Script, sh
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.galera.members import of_service, rows_of, service_name
+from swarmbook.components.galera.tables import CONVERTING, KEPT, NEW, Table, tables_of
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.phases.galera.tables import CONVERTING, KEPT, NEW, Table, tables_of
-from swarmbook.phases.support.members import of_service, rows_of, service_name
+from swarmbook.ssh.commands import Script, sh
 
 __all__ = ["convert"]
 

@@ -6,15 +6,15 @@ from collections.abc import Mapping
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
-from swarmbook.base.words import subject
+from swarmbook.base.text import subject
+from swarmbook.components.ca_rotation import replacements
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.members import member_name
+from swarmbook.components.galera.probe import Galera, Member, nobody_serves
+from swarmbook.components.galera.stack import Parts
+from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change
 from swarmbook.params import Params
-from swarmbook.phases.galera.members import Galera, Member, nobody_serves
-from swarmbook.phases.galera.stack import Parts
-from swarmbook.phases.support import stack
-from swarmbook.phases.support.authorities import replacements
-from swarmbook.phases.support.member_data import data_folder
-from swarmbook.phases.support.members import member_name
 
 __all__ = ["REUNION_S", "plan_galera", "retired_secrets", "token_name"]
 

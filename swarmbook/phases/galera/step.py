@@ -5,31 +5,31 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from swarmbook.access.commands import sh
-from swarmbook.access.pki import Purpose
-from swarmbook.access.probe import Probe
 from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.ca_rotation import advance
+from swarmbook.components.consul.api import api
+from swarmbook.components.consul.tokens import Token, forget_others, lingering, tokens_there, write_token
+from swarmbook.components.galera.members import ROLES, endpoint_name
+from swarmbook.components.galera.positions import kept_positions
+from swarmbook.components.galera.probe import Galera, Member, Wsrep, found_on
+from swarmbook.components.galera.scripts import initial_scripts
+from swarmbook.components.galera.settings import try_settings
+from swarmbook.components.galera.stack import Parts, document, parts
+from swarmbook.components.galera.states import states_shown
+from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
+from swarmbook.components.preconditions import ask_with_leader, require_swarm
+from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.phases.galera.members import Galera, Member, Wsrep, found_on
+from swarmbook.phases.galera.apply import Work
 from swarmbook.phases.galera.plan import plan_galera, retired_secrets, token_name
-from swarmbook.phases.galera.scripts import initial_scripts
-from swarmbook.phases.galera.settings import try_settings
-from swarmbook.phases.galera.stack import Parts, document, parts
-from swarmbook.phases.galera.states import states_shown
-from swarmbook.phases.galera.work import Work
-from swarmbook.phases.support import stack
-from swarmbook.phases.support.authorities import advance
-from swarmbook.phases.support.consul_api import api
-from swarmbook.phases.support.consul_tokens import Token, forget_others, lingering, tokens_there, write_token
-from swarmbook.phases.support.images import ensure_images, image_of, nodes_without_image
-from swarmbook.phases.support.members import ROLES, endpoint_name
-from swarmbook.phases.support.positions import kept_positions
-from swarmbook.phases.support.preconditions import ask_with_leader, require_swarm
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Probe
+from swarmbook.state.pki import Purpose
 
 __all__ = ["bootstrap"]
 

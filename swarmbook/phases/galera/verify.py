@@ -8,27 +8,27 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from swarmbook.access.fleet import fan_out
-from swarmbook.access.hosts import Host
-from swarmbook.access.probe import line, number
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
+from swarmbook.components.galera.comparison import same_contents, same_schemas
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.diverged import forked_in, forked_rows
+from swarmbook.components.galera.events import events_of, run_once
+from swarmbook.components.galera.members import service_name
+from swarmbook.components.galera.positions import keep_positions
+from swarmbook.components.galera.replication_source import followed_by
+from swarmbook.components.galera.sql import VERIFY_SCHEMA, address_of, connect
+from swarmbook.components.galera.tables import replicated, tables_of
 from swarmbook.model.checks import Check, CheckTable, equal
-from swarmbook.model.material import Kind, found
-from swarmbook.phases.galera.comparison import same_contents, same_schemas
-from swarmbook.phases.galera.events import events_of, run_once
-from swarmbook.phases.galera.forked import forked_in, forked_rows
-from swarmbook.phases.galera.tables import replicated, tables_of
-from swarmbook.phases.support.member_data import data_folder
-from swarmbook.phases.support.members import service_name
-from swarmbook.phases.support.positions import keep_positions
-from swarmbook.phases.support.source import followed_by
-from swarmbook.phases.support.sql import VERIFY_SCHEMA, address_of, connect
-from swarmbook.show.drawing import Card, Part, topology
+from swarmbook.model.deployed import Kind, found
+from swarmbook.render.drawing import Card, Part, topology
+from swarmbook.ssh.fleet import fan_out
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import line, number
 
 __all__ = ["replication", "state"]
 

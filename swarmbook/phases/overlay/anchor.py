@@ -14,15 +14,15 @@ from typing import Any
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.images.delivery import image_of
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.node_labels import changes_for, nodes_with, only_prepared, prepare
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.phases.overlay.heard import introduce
-from swarmbook.phases.overlay.places import anchor_stack
-from swarmbook.phases.support import stack
-from swarmbook.phases.support.images import image_of
-from swarmbook.phases.support.preconditions import require_swarm
-from swarmbook.phases.support.prepared import changes_for, nodes_with, only_prepared, prepare
+from swarmbook.phases.overlay.discovery import introduce
+from swarmbook.phases.overlay.endpoints import anchor_stack
 
 __all__ = ["Anchored", "Wanted", "anchor", "wanted_anchor"]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from swarmbook.access.commands import Script, lines, sh
+from swarmbook.ssh.commands import Script, lines, sh
 
 __all__ = ["FITS", "Carried", "Pair", "pings", "read_pings"]
 

@@ -7,21 +7,21 @@ import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from swarmbook.access.commands import sh
-from swarmbook.access.probe import Facts, Probe, network, number, word
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
-from swarmbook.book.asking import ask_lately
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
+from swarmbook.book.shared_probes import ask_lately
 from swarmbook.book.step import Step
+from swarmbook.components.host.esp import HAS_ESP, incompatible_engines
+from swarmbook.components.preconditions import ask_with_leader, require_swarm
+from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.phases.overlay.places import anchor_stack
-from swarmbook.phases.support import stack
-from swarmbook.phases.support.esp import HAS_ESP, incompatible_engines
-from swarmbook.phases.support.preconditions import ask_with_leader, require_swarm
+from swarmbook.phases.overlay.endpoints import anchor_stack
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Facts, Probe, network, number, word
 
 __all__ = ["Network", "Overlay", "create", "find_network"]
 

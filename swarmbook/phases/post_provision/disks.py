@@ -6,23 +6,23 @@ import contextlib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
-from swarmbook.access.commands import Script
-from swarmbook.access.hosts import Host
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, WaitTimeout, WorldError
+from swarmbook.base.text import gib
 from swarmbook.base.wait import scaled, wait_for
-from swarmbook.base.words import gib
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.host import layouts
+from swarmbook.components.host.disk_probe import Disk, second_disk
+from swarmbook.components.host.engine_data import MOUNT_POINT
+from swarmbook.components.host.layouts import LAYOUTS, PHYSICAL, Layout
 from swarmbook.model.change import Action, Change, Word, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.phases.post_provision import layouts
-from swarmbook.phases.post_provision.disk_probe import Disk, second_disk
-from swarmbook.phases.post_provision.layouts import LAYOUTS, PHYSICAL, Layout
-from swarmbook.phases.support.engine_data import MOUNT_POINT
-from swarmbook.show.changes import layers_in_words
+from swarmbook.render.changes import layers_in_words
+from swarmbook.ssh.commands import Script
+from swarmbook.ssh.hosts import Host
 
 __all__ = ["COMMANDS", "Target", "Wanted", "lay_out", "wanted_disks"]
 

@@ -5,20 +5,20 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from swarmbook.access.commands import Script, lines, sh
-from swarmbook.access.hosts import Host
-from swarmbook.access.probe import Facts, Probe, name, number
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.host import layouts
+from swarmbook.components.host.disk_probe import Disk, second_disk
+from swarmbook.components.host.distros import FAMILIES, OS_RELEASE, Family, family_of, read_os_release
+from swarmbook.components.host.readiness import run_with_packages
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
-from swarmbook.model.material import Kind, Material, found
+from swarmbook.model.deployed import Kind, Material, found
 from swarmbook.params import Params
-from swarmbook.phases.post_provision import layouts
-from swarmbook.phases.post_provision.disk_probe import Disk, second_disk
-from swarmbook.phases.support.passing import run_with_packages
-from swarmbook.phases.support.systems import FAMILIES, OS_RELEASE, Family, family_of, read_os_release
+from swarmbook.ssh.commands import Script, lines, sh
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Facts, Probe, name, number
 
 __all__ = ["System", "Wanted", "packages_on", "system", "wanted_packages"]
 

@@ -13,14 +13,14 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from swarmbook.access.commands import lines, sh
-from swarmbook.access.fleet import Fleet
-from swarmbook.access.hosts import Host
-from swarmbook.access.node import Node
-from swarmbook.access.probe import Facts, Probe, number
 from swarmbook.base.wait import scaled, wait_for
-from swarmbook.phases.provision.tried import Answers, Heard, Links, Try
-from swarmbook.phases.support.ports import Port
+from swarmbook.components.firewall.ports import Port
+from swarmbook.model.node import Node
+from swarmbook.phases.provision.link_results import Answers, Heard, Links, Try
+from swarmbook.ssh.commands import lines, sh
+from swarmbook.ssh.fleet import Fleet
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Facts, Probe, number
 
 __all__ = ["CLEAR", "Listening", "try_links"]
 

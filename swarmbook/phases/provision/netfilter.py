@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from swarmbook.access.commands import sh
+from swarmbook.ssh.commands import sh
 
 __all__ = ["NETFILTER", "netfilter_problems"]
 

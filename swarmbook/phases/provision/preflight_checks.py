@@ -6,27 +6,27 @@ import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from swarmbook.access.hosts import Host
-from swarmbook.access.node import Node
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.words import gib, many
+from swarmbook.base.text import gib, many
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.machines.images.builder import require_builder
+from swarmbook.components.firewall.outside import outside_checks
+from swarmbook.components.firewall.ports import Port, Users, wanted_ports
+from swarmbook.components.host.distros import family_of, lacks_engine_package
+from swarmbook.components.host.engine_data import OLDEST_ENGINE, engine_too_old
+from swarmbook.components.host.readiness import await_start
+from swarmbook.components.images.delivery import images_to_build
+from swarmbook.images.builder import require_builder
 from swarmbook.model.checks import Check, CheckTable
+from swarmbook.model.node import Node
 from swarmbook.params import Params
 from swarmbook.params.kinds import near_name
+from swarmbook.phases.provision.link_results import Heard
 from swarmbook.phases.provision.links import try_links
 from swarmbook.phases.provision.netfilter import netfilter_problems
 from swarmbook.phases.provision.preflight_probe import RESOLVES_S, Facts, about_node
-from swarmbook.phases.provision.tried import Heard
-from swarmbook.phases.support.engine_data import OLDEST_ENGINE, engine_too_old
-from swarmbook.phases.support.images import images_to_build
-from swarmbook.phases.support.outside import outside_checks
-from swarmbook.phases.support.passing import await_start
-from swarmbook.phases.support.ports import Port, Users, wanted_ports
-from swarmbook.phases.support.systems import family_of, lacks_engine_package
+from swarmbook.ssh.hosts import Host
 
 __all__ = ["judge", "preflight"]
 

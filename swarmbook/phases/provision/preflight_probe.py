@@ -7,19 +7,19 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from swarmbook.access.commands import lines, sh
-from swarmbook.access.docker_types import docker_architecture
-from swarmbook.access.probe import Facts as Answer
-from swarmbook.access.probe import Probe, address, number, word
+from swarmbook.components.firewall.host_firewall import ACTIVE
+from swarmbook.components.firewall.nftables import ADMITS
+from swarmbook.components.host.distros import ENGINE_PACKAGES, OS_RELEASE, read_os_release
+from swarmbook.components.host.engine_data import INSTALLED_VERSION, candidate_version
+from swarmbook.components.host.esp import HAS_ESP
+from swarmbook.components.host.ownership import OWNER
+from swarmbook.components.host.readiness import USERS_OF_PACKAGES, USERS_SCRIPT
+from swarmbook.docker.types import docker_architecture
 from swarmbook.phases.provision.links import CLEAR
 from swarmbook.phases.provision.netfilter import NETFILTER
-from swarmbook.phases.support.engine_data import INSTALLED_VERSION, candidate_version
-from swarmbook.phases.support.esp import HAS_ESP
-from swarmbook.phases.support.host_firewall import ACTIVE
-from swarmbook.phases.support.ownership import OWNER
-from swarmbook.phases.support.passing import USERS_OF_PACKAGES, USERS_SCRIPT
-from swarmbook.phases.support.systems import ENGINE_PACKAGES, OS_RELEASE, read_os_release
-from swarmbook.phases.support.wall import ADMITS
+from swarmbook.ssh.commands import lines, sh
+from swarmbook.ssh.probe import Facts as Answer
+from swarmbook.ssh.probe import Probe, address, number, word
 
 __all__ = ["RESOLVES_S", "Facts", "Listener", "about_node", "read_facts"]
 

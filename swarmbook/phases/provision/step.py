@@ -8,13 +8,27 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from swarmbook.access.cluster import Cluster
-from swarmbook.access.commands import sh
-from swarmbook.access.fleet import HOSTS_AT_ONCE, fan_out
-from swarmbook.access.hosts import Host
-from swarmbook.access.node import Node
-from swarmbook.access.probe import Probe, line, word
-from swarmbook.access.ssh_keys import (
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import ForeignData, HostUnreachable, PlanMismatch, UsageError
+from swarmbook.base.text import many
+from swarmbook.book.book import Book
+from swarmbook.book.forecast import Forecast
+from swarmbook.book.step import Step, look
+from swarmbook.components.backup.repository import PASSWORD, used_by
+from swarmbook.components.host.distros import lacks_engine_package, release_named
+from swarmbook.components.host.engine_data import OLDEST_ENGINE
+from swarmbook.components.images.delivery import images_to_build
+from swarmbook.images.builder import require_builder
+from swarmbook.model.change import NEW_NODE, Action, Change, Todo, Word
+from swarmbook.model.checks import Check, CheckTable, Table, equal
+from swarmbook.model.node import Node
+from swarmbook.providers import costs_money, provider_for
+from swarmbook.providers.base import Found, Provider
+from swarmbook.providers.generic.keys import key_checks
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.keys import (
     fingerprint,
     generate_key,
     public_beside,
@@ -23,22 +37,8 @@ from swarmbook.access.ssh_keys import (
     take_key,
     usable,
 )
-from swarmbook.base.codes import Code
-from swarmbook.base.errors import ForeignData, HostUnreachable, PlanMismatch, UsageError
-from swarmbook.base.words import many
-from swarmbook.book.book import Book
-from swarmbook.book.forecast import Forecast
-from swarmbook.book.step import Step, look
-from swarmbook.machines.images.builder import require_builder
-from swarmbook.machines.providers import costs_money, provider_for
-from swarmbook.machines.providers.base import Found, Provider
-from swarmbook.machines.providers.own_keys import key_checks
-from swarmbook.model.change import NEW_NODE, Action, Change, Todo, Word
-from swarmbook.model.checks import Check, CheckTable, Table, equal
-from swarmbook.phases.support.engine_data import OLDEST_ENGINE
-from swarmbook.phases.support.images import images_to_build
-from swarmbook.phases.support.repository import PASSWORD, used_by
-from swarmbook.phases.support.systems import lacks_engine_package, release_named
+from swarmbook.ssh.probe import Probe, line, word
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["cancel", "doomed", "key", "machines", "price", "reach"]
 

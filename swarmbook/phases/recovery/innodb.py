@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from swarmbook.access.commands import sh
-from swarmbook.access.probe import Facts, Probe
+from swarmbook.components.backup.last_transaction import last_transaction
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.members import of_service, service_name
 from swarmbook.params import Params
-from swarmbook.phases.recovery.standing import recovered
-from swarmbook.phases.recovery.verdict import Position
-from swarmbook.phases.support.last_transaction import last_transaction
-from swarmbook.phases.support.member_data import data_folder
-from swarmbook.phases.support.members import of_service, service_name
+from swarmbook.phases.recovery.decide import Position
+from swarmbook.phases.recovery.probe import recovered
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Facts, Probe
 
 __all__ = ["position_in"]
 

@@ -6,22 +6,22 @@ import contextlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from swarmbook.access.commands import sh
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError, WaitTimeout, WorldError
+from swarmbook.base.text import subject
 from swarmbook.base.wait import wait_for
-from swarmbook.base.words import subject
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.positions import keep_positions
+from swarmbook.components.preconditions import require_swarm
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.phases.recovery.looking import look_around
-from swarmbook.phases.recovery.standing import known_positions, standing_on
-from swarmbook.phases.recovery.verdict import Position, Standing, Verdict, decide, loss_of, overrule
-from swarmbook.phases.support.member_data import data_folder
-from swarmbook.phases.support.members import of_service, service_name
-from swarmbook.phases.support.positions import keep_positions
-from swarmbook.phases.support.preconditions import require_swarm
+from swarmbook.phases.recovery.collect import look_around
+from swarmbook.phases.recovery.decide import Position, Standing, Verdict, decide, loss_of, overrule
+from swarmbook.phases.recovery.probe import known_positions, standing_on
+from swarmbook.ssh.commands import sh
 
 __all__ = ["positions", "recover"]
 

@@ -7,24 +7,24 @@ import re
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
-from swarmbook.access.binlog import Held, Reader
-from swarmbook.access.channel import Flow
-from swarmbook.access.commands import Script, sh
-from swarmbook.access.hosts import Host
-from swarmbook.access.packed import UNPACK, packed
-from swarmbook.access.probe import Facts, Probe
-from swarmbook.access.restic import Restic
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, SwarmbookError, UsageError, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
+from swarmbook.components.backup.binlog import Held, Reader
+from swarmbook.components.backup.fetch import AT, BACKUP_SETTINGS, MYSQL, container, removed, segment
+from swarmbook.components.backup.last_transaction import last_transaction
+from swarmbook.components.backup.restic import Restic
+from swarmbook.components.backup.temporary_server import LOGIN, started
 from swarmbook.model.archive import number_of
 from swarmbook.model.gtids import ahead_of, number_in
-from swarmbook.model.moments import Part, Way, Why, shown
+from swarmbook.model.pitr import Part, Way, Why, shown
 from swarmbook.params import Params
-from swarmbook.phases.support.last_transaction import last_transaction
-from swarmbook.phases.support.throwaway import LOGIN, started
-from swarmbook.phases.support.unpacking import AT, BACKUP_SETTINGS, MYSQL, container, removed, segment
+from swarmbook.ssh.channel import Flow
+from swarmbook.ssh.commands import Script, sh
+from swarmbook.ssh.compression import UNPACK, packed
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Facts, Probe
 
 __all__ = ["APPROXIMATE", "LOGS_FOLDER", "Reached", "replay"]
 

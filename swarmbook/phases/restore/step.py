@@ -6,31 +6,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import partial
 
-from swarmbook.access.binlog import Reader
-from swarmbook.access.commands import sh
-from swarmbook.access.restic import Contents
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
-from swarmbook.model.archive import Piece
-from swarmbook.model.change import Action, Change, Todo, Word
-from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.moments import Refusal, Way, read_moment, way_to
-from swarmbook.model.snapshots import Snapshot, chosen
-from swarmbook.params import Params
-from swarmbook.phases.restore.place import Place, place_on
-from swarmbook.phases.restore.placing import NEW, mark_of, put_in_place
-from swarmbook.phases.restore.reach import out_of_reach
-from swarmbook.phases.restore.replay import APPROXIMATE, Reached, replay
-from swarmbook.phases.support import stack
-from swarmbook.phases.support.images import ensure_images, image_of, nodes_without_image
-from swarmbook.phases.support.member_data import data_folder, folder_made
-from swarmbook.phases.support.members import running_of, service_name
-from swarmbook.phases.support.preconditions import require_swarm
-from swarmbook.phases.support.repository import (
+from swarmbook.components.backup.binlog import Reader
+from swarmbook.components.backup.fetch import fetch, read_segment, require_room, require_series
+from swarmbook.components.backup.repository import (
     contents_of,
     in_words,
     owner_of,
@@ -38,7 +22,23 @@ from swarmbook.phases.support.repository import (
     repository_of,
     snapshots_table,
 )
-from swarmbook.phases.support.unpacking import fetch, read_segment, require_room, require_series
+from swarmbook.components.backup.restic import Contents
+from swarmbook.components.galera.data import data_folder, folder_made
+from swarmbook.components.galera.members import running_of, service_name
+from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm import stack
+from swarmbook.model.archive import Piece
+from swarmbook.model.change import Action, Change, Todo, Word
+from swarmbook.model.checks import Check, Table, equal
+from swarmbook.model.pitr import Refusal, Way, read_moment, way_to
+from swarmbook.model.snapshots import Snapshot, chosen
+from swarmbook.params import Params
+from swarmbook.phases.restore.install import NEW, mark_of, put_in_place
+from swarmbook.phases.restore.probe import Place, place_on
+from swarmbook.phases.restore.replay import APPROXIMATE, Reached, replay
+from swarmbook.phases.restore.target_errors import out_of_reach
+from swarmbook.ssh.commands import sh
 
 __all__ = ["restore", "snapshots"]
 

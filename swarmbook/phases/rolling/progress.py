@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 from dataclasses import dataclass
 
-from swarmbook.access.cluster import Cluster
 from swarmbook.base.files import write_atomic
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["Progress", "forget", "keep", "kept"]
 

@@ -11,14 +11,14 @@ from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.galera.probe import found_on
+from swarmbook.components.health_gate import pass_gate
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm.state import observe as observe_swarm
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
-from swarmbook.phases.galera.members import found_on
-from swarmbook.phases.rolling.gate import pass_gate
 from swarmbook.phases.rolling.progress import Progress, forget, keep, kept
 from swarmbook.phases.rolling.turn import TURNS, take_back
-from swarmbook.phases.support.preconditions import require_swarm
-from swarmbook.phases.swarm.state import observe as observe_swarm
 
 __all__ = ["order", "roll"]
 

@@ -5,23 +5,23 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Mapping
 
-from swarmbook.access.commands import sh
-from swarmbook.access.hosts import Host
-from swarmbook.access.probe import Probe, number, word
 from swarmbook.base.errors import HostUnreachable, WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.machines.providers import provider_for
+from swarmbook.components.engine.probe import ENGINE, tasks
+from swarmbook.components.engine.restart import is_well, restart
+from swarmbook.components.galera.liveness import pulse_of
+from swarmbook.components.galera.members import service_name
+from swarmbook.components.health_gate import swarm_manager
+from swarmbook.components.host.distros import OS_RELEASE, Family, family_of, read_os_release
+from swarmbook.components.host.esp import incompatible_engines
+from swarmbook.components.host.readiness import run_with_packages
+from swarmbook.components.swarm.autolock import unlock_manager
 from swarmbook.model.change import Action
-from swarmbook.phases.engine.probe import ENGINE, tasks
-from swarmbook.phases.engine.restart import is_well, restart
-from swarmbook.phases.galera.ease import pulse_of
-from swarmbook.phases.rolling.gate import swarm_manager
-from swarmbook.phases.support.autolock import unlock_manager
-from swarmbook.phases.support.esp import incompatible_engines
-from swarmbook.phases.support.members import service_name
-from swarmbook.phases.support.passing import run_with_packages
-from swarmbook.phases.support.systems import OS_RELEASE, Family, family_of, read_os_release
+from swarmbook.providers import provider_for
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Probe, number, word
 
 __all__ = ["TURNS", "take_back"]
 

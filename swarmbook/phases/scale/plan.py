@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.words import subject
+from swarmbook.base.text import subject
+from swarmbook.components.galera.members import service_name
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.health import Role
 from swarmbook.params import Params
-from swarmbook.phases.scale.extent import Extent
-from swarmbook.phases.support.members import service_name
+from swarmbook.phases.scale.observe import Extent
 
 __all__ = ["checks", "demoted", "plan_scale", "strays"]
 

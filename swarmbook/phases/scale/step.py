@@ -4,27 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from swarmbook.access.commands import sh
-from swarmbook.access.fleet import fan_out
 from swarmbook.base.errors import WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.machines.providers import provider_for
+from swarmbook.components.consul.api import ConsulApi, ConsulBusy, api, patiently
+from swarmbook.components.galera.liveness import at_ease
+from swarmbook.components.galera.members import running_of
+from swarmbook.components.host.ownership import RELEASE
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.probe import LOCAL
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
-from swarmbook.phases.galera.ease import at_ease
-from swarmbook.phases.scale.extent import Extent, extent_of, listing, raft_peers
+from swarmbook.phases.scale.observe import Extent, extent_of, listing, raft_peers
 from swarmbook.phases.scale.plan import checks, plan_scale
-from swarmbook.phases.support import stack
-from swarmbook.phases.support.consul_api import ConsulApi, ConsulBusy, api, patiently
-from swarmbook.phases.support.members import running_of
-from swarmbook.phases.support.ownership import RELEASE
-from swarmbook.phases.support.preconditions import require_swarm
-from swarmbook.phases.swarm.probe import LOCAL
+from swarmbook.providers import provider_for
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.fleet import fan_out
 
 __all__ = ["shrink"]
 

@@ -7,20 +7,20 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from swarmbook.access.hosts import Host
 from swarmbook.agent.replica import ADD_HISTORY, highest
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WorldError
-from swarmbook.base.words import typed
+from swarmbook.base.text import typed
 from swarmbook.book.book import Book
+from swarmbook.components.galera.agents import Says, agents_of, writer_among
+from swarmbook.components.galera.members import service_name
+from swarmbook.components.galera.replication_source import Source, gtid_number, login_at, source_of
+from swarmbook.components.galera.users import Login, logins_of
 from swarmbook.model.gtids import number_in
 from swarmbook.params import Params
-from swarmbook.phases.endpoint.agents import Says, agents_of, writer_among
 from swarmbook.phases.endpoint.election import statement
-from swarmbook.phases.galera.logins import Login, logins_of
-from swarmbook.phases.standby.member import Member, Row, member_on
-from swarmbook.phases.support.members import service_name
-from swarmbook.phases.support.source import Source, gtid_number, login_at, source_of
+from swarmbook.phases.standby.probe import Member, Row, member_on
+from swarmbook.ssh.hosts import Host
 
 __all__ = ["Pair", "Side", "away", "look_at", "put_row", "side_of"]
 

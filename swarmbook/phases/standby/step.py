@@ -6,20 +6,20 @@ from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
+from swarmbook.base.text import typed
 from swarmbook.base.wait import wait_for
-from swarmbook.base.words import typed
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
+from swarmbook.components.galera.members import member_name
+from swarmbook.components.galera.replication_source import gtid_number, login_at
+from swarmbook.components.galera.users import Login
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.gtids import number_in
 from swarmbook.params import Params
 from swarmbook.phases.endpoint.election import statement
-from swarmbook.phases.galera.logins import Login
-from swarmbook.phases.standby.member import Row, others
 from swarmbook.phases.standby.pair import Pair, Side, away, look_at, put_row, side_of
-from swarmbook.phases.support.members import member_name
-from swarmbook.phases.support.source import gtid_number, login_at
+from swarmbook.phases.standby.probe import Row, others
 
 __all__ = ["follow"]
 

@@ -6,18 +6,18 @@ from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
+from swarmbook.base.text import typed
 from swarmbook.base.wait import wait_for
-from swarmbook.base.words import typed
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
+from swarmbook.components.galera.members import member_name
+from swarmbook.components.galera.replication_source import gtid_number
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check
 from swarmbook.model.gtids import number_in
 from swarmbook.params import Params
-from swarmbook.phases.standby.member import Row
 from swarmbook.phases.standby.pair import Pair, Side, away, look_at, put_row, side_of
-from swarmbook.phases.support.members import member_name
-from swarmbook.phases.support.source import gtid_number
+from swarmbook.phases.standby.probe import Row
 
 __all__ = ["take_over"]
 

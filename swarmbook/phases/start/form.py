@@ -10,7 +10,6 @@ from typing import Any
 
 import yaml
 
-from swarmbook.access.followed import follow
 from swarmbook.base.files import write_atomic
 from swarmbook.base.markup import escape, tag
 from swarmbook.book.book import Book
@@ -18,7 +17,8 @@ from swarmbook.book.display import display
 from swarmbook.book.step import look
 from swarmbook.model.checks import Table
 from swarmbook.params import Params, load_params, mistakes_in
-from swarmbook.show.widgets import somebody_watches
+from swarmbook.render.widgets import somebody_watches
+from swarmbook.state.active_params import follow
 
 __all__ = ["Form", "edit", "rewrite"]
 

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from swarmbook.access.fleet import fan_out
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.swarm.state import Swarm
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
-from swarmbook.model.material import Material
+from swarmbook.model.deployed import Material
 from swarmbook.params import Params
 from swarmbook.phases.swarm.delivery import Images, deliver
-from swarmbook.phases.swarm.state import Swarm
 from swarmbook.phases.swarm.step import form
+from swarmbook.ssh.fleet import fan_out
 
 __all__ = ["build"]
 

@@ -8,18 +8,18 @@ from dataclasses import dataclass, field, replace
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.machines.images.pins import ALWAYS, recipe_of
-from swarmbook.model.change import Action, Change, Todo
-from swarmbook.model.checks import Check
-from swarmbook.model.material import Material
-from swarmbook.params import Params
-from swarmbook.phases.support.images import (
+from swarmbook.components.images.delivery import (
     ensure_images,
     image_materials,
     image_of,
     image_sboms,
     missing_images,
 )
+from swarmbook.images.pins import ALWAYS, recipe_of
+from swarmbook.model.change import Action, Change, Todo
+from swarmbook.model.checks import Check
+from swarmbook.model.deployed import Material
+from swarmbook.params import Params
 
 __all__ = ["deliver"]
 

@@ -8,7 +8,6 @@ import time
 from collections.abc import Mapping
 from dataclasses import replace
 
-from swarmbook.access.commands import Script, lines, sh
 from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, ForeignData, UsageError, WaitTimeout, WorldError
@@ -17,16 +16,17 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.host.ownership import claim, record_new_swarm
+from swarmbook.components.swarm.autolock import lock
+from swarmbook.components.swarm.join_tokens import NEW_JOIN_TOKENS
+from swarmbook.components.swarm.probe import LOCAL, Local
+from swarmbook.components.swarm.state import Swarm, gone, late, observe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
 from swarmbook.model.health import Role
 from swarmbook.params import Params
-from swarmbook.phases.support.autolock import lock
-from swarmbook.phases.support.join_tokens import NEW_JOIN_TOKENS
-from swarmbook.phases.support.ownership import claim, record_new_swarm
-from swarmbook.phases.swarm.probe import LOCAL, Local
-from swarmbook.phases.swarm.state import Swarm, gone, late, observe
 from swarmbook.phases.swarm.verify import swarm_checks
+from swarmbook.ssh.commands import Script, lines, sh
 
 __all__ = ["form"]
 

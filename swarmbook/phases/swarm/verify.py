@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from swarmbook.access.docker_types import SwarmNode
 from swarmbook.base.codes import Code
-from swarmbook.book.asking import ask_lately
 from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
+from swarmbook.book.shared_probes import ask_lately
 from swarmbook.book.step import look
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm.probe import LOCAL, Local
+from swarmbook.components.swarm.state import IN_RAFT, Swarm, gone, read
+from swarmbook.docker.types import SwarmNode
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.health import Role
 from swarmbook.params import Params
-from swarmbook.phases.support.preconditions import require_swarm
-from swarmbook.phases.swarm.probe import LOCAL, Local
-from swarmbook.phases.swarm.state import IN_RAFT, Swarm, gone, read
-from swarmbook.show.drawing import Card, Part, topology
+from swarmbook.render.drawing import Card, Part, topology
 
 __all__ = ["engine_checks", "nodes_table", "swarm_checks"]
 

@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.access.cluster import Cluster
 from swarmbook.record.signing import Signing
-from tests.unit.test_crate import command_blocks
+from swarmbook.state.cluster import Cluster
+from tests.unit.record.test_crate import command_blocks
 
 Recorded = Callable[..., Path]
 HERE = Path(__file__).resolve().parent

@@ -1,5 +1,5 @@
 case: a log that does not say what was before it
-probe: swarmbook.phases.backup.logs:closed
+probe: swarmbook.components.backup.logs:closed
 arguments: [c0ffee, 41234, 0]
 answer: |2
   sizes

@@ -1,5 +1,5 @@
 case: a name that leads elsewhere
-probe: swarmbook.phases.backup.logs:closed
+probe: swarmbook.components.backup.logs:closed
 arguments: [c0ffee, 41234, 0]
 answer: |2
   sizes

@@ -1,5 +1,5 @@
 case: a member that writes its log
-probe: swarmbook.phases.backup.logs:written
+probe: swarmbook.components.backup.logs:written
 arguments: [c0ffee]
 answer: |2
   said

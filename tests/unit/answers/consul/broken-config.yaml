@@ -1,5 +1,5 @@
 case: a configuration that is no JSON
-probe: swarmbook.phases.consul.probe:on_node
+probe: swarmbook.components.consul.probe:on_node
 answer: |
   files
    abababababababababababababababababababababababababababababababab  ca.pem

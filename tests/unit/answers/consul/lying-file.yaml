@@ -1,5 +1,5 @@
 case: a file that is not one of ours
-probe: swarmbook.phases.consul.probe:on_node
+probe: swarmbook.components.consul.probe:on_node
 answer: |
   files
    abababababababababababababababababababababababababababababababab  /etc/shadow

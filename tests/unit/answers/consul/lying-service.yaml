@@ -1,5 +1,5 @@
 case: a service whose name is a command
-probe: swarmbook.phases.consul.probe:on_node
+probe: swarmbook.components.consul.probe:on_node
 answer: |
   files
    abababababababababababababababababababababababababababababababab  ca.pem

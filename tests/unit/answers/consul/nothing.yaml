@@ -1,5 +1,5 @@
 case: a node without Consul
-probe: swarmbook.phases.consul.probe:on_node
+probe: swarmbook.components.consul.probe:on_node
 answer: |
   running
   resolver

@@ -1,5 +1,5 @@
 case: a server that runs; who listens is then not asked
-probe: swarmbook.phases.consul.probe:on_node
+probe: swarmbook.components.consul.probe:on_node
 arguments: [true, server]
 answer: |
   files

@@ -1,5 +1,5 @@
 case: everything is there; a file that is not ours is not taken
-probe: swarmbook.phases.destroy.remains:remains_on
+probe: swarmbook.phases.destroy.probe:remains_on
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

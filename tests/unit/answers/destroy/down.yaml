@@ -1,5 +1,5 @@
 case: an engine that does not run; what it held before the book came stays
-probe: swarmbook.phases.destroy.remains:remains_on
+probe: swarmbook.phases.destroy.probe:remains_on
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

@@ -1,5 +1,5 @@
 case: a record that says something else
-probe: swarmbook.phases.destroy.remains:remains_on
+probe: swarmbook.phases.destroy.probe:remains_on
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

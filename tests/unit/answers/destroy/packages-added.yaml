@@ -1,5 +1,5 @@
 case: what the book has added to a Debian, what of it was changed or asked for since, and what lies on the disks
-probe: swarmbook.phases.support.added:added_on
+probe: swarmbook.components.host.packages:added_on
 arguments: [/dev/disk/by-id/second]
 answer: |
   family

@@ -1,5 +1,5 @@
 case: a note that says what no note of ours says
-probe: swarmbook.phases.support.added:added_on
+probe: swarmbook.components.host.packages:added_on
 arguments: ['']
 answer: |
   family

@@ -1,5 +1,5 @@
 case: a node on which the book has added no package
-probe: swarmbook.phases.support.added:added_on
+probe: swarmbook.components.host.packages:added_on
 arguments: ['']
 answer: ''
 gives: {family: '', packages: {}, files: []}

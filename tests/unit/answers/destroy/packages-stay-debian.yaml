@@ -1,5 +1,5 @@
 case: of the packages that could go, one is needed by what came later
-probe: swarmbook.phases.support.added:what_stays
+probe: swarmbook.components.host.packages:what_stays
 arguments: [debian, [docker.io, runc, iptables]]
 answer: |
   stays

@@ -1,5 +1,5 @@
 case: a node on its way into a swarm, which goes on trying until it leaves
-probe: swarmbook.phases.destroy.remains:remains_on
+probe: swarmbook.phases.destroy.probe:remains_on
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

@@ -1,5 +1,5 @@
 case: what runs is the book's, and what is its owner's does not run; what the engine mounts itself is no mount of its owner's
-probe: swarmbook.phases.destroy.remains:remains_on
+probe: swarmbook.phases.destroy.probe:remains_on
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

@@ -1,5 +1,5 @@
 case: what came into the engine meanwhile, and is mounted below its folder, is no one's to remove
-probe: swarmbook.phases.destroy.remains:remains_on
+probe: swarmbook.phases.destroy.probe:remains_on
 arguments: [lab, /srv/galera, [consul, galera]]
 answer: |
   up

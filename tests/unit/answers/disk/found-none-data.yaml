@@ -1,5 +1,5 @@
 case: 'none was named: one with data is never taken'
-probe: swarmbook.phases.post_provision.disk_probe:second_disk
+probe: swarmbook.components.host.disk_probe:second_disk
 arguments: ['']
 answer: |
   kernel

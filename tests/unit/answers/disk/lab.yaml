@@ -1,5 +1,5 @@
 case: a lab machine; recorded
-probe: swarmbook.phases.post_provision.disk_probe:second_disk
+probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/disk/by-id/lab-second-disk]
 answer: |
   kernel

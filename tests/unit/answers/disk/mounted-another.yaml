@@ -1,5 +1,5 @@
 case: another file system is mounted there
-probe: swarmbook.phases.post_provision.disk_probe:second_disk
+probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |
   kernel

@@ -1,5 +1,5 @@
 case: 'no answer at all: nothing is taken for empty'
-probe: swarmbook.phases.post_provision.disk_probe:second_disk
+probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: ''
 refused: true

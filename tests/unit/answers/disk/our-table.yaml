@@ -1,5 +1,5 @@
 case: 'our own table, one partition, nothing on it: killed after the first layer'
-probe: swarmbook.phases.post_provision.disk_probe:second_disk
+probe: swarmbook.components.host.disk_probe:second_disk
 arguments: [/dev/sdb]
 answer: |
   kernel

@@ -1,5 +1,5 @@
 case: a writer whose name is a command
-probe: swarmbook.phases.endpoint.agents:agents_of
+probe: swarmbook.components.galera.agents:agents_of
 arguments:
 - params: {}
 - sw1

@@ -1,5 +1,5 @@
 case: both names in a container of a node; recorded
-probe: swarmbook.phases.endpoint.prove:names_of
+probe: swarmbook.phases.endpoint.verify:names_of
 arguments:
 - params: {}
 answer: |

@@ -1,5 +1,5 @@
 case: the agent of the writer; recorded
-probe: swarmbook.phases.endpoint.agents:agents_of
+probe: swarmbook.components.galera.agents:agents_of
 arguments:
 - params: {}
 - sw1

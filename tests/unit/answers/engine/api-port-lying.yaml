@@ -1,5 +1,5 @@
 case: a node that says what is no port
-probe: swarmbook.phases.engine.probe:API_PORT
+probe: swarmbook.components.engine.probe:API_PORT
 answer: |
   port
    2376; rm -rf /

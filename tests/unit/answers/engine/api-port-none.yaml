@@ -1,5 +1,5 @@
 case: a node that 03 has not set up
-probe: swarmbook.phases.engine.probe:API_PORT
+probe: swarmbook.components.engine.probe:API_PORT
 answer: |
   port
 gives: null

@@ -1,5 +1,5 @@
 case: the port that our drop-in has
-probe: swarmbook.phases.engine.probe:API_PORT
+probe: swarmbook.components.engine.probe:API_PORT
 answer: |
   port
    2399

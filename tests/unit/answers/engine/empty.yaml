@@ -1,1 +1,1 @@
-{case: no answer at all, probe: 'swarmbook.phases.engine.probe:ENGINE', answer: '', refused: true}
+{case: no answer at all, probe: 'swarmbook.components.engine.probe:ENGINE', answer: '', refused: true}

@@ -1,5 +1,5 @@
 case: the service has failed
-probe: swarmbook.phases.engine.probe:ENGINE
+probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os
    ID=debian

@@ -1,5 +1,5 @@
 case: a version that is a command
-probe: swarmbook.phases.engine.probe:ENGINE
+probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os
    ID=debian

@@ -1,5 +1,5 @@
 case: nothing runs there
-probe: swarmbook.phases.engine.probe:tasks
+probe: swarmbook.components.engine.probe:tasks
 answer: |
   tasks
 gives: {}

@@ -1,5 +1,5 @@
 case: a resolv.conf with trailing comments and tabs
-probe: swarmbook.phases.engine.probe:ENGINE
+probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os
    ID=debian

@@ -1,5 +1,5 @@
 case: systemd's stub, and the servers behind it
-probe: swarmbook.phases.engine.probe:ENGINE
+probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os
    ID=debian

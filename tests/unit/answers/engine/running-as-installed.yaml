@@ -1,5 +1,5 @@
 case: the engine that runs is the installed one, and has said its version itself
-probe: swarmbook.phases.engine.probe:ENGINE
+probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os
   version

@@ -1,5 +1,5 @@
 case: what runs there; recorded
-probe: swarmbook.phases.engine.probe:tasks
+probe: swarmbook.components.engine.probe:tasks
 answer: |
   tasks
    ["galera_sw1","Up 7 minutes (healthy)"]

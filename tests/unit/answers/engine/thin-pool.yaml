@@ -1,5 +1,5 @@
 case: xfs without ftype, and a thin pool
-probe: swarmbook.phases.engine.probe:ENGINE
+probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os
    ID=debian

@@ -1,5 +1,5 @@
 case: an answer that was cut off
-probe: swarmbook.phases.engine.probe:ENGINE
+probe: swarmbook.components.engine.probe:ENGINE
 answer: |-
   os
    ID=debian

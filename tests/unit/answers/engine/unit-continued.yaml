@@ -1,5 +1,5 @@
 case: a start line over several lines, and a drop-in of someone's with another one
-probe: swarmbook.phases.engine.probe:ENGINE
+probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os
    ID=debian

@@ -1,5 +1,5 @@
 case: options that only the running process knows
-probe: swarmbook.phases.engine.probe:ENGINE
+probe: swarmbook.components.engine.probe:ENGINE
 answer: |
   os
    ID=debian

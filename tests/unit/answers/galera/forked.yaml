@@ -1,5 +1,5 @@
 case: a member that has set its data aside
-probe: swarmbook.phases.galera.forked:forked_in
+probe: swarmbook.components.galera.diverged:forked_in
 arguments: [/srv/mariadb/galera]
 answer: |
   forked

@@ -1,5 +1,5 @@
 case: the member that founded the cluster, with others that began together with it; its log is recorded
-probe: swarmbook.phases.galera.members:found_on
+probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}
 - sw2

@@ -1,5 +1,5 @@
 case: the member that founded the cluster; recorded
-probe: swarmbook.phases.galera.members:found_on
+probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}
 - sw2

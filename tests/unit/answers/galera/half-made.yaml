@@ -1,5 +1,5 @@
 case: 'a bootstrap that was killed: the mark is used up, it was not completed, data lie there'
-probe: swarmbook.phases.galera.members:found_on
+probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}
 - sw2

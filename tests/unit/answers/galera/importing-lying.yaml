@@ -1,5 +1,5 @@
 case: a founder that says of its script what is no number
-probe: swarmbook.phases.galera.members:found_on
+probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}
 - sw2

@@ -1,5 +1,5 @@
 case: the founder is at its first initial script
-probe: swarmbook.phases.galera.members:found_on
+probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}
 - sw2

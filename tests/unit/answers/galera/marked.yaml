@@ -1,5 +1,5 @@
 case: the mark is put and not used up
-probe: swarmbook.phases.galera.members:found_on
+probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}
 - sw2

@@ -1,5 +1,5 @@
 case: there was none
-probe: swarmbook.phases.support.sql:place_of
+probe: swarmbook.components.galera.sql:place_of
 arguments: [galera_sw1]
 answer: |
   ended

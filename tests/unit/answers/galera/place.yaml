@@ -1,5 +1,5 @@
 case: where a member is reached from its node; recorded
-probe: swarmbook.phases.support.sql:place_of
+probe: swarmbook.components.galera.sql:place_of
 arguments: [galera_sw1]
 answer: |
   address

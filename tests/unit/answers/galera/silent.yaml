@@ -1,5 +1,5 @@
 case: its container runs, and the server does not answer
-probe: swarmbook.phases.galera.members:found_on
+probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}
 - sw2

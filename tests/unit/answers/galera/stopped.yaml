@@ -1,5 +1,5 @@
 case: 'stopped cleanly: its position is written'
-probe: swarmbook.phases.galera.members:found_on
+probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}
 - sw2

@@ -1,5 +1,5 @@
 case: a list that broke off says nothing
-probe: swarmbook.phases.galera.tables:tables_of
+probe: swarmbook.components.galera.tables:tables_of
 arguments: [galera_sw1]
 answer: |
   rows

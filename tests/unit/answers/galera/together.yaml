@@ -1,5 +1,5 @@
 case: a member that began together with the founder; its log is recorded
-probe: swarmbook.phases.galera.members:found_on
+probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}
 - sw2

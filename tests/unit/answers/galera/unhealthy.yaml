@@ -1,5 +1,5 @@
 case: it runs and its healthcheck says no
-probe: swarmbook.phases.galera.members:found_on
+probe: swarmbook.components.galera.probe:found_on
 arguments:
 - params: {}
 - sw2

@@ -1,5 +1,5 @@
 case: InnoDB holds a history that grastate.dat does not name
-probe: swarmbook.phases.recovery.standing:standing_on
+probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}
 - sw1

@@ -1,5 +1,5 @@
 case: a crash, and InnoDB has been asked by the member that waits
-probe: swarmbook.phases.recovery.standing:standing_on
+probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}
 - sw1

@@ -1,5 +1,5 @@
 case: safe to bootstrap, and no history (mariadb-operator 1701)
-probe: swarmbook.phases.recovery.standing:standing_on
+probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}
 - sw1

@@ -1,5 +1,5 @@
 case: a state transfer had replaced its data, and it recorded its position before that
-probe: swarmbook.phases.recovery.standing:standing_on
+probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}
 - sw1

@@ -1,5 +1,5 @@
 case: a crash, after which the server does not open the data
-probe: swarmbook.phases.recovery.standing:standing_on
+probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}
 - sw1

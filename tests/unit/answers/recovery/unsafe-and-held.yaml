@@ -1,5 +1,5 @@
 case: a crash during a schema change; its supervisor has asked InnoDB, and holds
-probe: swarmbook.phases.recovery.standing:standing_on
+probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}
 - sw1

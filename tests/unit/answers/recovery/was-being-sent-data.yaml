@@ -1,5 +1,5 @@
 case: a state transfer had begun, and its member has started again since
-probe: swarmbook.phases.recovery.standing:standing_on
+probe: swarmbook.phases.recovery.probe:standing_on
 arguments:
 - params: {}
 - sw1

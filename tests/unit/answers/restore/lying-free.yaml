@@ -1,5 +1,5 @@
 case: a size that is no number
-probe: swarmbook.phases.restore.place:place_on
+probe: swarmbook.phases.restore.probe:place_on
 arguments:
 - params: {}
 - sw1

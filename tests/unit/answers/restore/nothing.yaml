@@ -1,5 +1,5 @@
 case: nothing is there
-probe: swarmbook.phases.restore.place:place_on
+probe: swarmbook.phases.restore.probe:place_on
 arguments:
 - params: {}
 - sw1

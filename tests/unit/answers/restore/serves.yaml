@@ -1,5 +1,5 @@
 case: a member with data, and what an earlier restore has replaced
-probe: swarmbook.phases.restore.place:place_on
+probe: swarmbook.phases.restore.probe:place_on
 arguments:
 - params: {}
 - sw1

@@ -1,1 +1,1 @@
-{case: no answer at all, probe: 'swarmbook.phases.swarm.probe:LOCAL', answer: '', refused: true}
+{case: no answer at all, probe: 'swarmbook.components.swarm.probe:LOCAL', answer: '', refused: true}

@@ -1,5 +1,5 @@
 case: 'its certificate does not load: the engine''s own word is kept'
-probe: swarmbook.phases.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL
 answer: |
   swarm
    {"NodeID": "", "NodeAddr": "172.18.0.10", "LocalNodeState": "error", "ControlAvailable": false, "Error": "error while loading TLS certificate: certificate has expired", "RemoteManagers": null, "Cluster": null}

@@ -1,5 +1,5 @@
 case: 'no leader: the engine''s own words'
-probe: swarmbook.phases.swarm.probe:LISTING
+probe: swarmbook.components.swarm.probe:LISTING
 answer: |
   nodes
    Error response from daemon: rpc error: code = Unknown desc = The swarm does not have a leader.

@@ -1,5 +1,5 @@
 case: two nodes
-probe: swarmbook.phases.swarm.probe:LISTING
+probe: swarmbook.components.swarm.probe:LISTING
 answer: |
   nodes
    [

@@ -1,5 +1,5 @@
 case: a locked swarm
-probe: swarmbook.phases.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL
 answer: |
   swarm
    {"NodeID": "", "NodeAddr": "172.18.0.10", "LocalNodeState": "locked", "ControlAvailable": false, "Error": "", "RemoteManagers": null, "Cluster": null}

@@ -1,5 +1,5 @@
 case: there is no engine on it
-probe: swarmbook.phases.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL
 answer: |
   swarm
    bash: line 1: docker: command not found

@@ -1,5 +1,5 @@
 case: its engine is stopped
-probe: swarmbook.phases.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL
 answer: |
   swarm
    Cannot connect to the Docker daemon at unix:///var/run/docker.sock.

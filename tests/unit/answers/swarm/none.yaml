@@ -1,5 +1,5 @@
 case: in no swarm
-probe: swarmbook.phases.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL
 answer: |
   swarm
    {"NodeID": "", "LocalNodeState": "inactive", "ControlAvailable": false, "Error": "", "RemoteManagers": null}

@@ -1,5 +1,5 @@
 case: a state that no one knows is filed under no other
-probe: swarmbook.phases.swarm.probe:LOCAL
+probe: swarmbook.components.swarm.probe:LOCAL
 answer: |
   swarm
    {"NodeID": "67kxvp457371euvw81uhbc5t6", "NodeAddr": "172.18.0.10", "LocalNodeState": "dancing", "ControlAvailable": true, "Error": "", "RemoteManagers": null, "Cluster": {"ID": "03oom5dl21sc9fq6vso3361ea"}}

@@ -1,5 +1,5 @@
 case: a network that is a command
-probe: swarmbook.phases.support.wall:WALL
+probe: swarmbook.components.firewall.nftables:WALL
 answer: |
   tool
    yes

@@ -1,5 +1,5 @@
 case: a kernel without nf_tables
-probe: swarmbook.phases.support.wall:WALL
+probe: swarmbook.components.firewall.nftables:WALL
 answer: |
   tool
    yes

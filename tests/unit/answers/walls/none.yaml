@@ -1,5 +1,5 @@
 case: a host on which no wall ever stood, and without nft
-probe: swarmbook.phases.support.wall:WALL
+probe: swarmbook.components.firewall.nftables:WALL
 answer: |
   tool
   trouble

@@ -1,5 +1,5 @@
 case: a wall as it was confirmed; recorded, addresses changed
-probe: swarmbook.phases.support.wall:WALL
+probe: swarmbook.components.firewall.nftables:WALL
 answer: |
   tool
    yes

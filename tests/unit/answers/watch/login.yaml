@@ -1,5 +1,5 @@
 case: the login is there, and is let in over TLS alone
-probe: swarmbook.phases.watch.admit:login_of
+probe: swarmbook.phases.monitoring.access:login_of
 arguments: [galera_sw1]
 answer: |
   container

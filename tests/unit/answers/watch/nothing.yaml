@@ -1,5 +1,5 @@
 case: nothing watches yet
-probe: swarmbook.phases.watch.step:on_node
+probe: swarmbook.phases.monitoring.step:on_node
 arguments:
 - params: {}
 answer: |

@@ -1,5 +1,5 @@
 case: Prometheus and an exporter run, Prometheus is ready; recorded
-probe: swarmbook.phases.watch.step:on_node
+probe: swarmbook.phases.monitoring.step:on_node
 arguments:
 - params: {}
 answer: |

@@ -1,0 +1,258 @@
+"""Many hosts without many machines: what your computer needs for ten, fifty and a hundred of them, and how that grows.
+
+Usage: python -m benchmarks.hosts [--hosts 10 50 100] [--repeat 3] [--delay 0.2] [--out bench-results/]
+
+One lab machine is real; the hosts are played after it (:mod:`benchmarks.simulated_hosts`). The real command line plans the whole book for them, runs it
+from nothing to the end of 02, and again. Then a runner logs in to all of them, and asks what a second run asks of nodes in 02, 03, 04 and
+06, as it was recorded on real ones (``tests/unit/answers``). Writes OUT/many.json.
+"""
+
+from __future__ import annotations
+
+import argparse
+import functools
+import json
+import resource
+import signal
+import socket
+import statistics
+import sys
+import tempfile
+import time
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime, timezone
+from pathlib import Path
+from typing import Any
+
+import paramiko
+import yaml
+
+from benchmarks.simulated_hosts import Likeness, Recorded, played
+from swarmbook.base.calls import Kind, read_calls
+from swarmbook.base.files import write_atomic
+from swarmbook.model.node import Endpoint, Node
+from swarmbook.model.transcript import Transcript
+from swarmbook.ssh.fleet import Fleet
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.keys import generate_key
+from swarmbook.ssh.probe import Probe
+from swarmbook.ssh.transport import transport
+from swarmbook.state.cluster import Cluster
+from tests.unit.ssh.test_probe_answers import ANSWERS, probe_of
+from tools.lab import Lab, a_lab, columns, interrupt, machine
+
+#: What 02, 03, 04 and 06 ask each node when there is nothing to do, in a file that has an answer.
+ASKED = ("disk", "engine", "swarm", "consul", "overlay")
+
+
+# -- the command line --------------------------------------------------------------------------------------------------
+
+
+def _played_lab(like: Lab, ends: Sequence[tuple[int, str]]) -> Lab:
+    """Return a lab of hosts of one's own, which are played after a machine of another lab."""
+    lab = Lab(len(ends))
+    params = yaml.safe_load(lab.params.read_text("utf-8"))
+    names = [f"h{at}" for at in range(1, len(ends) + 1)]
+    params = {key: value for key, value in params.items() if not key.startswith("lab_")} | {
+        "provider": "generic",
+        "nodes": names,
+        "hosts": [f"{name}=root@127.0.0.1:{port}" for name, (port, _) in zip(names, ends)],
+        "ssh_key_file": str(like.home / "clusters" / like.name / "id_ed25519"),
+        "overlay_subnet": "10.200.0.0/22",
+        "docker_disk": "/dev/disk/by-id/lab-second-disk",
+        "firewall": "never",
+    }
+    lab.params.write_text(yaml.safe_dump(params, sort_keys=False), "utf-8")
+    return lab
+
+
+def run_all(like: Lab, hosts: int, delay_s: float) -> dict[str, float]:
+    """Plan the book for so many hosts, run its beginning, and again.
+
+    Args:
+        like: A lab of one machine, after which they are played.
+        hosts: How many.
+        delay_s: Seconds that each answer takes.
+    """
+    with played(hosts, functools.partial(Likeness, f"swarmbook-{like.name}-sw1", "sw1"), delay_s) as ends:
+        lab = _played_lab(like, ends)
+        try:
+            plan = lab.command("plan")
+            first, again = (lab.command("run", "--to", "02") for _ in range(2))
+            calls = Counter(call.kind for call in read_calls(lab.calls.read_text("utf-8")))
+            report = (lab.newest / "report.html").stat().st_size / 1e6
+        finally:
+            lab.end()
+    logins, commands = calls[Kind.LOGIN] // hosts, calls[Kind.SSH] // hosts
+    return {
+        "plan_s": plan,
+        "first_s": first,
+        "again_s": again,
+        "logins": logins,
+        "commands": commands,
+        "bare_s": bare(hosts, logins, commands, delay_s),
+        "report_mb": report,
+    }
+
+
+def bare(hosts: int, logins: int, commands: int, delay_s: float) -> float:
+    """Return the seconds that paramiko alone takes for a run's logins and round trips: nothing is sent, checked or recorded.
+
+    Args:
+        hosts: How many.
+        logins: To each.
+        commands: On each; as in a run, all hosts have answered one before the next is sent.
+        delay_s: Seconds that each answer takes.
+    """
+    key = paramiko.ECDSAKey.generate()
+
+    def log_in(port: int) -> Any:
+        connection = transport(socket.create_connection(("127.0.0.1", port)))
+        connection.connect(username="root", pkey=key)
+        return connection
+
+    def ask(connection: Any) -> None:
+        with connection.open_session() as channel:
+            channel.exec_command("sh")
+            channel.shutdown_write()
+            channel.recv_exit_status()
+
+    with played(hosts, functools.partial(Recorded, {"": ""}), delay_s) as ends, ThreadPoolExecutor(hosts) as pool:
+        began = time.monotonic()
+        for turn in range(logins):
+            connections = list(pool.map(log_in, (port for port, _ in ends)))
+            for _ in range(turn, commands, logins):
+                list(pool.map(ask, connections))
+            for connection in connections:
+                connection.close()
+        return time.monotonic() - began
+
+
+# -- the runner alone --------------------------------------------------------------------------------------------------
+
+
+def recorded() -> dict[str, tuple[Probe[Any], str]]:
+    """Return the probes that nodes are asked, by their scripts, each with an answer of a healthy one."""
+    found: dict[str, tuple[Probe[Any], str]] = {}
+    for folder in ASKED:
+        for file in sorted((ANSWERS / folder).glob("*.yaml")):
+            case = yaml.safe_load(file.read_text("utf-8"))
+            if not case.get("refused"):
+                probe = probe_of(case)
+                found.setdefault(probe.command, (probe, case["answer"]))
+    return found
+
+
+def ask_all(hosts: int, delay_s: float) -> dict[str, float]:
+    """Log in to so many hosts, and ask them everything.
+
+    ``work_s`` is how long the runner itself was at work; the rest is the hosts' own: their delay, and what they take of this computer's
+    cores to be played.
+
+    Args:
+        hosts: How many.
+        delay_s: Seconds that each answer takes.
+    """
+    probes = recorded()
+    answers = {script: answer for script, (_, answer) in probes.items()}
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        played(hosts, functools.partial(Recorded, answers), delay_s) as ends,
+    ):
+        cluster = Cluster("many", Path(folder))
+        cluster.folder.mkdir(parents=True)
+        generate_key(cluster.key_file, "operator")
+        nodes = [
+            Node(f"h{at}", "", "", "127.0.0.1", Endpoint("127.0.0.1", port), key)
+            for at, (port, key) in enumerate(ends, 1)
+        ]
+        cluster.save_nodes(nodes, "generic")
+        fleet = Fleet(cluster, nodes, Transcript())
+        began, worked = time.monotonic(), time.process_time()
+        fleet.each(lambda host: host.connection())
+        logged_in = time.monotonic()
+        for probe, _ in probes.values():
+            fleet.each(functools.partial(Host.ask, probe=probe, quiet=True))
+        ended, worked = time.monotonic(), time.process_time() - worked
+        fleet.close()
+    memory = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
+    return {"login_s": logged_in - began, "ask_s": ended - logged_in, "work_s": worked, "memory_mb": memory}
+
+
+def measure(like: Lab, hosts: int, repeat: int, delay_s: float) -> dict[str, float]:
+    """Return the median of each figure of :func:`run_all` and :func:`ask_all`."""
+    rounds = [{**run_all(like, hosts, delay_s), **ask_all(hosts, delay_s)} for _ in range(repeat)]
+    return {name: round(statistics.median(each[name] for each in rounds), 2) for name in rounds[0]}
+
+
+#: How much longer the largest number of hosts may take than the smallest.
+_WANTED = 1.3
+#: What the table shows, and how.
+_SHOWN = {
+    "plan_s": "plan",
+    "first_s": "first run",
+    "again_s": "again",
+    "bare_s": "paramiko alone",
+    "login_s": "log in",
+    "ask_s": "ask",
+    "work_s": "its work",
+    "memory_mb": "memory",
+    "report_mb": "report",
+}
+
+
+def growth(few: Mapping[str, float], many: Mapping[str, float]) -> list[str]:
+    """Say how much longer many hosts take than few, and what stands in the way of the target.
+
+    Args:
+        few: Figures of the smallest number of hosts.
+        many: Figures of the largest.
+    """
+    hosts = f"{many['hosts']} hosts"
+    lines = [
+        f"{_SHOWN[name]}: {hosts} take {many[name] / few[name]:.1f} times as long as {few['hosts']}; wanted: {_WANTED:g}"
+        for name in ("plan_s", "first_s", "again_s")
+    ]
+    both = many["login_s"] + many["ask_s"]
+    return [
+        *lines,
+        f"What stands in the way: of the {both:.1f} s that it takes to log in to {hosts} and ask them, the runner's own work on one core "
+        f"is {many['work_s']:.1f} s, and another core plays the hosts",
+        f"A second run may take {(_WANTED - 1) * few['again_s']:.1f} s longer for {hosts}; paramiko alone takes "
+        f"{many['bare_s'] - few['bare_s']:.1f} s longer for its {many['logins']:g} logins and {many['commands']:g} commands a host",
+    ]
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Measure, and say how it grows."""
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.hosts", description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--hosts", type=int, nargs="+", default=[10, 50, 100], metavar="N")
+    parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds for each number (default: 3)")
+    parser.add_argument("--delay", type=float, default=0.2, metavar="S", help="seconds of each answer (default: 0.2)")
+    parser.add_argument(
+        "--out", type=Path, default=Path("bench-results"), metavar="FOLDER", help="where many.json goes"
+    )
+    options = parser.parse_args(arguments)
+    signal.signal(signal.SIGTERM, interrupt)
+    rows, found = [["hosts", *_SHOWN.values()]], []
+    about = {"date": f"{datetime.now(timezone.utc):%Y-%m-%d}", "delay_s": options.delay, "repeat": options.repeat}
+    with a_lab(1) as like:
+        like.command("run", "--to", "02")
+        about["machine"] = machine()
+        for hosts in options.hosts:
+            found.append({"hosts": hosts, **measure(like, hosts, options.repeat, options.delay)})
+            units = {name: "MB" if name.endswith("_mb") else "s" for name in _SHOWN}
+            rows.append([str(hosts), *(f"{found[-1][name]:.1f} {unit}" for name, unit in units.items())])
+            write_atomic(options.out / "many.json", json.dumps({**about, "hosts": found}, indent=1) + "\n")
+    print(f"{columns(rows)}\n")
+    print("\n".join(growth(found[0], found[-1])))
+    return 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main(sys.argv[1:]))
+    except KeyboardInterrupt:
+        sys.exit(130)

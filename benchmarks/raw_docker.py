@@ -1,0 +1,242 @@
+"""The floor: the same cluster by the fewest raw docker commands, timed. What a person in a hurry would type, and nothing that makes it safe.
+
+Usage: python -m benchmarks.raw_docker [--nodes 3] [--repeat 1]
+
+No TLS, no certificates, no passwords, no checks, no record, nothing kept over a restart. The book does all of that and more; how long it takes
+is held against this, measured on the same computer in the same hour. The machines and images are the lab's own, so a run of the book has
+to have built them before. What is made is labelled, and taken away at the end.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import secrets
+import signal
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from swarmbook.images.labels import PREFIX
+from swarmbook.providers.lab.privileges import wanted_privileges
+from tools.lab import Failed, columns, interrupt, managers_for
+
+_LABEL = "swarmbook.floor"
+_WAIT_S = 300.0
+#: A member's settings, and no more than it needs.
+_GALERA = """set -e
+mkdir -p /var/lib/galera/data /run/mysqld && chown -R mysql:mysql /var/lib/galera /run/mysqld
+cat > /tmp/my.cnf <<END
+[mariadbd]
+datadir = /var/lib/galera/data
+socket = /run/mysqld/mysqld.sock
+bind_address = 0.0.0.0
+binlog_format = ROW
+innodb_autoinc_lock_mode = 2
+wsrep_on = ON
+wsrep_provider = /usr/lib/galera/libgalera_smm.so
+wsrep_cluster_name = floor
+wsrep_cluster_address = gcomm://$1
+wsrep_node_name = $(hostname)
+wsrep_sst_method = mariabackup
+wsrep_sst_auth = mysql:
+[sst]
+sst-syslog = -1
+END
+if [ -z "$1" ]; then
+  mariadb-install-db --defaults-file=/tmp/my.cnf --user=mysql --skip-test-db --skip-name-resolve --force --auth-root-authentication-method=socket --wsrep-on=OFF > /dev/null
+  exec mariadbd --defaults-file=/tmp/my.cnf --user=mysql --wsrep-new-cluster
+fi
+exec mariadbd --defaults-file=/tmp/my.cnf --user=mysql
+"""
+
+
+def docker(*arguments: str, given: str | None = None) -> str:
+    """Run a docker command; return what it printed.
+
+    Raises:
+        Failed: It ended non-zero.
+    """
+    done = subprocess.run(["docker", *arguments], input=given, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise Failed(f"docker {' '.join(arguments)[:200]}", done.returncode, done.stdout + done.stderr)
+    return done.stdout.strip()
+
+
+def newest(name: str) -> str:
+    """Return the image of ours that was made last.
+
+    Raises:
+        Failed: There is none.
+    """
+    found = docker("images", "--format", "{{.Repository}}:{{.Tag}}", f"{PREFIX}{name}").split()
+    if not found:
+        raise Failed(f"docker images {PREFIX}{name}", 2, "there is none yet; first: make run")
+    return found[0]
+
+
+class Floor:
+    """Machines by name, and what is typed on them."""
+
+    def __init__(self, nodes: int) -> None:
+        self.name = f"floor-{secrets.token_hex(3)}"
+        self.nodes = [f"n{number}" for number in range(1, nodes + 1)]
+        self.servers = self.nodes[: managers_for(nodes)]
+        self.consul, self.galera = newest("consul"), newest("galera")
+        self.addresses: dict[str, str] = {}
+
+    def on(self, node: str, script: str, given: str | None = None) -> str:
+        """Run a script on a machine."""
+        return docker("exec", "-i", f"{self.name}-{node}", "sh", "-c", script, given=given)
+
+    def everywhere(self, script: str, nodes: Sequence[str] = ()) -> None:
+        """Run a script on several machines at once."""
+        with ThreadPoolExecutor(len(self.nodes)) as pool:
+            list(pool.map(lambda node: self.on(node, script), nodes or self.nodes))
+
+    def until(self, node: str, script: str, wanted: str) -> None:
+        """Ask until the answer is there."""
+        limit, said = time.monotonic() + _WAIT_S, ""
+        while time.monotonic() < limit:
+            try:
+                said = self.on(node, script)
+                if wanted in said:
+                    return
+            except Failed as error:
+                said = str(error)
+            time.sleep(0.2)
+        raise Failed(script, 1, f"not in {_WAIT_S:g} s: {wanted}; last: {said}")
+
+    # -- what is typed -----------------------------------------------------------------------------------------------------
+
+    def boot(self) -> None:
+        """Start the machines, each with its disk and its engine."""
+        may = wanted_privileges()
+        options = ["--privileged"] if may.all else [f"--cap-add={each}" for each in may.capabilities]
+        options += [f"--security-opt={each}" for each in (*may.security, "systempaths=unconfined")]
+        options += [f"--device-cgroup-rule={each}" for each in may.devices]
+        options += ["--cgroupns=private", "--env=LAB_DISK_GB=10", "--volume=/lab"]
+        options += [f"--tmpfs={each}" for each in ("/run", "/run/lock", "/tmp")]  # noqa: S108 - in the machine
+        if docker("info", "--format", "{{.CgroupVersion}}") == "1":
+            options.append("--env=SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1")
+        docker("network", "create", f"--label={_LABEL}={self.name}", self.name)
+        image = newest("node")
+        for node in self.nodes:
+            docker("run", "-d", f"--label={_LABEL}={self.name}", f"--name={self.name}-{node}", f"--hostname={node}", f"--network={self.name}", *options, image)  # fmt: skip
+        for node in self.nodes:
+            self.until(node, "systemctl is-active -q lab-machine && echo ready", "ready")
+            self.addresses[node] = self.on(node, "hostname -i")
+        disk = "d=$(readlink -f /dev/disk/by-id/lab-second-disk); mkfs.btrfs -q $d; mkdir -p /var/lib/docker; mount $d /var/lib/docker; systemctl start docker"
+        self.everywhere(disk)
+
+    def images(self) -> None:
+        """Send the images to all machines."""
+        with tempfile.TemporaryDirectory() as folder:
+            tar = Path(folder) / "images.tar"
+            docker("save", "-o", str(tar), self.consul, self.galera)
+
+            def load(node: str) -> None:
+                with tar.open("rb") as stream:
+                    subprocess.run(["docker", "exec", "-i", f"{self.name}-{node}", "docker", "load", "-q"], stdin=stream, check=True, capture_output=True)  # fmt: skip
+
+            with ThreadPoolExecutor(len(self.nodes)) as pool:
+                list(pool.map(load, self.nodes))
+
+    def swarm(self) -> None:
+        """Build the swarm, and an overlay network."""
+        first, *others = self.nodes
+        self.on(first, f"docker swarm init --advertise-addr {self.addresses[first]}")
+        tokens = {role: self.on(first, f"docker swarm join-token -q {role}") for role in ("manager", "worker")}
+        for node in others:
+            role = "manager" if node in self.servers else "worker"
+            self.on(node, f"docker swarm join --token {tokens[role]} {self.addresses[first]}:2377")
+        self.on(first, "docker network create -d overlay --attachable db")
+
+    def registry(self) -> None:
+        """Start Consul's servers; they have a leader at the end."""
+        peers = " ".join(f"-retry-join={self.addresses[node]}" for node in self.servers)
+        for node in self.servers:
+            agent = f"agent -server -bootstrap-expect={len(self.servers)} -bind={self.addresses[node]} {peers} -data-dir=/tmp/consul"
+            self.on(node, f"docker run -d --network=host --entrypoint=consul {self.consul} {agent}")
+        self.until(self.servers[0], "curl -s 127.0.0.1:8500/v1/status/leader || docker exec $(docker ps -q) consul operator raft list-peers", "leader")  # fmt: skip
+
+    def database(self) -> None:
+        """Found the database, and let the other members join, one after the other."""
+        for number, node in enumerate(self.nodes):
+            # By its address: with seven nodes, one of them often never resolved the founder's name.
+            peers = self.on(self.nodes[0], "docker exec g1 hostname -i") if number else ""
+            # A joiner may fail, and come in at its second start; without this the whole measurement would be lost.
+            run = f"docker run -d --restart=on-failure --network=db --name=g{number + 1} --hostname=g{number + 1} --entrypoint=bash {self.galera} -s"
+            # The script by an argument: what is read from stdin ends with it.
+            self.on(node, f"{run.removesuffix(' -s')} -c \"$(cat)\" galera '{peers}'", given=_GALERA)
+            state = f"docker exec g{number + 1} mariadb -Ne \"SHOW STATUS LIKE 'wsrep_local_state_comment'\""
+            try:
+                self.until(node, state, "Synced")
+            except Failed:
+                raise Failed(f"the member on {node}", 1, self.on(node, f"docker logs g{number + 1} 2>&1")) from None
+
+    def end(self) -> None:
+        """Take it all away."""
+        for node in self.nodes:
+            with contextlib.suppress(Failed):
+                self.on(node, "lab-machine detach")
+        for machine in docker("ps", "-aq", f"--filter=label={_LABEL}={self.name}").split():
+            docker("rm", "-fv", machine)
+        for network in docker("network", "ls", "-q", f"--filter=label={_LABEL}={self.name}").split():
+            docker("network", "rm", network)
+
+
+@contextlib.contextmanager
+def a_floor(nodes: int) -> Iterator[Floor]:
+    """Yield machines that are to be, and take them away at the end, come what may."""
+    floor = Floor(nodes)
+    try:
+        yield floor
+    finally:
+        floor.end()
+
+
+def measure(nodes: int) -> Mapping[str, float]:
+    """Build it once; return the seconds of each part, in order."""
+    with a_floor(nodes) as floor:
+        took = {}
+        for part in (floor.boot, floor.images, floor.swarm, floor.registry, floor.database):
+            began = time.monotonic()
+            part()
+            took[part.__name__] = round(time.monotonic() - began, 2)
+        return took
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Measure, and tell."""
+    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--nodes", type=int, default=3, metavar="N", help="size (default: 3)")
+    parser.add_argument("--repeat", type=int, default=1, metavar="N", help="how often (default: 1)")
+    parser.add_argument("--json", action="store_true", help="for programs")
+    options = parser.parse_args(arguments)
+    signal.signal(signal.SIGTERM, interrupt)
+    try:
+        found = [measure(options.nodes) for _ in range(options.repeat)]
+    except Failed as error:
+        print(error, file=sys.stderr)
+        return error.code
+    except KeyboardInterrupt:
+        return 130
+    totals = [round(sum(each.values()), 2) for each in found]
+    if options.json:
+        print(json.dumps({"nodes": options.nodes, "parts": found, "seconds": totals}))
+        return 0
+    rows = [["seconds", *found[0], "all"], *([str(at), *(f"{s:.1f}" for s in each.values()), f"{total:.1f}"] for at, (each, total) in enumerate(zip(found, totals), 1))]  # fmt: skip
+    print(columns(rows))
+    print(f"{options.nodes} nodes by raw docker commands: median {statistics.median(totals):.1f} s")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

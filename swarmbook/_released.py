@@ -1,0 +1,39 @@
+"""Keep the import paths of earlier releases working."""
+
+from __future__ import annotations
+
+import importlib
+import sys
+from collections.abc import Sequence
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+
+#: The current name of each released module that has moved. A package that only held such modules maps to "".
+MOVED = {
+    "swarmbook.access": "",
+    "swarmbook.access.commands": "swarmbook.ssh.commands",
+    "swarmbook.access.hosts": "swarmbook.ssh.hosts",
+    "swarmbook.access.node": "swarmbook.model.node",
+    "swarmbook.access.probe": "swarmbook.ssh.probe",
+    "swarmbook.machines": "",
+    "swarmbook.machines.providers": "",
+    "swarmbook.machines.providers.base": "swarmbook.providers.base",
+    "swarmbook.model.material": "swarmbook.model.deployed",
+    "swarmbook.phases.use": "swarmbook.phases.workload",
+    "swarmbook.phases.walls": "swarmbook.phases.firewall",
+    "swarmbook.phases.watch": "swarmbook.phases.monitoring",
+}
+
+
+class MovedModules:
+    """An import hook that returns the module itself under its old name, so that its classes exist only once."""
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
+        return ModuleSpec(name, self, is_package=not MOVED[name]) if name in MOVED else None  # type: ignore[arg-type]
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        return None
+
+    def exec_module(self, module: ModuleType) -> None:
+        if current := MOVED[module.__name__]:
+            sys.modules[module.__name__] = importlib.import_module(current)

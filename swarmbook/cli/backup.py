@@ -1,0 +1,187 @@
+"""The commands `backup`, `archive`, `find-statement` and `restore`."""
+
+from __future__ import annotations
+
+import json
+import sys
+from dataclasses import asdict
+from typing import Any
+
+import click
+
+from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
+from swarmbook.base.text import typed
+from swarmbook.base.titles import title_of
+from swarmbook.cli.common import (
+    example,
+    known_secrets,
+    require_machines,
+    say,
+    screen,
+    typed_file,
+    with_json,
+    with_parameters,
+)
+from swarmbook.cli.run import COMMANDS, approvals, signing_key_option, with_services
+from swarmbook.cli.session import Session
+from swarmbook.model.checks import CheckTable
+from swarmbook.model.pitr import read_moment, shown
+from swarmbook.params import Params, params_from_record
+
+__all__ = ["archive", "backup", "find_statement", "restore"]
+
+#: Less than a minute: cron starts the next one then, whether or not this one has ended.
+_PATIENCE_S = 50
+
+
+@click.command(epilog=example("swarmbook backup params/lab.yaml"))
+@with_parameters
+@click.option(
+    "--verify", is_flag=True, help="Run a test restore and read every table.  [default: the backup_verify parameter]"
+)
+@signing_key_option
+@with_json
+def backup(params: Params, verify: bool, **options: Any) -> None:
+    """Back up the database to a restic repository.
+
+    Streams a backup over SSH from a Synced member other than the writer (notebook 26). restic encrypts it on the
+    control host. Old snapshots are removed according to backup_keep. A failed backup leaves no snapshot.
+    """
+    require_machines(params, "backup")
+    params = params.model_copy(update={"backup_verify": verify or params.backup_verify})
+    Session(params, ["26"], "backup", **options).run()
+
+
+@click.command(epilog=example("swarmbook archive params/lab.yaml"))
+@with_parameters
+@with_json
+def archive(params: Params, as_json: bool) -> None:
+    """Copy new binary logs to the backup repository.
+
+    Point-in-time restore can only reach transactions that have been archived, so schedule this command to run every
+    minute. It requires mariadb_binlog_days and an existing backup, and does not create a run record.
+
+    Exits with code 1 if the archive has a gap. You cannot restore to a time between a gap and the next backup.
+    """
+    from swarmbook.book.book import Book
+    from swarmbook.phases.backup import archived
+    from swarmbook.runner.hooks import hooks_of
+    from swarmbook.runner.repeated import report
+
+    require_machines(params, "archive")
+    known_secrets(params)
+    book = Book("26", params)
+    hooks, database = hooks_of(params, book.cluster.root), params.mariadb_cluster_name
+
+    def ended(trouble: str, said: str) -> None:
+        for line in report(hooks, book.cluster.folder, database, "archive", trouble, said, params.wait_timeout):
+            say(line, err=True)
+
+    try:
+        rows = archived(book, _PATIENCE_S)
+        if not rows:
+            raise OutOfOrder(
+                "binary logging is disabled, so there is nothing to archive",
+                where=params.cluster,
+                wanted="mariadb_binlog_days: 1 or more",
+                next="set mariadb_binlog_days, then run: swarmbook run PARAMS --from 07",
+            )
+    except SwarmbookError as error:
+        ended(error.code.value, error.what)
+        raise
+    finally:
+        book.close()
+    wrong = [row for row in rows if not row.ok]
+    ended(
+        ", ".join(row.name for row in wrong),
+        "; ".join(f"{title_of('check', row.name)}: {row.seen}" for row in wrong) or "working again",
+    )
+    table = CheckTable(rows)
+    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+    sys.exit(1 if wrong else 0)
+
+
+@click.command("find-statement", epilog=example("swarmbook find-statement params/lab.yaml 'DROP TABLE orders'"))
+@with_parameters
+@click.argument("text")
+@click.option("--since", metavar="TIME", help="Skip statements that started before this time.")
+@click.option(
+    "--limit", type=click.IntRange(1, 10_000), default=1, show_default=True, help="Stop after this many statements."
+)
+@click.option("--of", "owner", metavar="CLUSTER", help="Search the archive of this other cluster.")
+@with_json
+def find_statement(params: Params, text: str, since: str | None, limit: int, owner: str | None, as_json: bool) -> None:
+    """Find a statement in the archived binary logs.
+
+    Searches from the newest statement backwards for TEXT, ignoring case and backticks. For each match, prints the
+    command that restores everything before the statement's transaction. The cluster does not have to be running.
+
+    Exits with code 1 if no statement matches.
+    """
+    from swarmbook.book.book import Book
+    from swarmbook.components.backup.repository import contents_of, repository_of
+    from swarmbook.phases.backup import find_statements
+
+    try:
+        start = read_moment(since).at if since else None
+    except ValueError:
+        start = None
+    if (since and start is None) or not text.strip():
+        raise UsageError(
+            "--since is not a time" if text.strip() else "the text to find is empty",
+            where="the command line",
+            wanted="a part of a statement, and optionally a time such as 2026-11-28 14:03:07",
+            next="swarmbook find-statement PARAMS TEXT --since 2026-11-28T14:03:07Z",
+        )
+    known_secrets(params)
+    book, owner = Book("27", params), owner or params.restore_cluster
+    try:
+        contents = contents_of(book, required=True)
+        whose = f"{owner or params.cluster}/{params.mariadb_cluster_name}"
+        pieces = [piece for piece in contents.pieces if piece.owner == whose] if contents else []
+        found = list(find_statements(repository_of(book), pieces, text, limit, start))
+    finally:
+        book.close()
+    file, of = typed(typed_file()), f" --of {typed(owner)}" if owner else ""
+    if as_json:
+        say(json.dumps([{**asdict(one), "started": one.started.isoformat()} for one in found], indent=2))
+    else:
+        for one in found:
+            say(f"{shown(one.started)}, GTID {one.gtid}: {one.statement}")
+            say(f"  to restore the point before it: swarmbook restore {file}{of} --to {one.before}")
+    if not found:
+        say(f"No archived statement of {whose} matches. To add recent commits, run: swarmbook archive {file}", err=True)
+        sys.exit(1)
+
+
+@click.command(epilog=example("swarmbook restore params/lab.yaml --to '2026-11-28 14:03:07'"))
+@with_parameters
+@click.option(
+    "--snapshot",
+    metavar="ID",
+    help="Snapshot to restore.  [default: the restore_snapshot parameter, or the latest snapshot]",
+)
+@click.option(
+    "--to",
+    "moment",
+    metavar="MOMENT",
+    help="Point in time to restore: an ISO 8601 time, in UTC unless it has an offset, or the GTID of the last transaction to include.  [default: the restore_to parameter, or the time of the snapshot]",
+)
+@click.option("--of", "owner", metavar="CLUSTER", help="Restore a backup that was taken from this other cluster.")
+@approvals
+@signing_key_option
+@with_json
+def restore(params: Params, snapshot: str | None, moment: str | None, owner: str | None, **options: Any) -> None:
+    """Restore the database from a backup.
+
+    Lists the databases that will be replaced and asks you to type RESTORE. The snapshot is downloaded and prepared
+    first. Then the members are stopped, their data is moved aside, and the cluster is bootstrapped from the restored
+    data (notebooks 27, 07 and 08).
+
+    With --to, restores the last backup before that point in time and replays the archived binary logs up to that point.
+    """
+    require_machines(params, "restore")
+    given = {"restore_snapshot": snapshot, "restore_to": moment, "restore_cluster": owner}
+    values = {**params.model_dump(), **{key: value for key, value in given.items() if value}}
+    params = params_from_record(values, "the command line")
+    Session(params, with_services(COMMANDS["restore"], params), "restore", **options).run()

@@ -1,0 +1,137 @@
+"""The docker command on a node: `env` and `tunnel`."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import shlex
+import socket
+import time
+
+import click
+
+from swarmbook.base.errors import OutOfOrder
+from swarmbook.base.text import typed
+from swarmbook.cli.common import example, say, with_json
+from swarmbook.cli.completion import node_names
+from swarmbook.cli.status import one_node, the_cluster, which_cluster
+from swarmbook.docker.local import NODE_ENGINE, OWN_ENGINE, VARIABLES, own_environment
+from swarmbook.model.node import Node
+from swarmbook.state.cluster import Cluster
+
+__all__ = ["env", "tunnel"]
+
+
+@click.command(epilog=example('eval "$(swarmbook env sw1)" && docker node ls'))
+@click.argument("node", shell_complete=node_names)
+@which_cluster
+@click.option("--unset", is_flag=True, help="Print the commands that unset the variables.")
+@with_json
+def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
+    """Print shell commands that point docker at a node.
+
+    If the node's Docker API is reachable, docker connects over mutual TLS with a certificate that is valid for 12
+    hours. Otherwise it connects through SSH, and you must keep `swarmbook tunnel NODE` running.
+
+    With --json, prints the variables and their values. A null value means that the variable must be unset.
+    """
+    from swarmbook.docker.tunnel import socket_path
+
+    before, hint = own_environment().get("DOCKER_HOST", ""), ""
+    values: dict[str, str | None] = dict.fromkeys([*VARIABLES, NODE_ENGINE, OWN_ENGINE])
+    if unset:
+        values["DOCKER_HOST"] = before or None
+    else:
+        found = the_cluster(cluster, node)
+        to = one_node(found, node)
+        if not to.tunnel and _reached(to, port := _api_port(found, to)):
+            leads_to = f"tcp://{to.private_address}:{port}"
+            values |= {"DOCKER_TLS_VERIFY": "1", "DOCKER_CERT_PATH": str(_certificates(found))}
+        else:
+            leads_to = f"unix://{socket_path(found.name, node)}"
+            hint = f"# first, in a separate terminal: swarmbook tunnel {node} --cluster {found.name}\n"
+        # By the last two swarmbook itself knows that it is not meant to go there.
+        values |= {"DOCKER_HOST": leads_to, NODE_ENGINE: leads_to, OWN_ENGINE: before}
+        hint += f'# eval "$(swarmbook env {node})"'
+    if as_json:
+        say(json.dumps(values, indent=2))
+        return
+    if gone := [name for name, value in values.items() if value is None]:
+        say(f"unset {' '.join(gone)}")
+    for name, value in values.items():
+        if value is not None:
+            say(f"export {name}={shlex.quote(value)}")
+    if hint:
+        say(hint)
+
+
+def _api_port(cluster: Cluster, node: Node) -> int:
+    """Ask the node: a cluster's folder does not hold its parameters."""
+    from swarmbook.components.engine.probe import API_PORT
+    from swarmbook.model.transcript import Transcript
+    from swarmbook.ssh.hosts import Host
+
+    with contextlib.closing(Host(node, cluster, Transcript())) as host:
+        port = host.ask(API_PORT)
+    if port is None:
+        raise OutOfOrder(
+            f"run 03 first: the Docker API on {node.name} is not set up",
+            where=node.name,
+            next="swarmbook run PARAMS --from 03",
+        )
+    return port
+
+
+def _reached(node: Node, port: int) -> bool:
+    try:
+        # Its certificate names this address, and not the one at which a lab publishes its port.
+        socket.create_connection((node.private_address, port), timeout=1).close()
+    except OSError:
+        return False
+    return True
+
+
+def _certificates(cluster: Cluster) -> str:
+    """Write the files that the docker command looks for, by its names."""
+    from swarmbook.base.files import write_atomic, write_private
+    from swarmbook.state.pki import Authority, Purpose, operator
+
+    folder = cluster.folder / "pki" / Purpose.ENGINE.value
+    if not Authority.there(folder):
+        raise OutOfOrder(
+            "run 03 first: the Docker API is not set up", where=str(folder), next="swarmbook run PARAMS --from 03"
+        )
+    engines = Authority(folder, "")
+    ours = operator(engines)
+    files = cluster.folder / "docker"
+    write_atomic(files / "ca.pem", engines.bundle)
+    write_private(files / "key.pem", ours.key)
+    write_atomic(files / "cert.pem", ours.certificate)
+    return str(files)
+
+
+@click.command(epilog=example("swarmbook tunnel sw1"))
+@click.argument("node", shell_complete=node_names)
+@which_cluster
+def tunnel(node: str, cluster: str | None) -> None:
+    """Forward a node's Docker API to a local socket over SSH.
+
+    Runs until you press Ctrl-C.
+    """
+    from swarmbook.docker.tunnel import serve, socket_path
+    from swarmbook.model.transcript import Transcript
+    from swarmbook.ssh.hosts import Host
+
+    found = the_cluster(cluster, node)
+    host = Host(one_node(found, node), found, Transcript())
+    path = socket_path(found.name, node)
+    with serve(path, host):
+        say(f"forwarding the Docker API of {node}: export DOCKER_HOST=unix://{typed(path)}")
+        say("Press Ctrl-C to stop.")
+        try:
+            while True:
+                time.sleep(3600)
+        except KeyboardInterrupt:
+            say("stopped", err=True)
+        finally:
+            host.close()

@@ -1,0 +1,65 @@
+"""`endpoint` and `switch-writer`: the address that applications use, and who takes the writes behind it."""
+
+from __future__ import annotations
+
+import json
+
+import click
+
+from swarmbook.cli.common import example, open_book, require_machines, say, with_json, with_parameters
+from swarmbook.cli.completion import node_names
+from swarmbook.params import Params
+
+__all__ = ["endpoint", "switch_writer"]
+
+
+@click.command(epilog=example("swarmbook endpoint params/lab.yaml --json"))
+@with_parameters
+@with_json
+def endpoint(params: Params, as_json: bool) -> None:
+    """Show the connection details for applications.
+
+    Prints the host, port, user, database, CA file and password file for the writer and the readers.
+    """
+    from swarmbook.components.endpoint.addresses import ways
+    from swarmbook.diagnosis.endpoint import endpoint_lines
+
+    require_machines(params, "endpoint")
+    book = open_book(params)
+    try:
+        writer, found = ways(book)
+    finally:
+        book.close()
+    if as_json:
+        said = {role: way.to_json() for role, way in found.items()}
+        said["writer"]["member"] = writer or None
+        say(json.dumps(said, indent=2))
+    else:
+        say("\n".join(endpoint_lines(writer, found)))
+
+
+@click.command("switch-writer", epilog=example("swarmbook switch-writer params/lab.yaml sw2"))
+@with_parameters
+@click.argument("node", shell_complete=node_names)
+@with_json
+def switch_writer(params: Params, node: str, as_json: bool) -> None:
+    """Make the member on NODE the writer.
+
+    The current writer finishes any commits in progress, rolls back other transactions and closes its sessions.
+    Applications must reconnect and retry the failed transactions.
+    """
+    from swarmbook.components.endpoint.switch import switch_writer as switch
+
+    require_machines(params, "switch-writer")
+    book = open_book(params)
+    try:
+        with book.cluster.lock("switch-writer"):
+            done = switch(book, node)
+    finally:
+        book.close()
+    if as_json:
+        say(json.dumps({"before": done.before, "after": done.after, "seconds": round(done.seconds, 3)}))
+    elif done.before == done.after:
+        say(f"The member on {node} is already the writer.")
+    else:
+        say(f"Switched the writer from {done.before} to {done.after} in {done.seconds:.1f} s.")

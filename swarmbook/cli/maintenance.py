@@ -1,0 +1,126 @@
+"""`drill`, `recover`, `replace`, `roll`, `scale`: what is done to a cluster that runs, and goes on running."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, get_args
+
+import click
+
+from swarmbook.cli.common import example, read_params, require_machines, with_json, with_parameters
+from swarmbook.cli.completion import node_names
+from swarmbook.cli.run import COMMANDS, approvals, signing_key_option, with_services
+from swarmbook.cli.session import Session
+from swarmbook.params import Params
+
+__all__ = ["drill", "recover", "replace", "roll", "scale"]
+
+_FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
+
+
+def _asks(command: Callable[..., Any]) -> Callable[..., Any]:
+    return with_parameters(approvals(signing_key_option(with_json(command))))
+
+
+@click.command(epilog=example("swarmbook drill params/lab.yaml --fault power"))
+@with_parameters
+@click.option(
+    "--fault",
+    type=click.Choice(_FAULTS),
+    metavar="FAULT",
+    help=f"Fault to inject: {', '.join(_FAULTS)}.  [default: the drill_fault parameter]",
+)
+@click.option(
+    "--seed",
+    type=click.IntRange(0),
+    metavar="N",
+    help="Random seed for the fault's start time, target and duration.  [default: the drill_seed parameter]",
+)
+@signing_key_option
+@with_json
+def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -> None:
+    """Inject a fault into a lab cluster and check for data loss.
+
+    Runs a test workload during the fault (notebook 30). The drill passes if every acknowledged commit exists exactly
+    once on every member, and all members recover automatically. docs/what-happens-when.md describes each fault.
+
+    Requires the endpoint, which you can deploy with `swarmbook run PARAMS --only 20`.
+    """
+    from swarmbook.components.preconditions import labs_only
+
+    labs_only(params)
+    require_machines(params, "drill")
+    given = {"drill_fault": fault, "drill_seed": seed}
+    wanted = {key: value for key, value in given.items() if value is not None}
+    Session(params.model_copy(update=wanted), ["30"], "drill", **options).run()
+
+
+@click.command(epilog=example("swarmbook recover params/lab.yaml"))
+@_asks
+@click.option(
+    "--member",
+    metavar="NODE",
+    default="",
+    shell_complete=node_names,
+    help="Bootstrap from the member on this node, even if transactions are lost.",
+)
+def recover(params: Params, member: str, **options: Any) -> None:
+    """Restart the database after all members have gone down.
+
+    Compares the members' positions and bootstraps the cluster from the most advanced member (notebook 25). The other
+    members then rejoin.
+
+    If no member is certain to have every transaction, the command changes nothing and shows what each choice would
+    lose. Choose a member with --member, then confirm by typing LOSE and the number of transactions.
+    """
+    require_machines(params, "recover")
+    Session(params.model_copy(update={"recover_member": member}), ["25"], "recover", **options).run()
+
+
+@click.command(epilog=example("swarmbook replace params/lab.yaml sw3"))
+@_asks
+@click.argument("nodes", nargs=-1, required=True, metavar="NODE...", shell_complete=node_names)
+def replace(params: Params, nodes: tuple[str, ...], **options: Any) -> None:
+    """Replace the machines of one or more nodes.
+
+    After confirmation, removes each old machine and builds a new one with the same node name (notebook 23, then 01 to
+    08). The other nodes stay in service, and the new member copies its data from them.
+
+    swarmbook does not delete or change an old host that you own. Set the new host's address in the hosts parameter
+    before you run this command.
+    """
+    require_machines(params, "replace")
+    given = params.model_copy(update={"replace": list(nodes)})
+    Session(given, with_services(COMMANDS["replace"], params), "replace", **options).run()
+
+
+@click.command(epilog=example("swarmbook roll params/lab.yaml system"))
+@click.argument("params", type=click.Path(dir_okay=False), metavar="PARAMS")
+@click.argument("what", type=click.Choice(["members", "engines", "system"]))
+@signing_key_option
+@with_json
+def roll(params: str, what: Any, **options: Any) -> None:
+    """Restart or update the nodes one at a time.
+
+    The cluster stays in service (notebook 22). Choose `members` to restart the Galera members, `engines` to restart
+    Docker, or `system` to drain each node, upgrade its packages and reboot it.
+
+    Before each node, all nodes must be ready, all members must be Synced without flow control, and Raft must be
+    healthy. If this check times out, fix the problem and repeat the command to resume.
+    """
+    given = read_params(params).model_copy(update={"roll": what})
+    require_machines(given, "roll")
+    Session(given, ["22"], "roll", **options).run()
+
+
+@click.command(epilog=example("swarmbook scale params/lab.yaml"))
+@_asks
+def scale(params: Params, **options: Any) -> None:
+    """Add or remove nodes to match the parameter file.
+
+    Edit nodes, swarm_managers or galera_nodes first. Nodes that are no longer listed leave Galera, Consul and the swarm
+    one at a time (notebook 21). Their machines are deleted after confirmation, except for hosts that you own. New nodes
+    are added afterwards (notebooks 01 to 08).
+    """
+    require_machines(params, "scale")
+    Session(params, with_services(COMMANDS["scale"], params), "scale", **options).run()

@@ -1,0 +1,100 @@
+"""`metrics`, `alerts`, `prometheus`, `dashboard`: how a cluster is, as numbers, and what should wake a person."""
+
+from __future__ import annotations
+
+import json
+import sys
+import time
+from importlib.resources import files
+
+import click
+
+from swarmbook.cli.common import example, open_book, require_machines, say, with_json, with_parameters
+from swarmbook.params import Params
+
+__all__ = ["alerts", "dashboard", "metrics", "prometheus"]
+
+
+@click.command(epilog=example("swarmbook metrics params/lab.yaml > /var/lib/prometheus/node-exporter/swarmbook.prom"))
+@with_parameters
+@with_json
+def metrics(params: Params, as_json: bool) -> None:
+    """Print cluster metrics in the Prometheus text format.
+
+    Covers the nodes, managers, members, writer and certificate expiry. The metrics are collected over SSH, so no
+    Prometheus server is required. For an unreachable node, swarmbook_node_up is 0.
+    """
+    from swarmbook.diagnosis.metrics import exposition, metrics_of
+
+    require_machines(params, "metrics")
+    book = open_book(params)
+    try:
+        found = metrics_of(book)
+    finally:
+        book.close()
+    if as_json:
+        say(json.dumps([metric.to_json() for metric in found], indent=2))
+    else:
+        say(exposition(found, params.cluster), nl=False)
+
+
+@click.command(epilog=example("swarmbook alerts params/lab.yaml"))
+@with_parameters
+@with_json
+def alerts(params: Params, as_json: bool) -> None:
+    """List the alerts that are firing.
+
+    Each alert includes a description and a suggested command. Requires monitoring (notebook 24).
+
+    Exits with code 1 if any alert is firing.
+    """
+    from dataclasses import asdict
+
+    from swarmbook.components.monitoring.api import prometheus as reached
+
+    require_machines(params, "alerts")
+    book = open_book(params)
+    try:
+        with reached(book) as asked:
+            found = [alert for alert in asked.alerts() if alert.state == "firing"]
+    finally:
+        book.close()
+    if as_json:
+        say(json.dumps([asdict(alert) for alert in found], indent=2))
+    else:
+        say("\n".join(f"{a.severity}: {a.name}: {a.what} Next: {a.next}" for a in found) or "No alerts are firing.")
+    sys.exit(1 if found else 0)
+
+
+@click.command(epilog=example("swarmbook prometheus params/lab.yaml"))
+@with_parameters
+def prometheus(params: Params) -> None:
+    """Forward the Prometheus web UI to a local port over SSH.
+
+    Runs until you press Ctrl-C. Requires monitoring (notebook 24).
+    """
+    from swarmbook.components.monitoring.api import PORT, whereabouts
+
+    require_machines(params, "prometheus")
+    book = open_book(params)
+    try:
+        node, address = whereabouts(book)
+        with book.fleet[node].forward(address, PORT) as port:
+            say(f"forwarding Prometheus on {node}: http://127.0.0.1:{port}/alerts")
+            say("Press Ctrl-C to stop.")
+            try:
+                while True:
+                    time.sleep(3600)
+            except KeyboardInterrupt:
+                say("stopped", err=True)
+    finally:
+        book.close()
+
+
+@click.command(epilog=example("swarmbook dashboard > swarmbook.json"))
+def dashboard() -> None:
+    """Print a Grafana dashboard as JSON.
+
+    Import the file into your own Grafana. swarmbook does not install Grafana.
+    """
+    say(files("swarmbook.components.monitoring").joinpath("dashboard.json").read_text("utf-8"), nl=False)

@@ -1,0 +1,62 @@
+"""`rotate`: secrets and authorities replaced, and brought to where they are used."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from swarmbook.cli.common import (
+    can_leave_out,
+    example,
+    open_book,
+    require_machines,
+    say,
+    with_03,
+    with_json,
+    with_parameters,
+)
+from swarmbook.cli.run import approvals, signing_key_option
+from swarmbook.cli.session import Session
+from swarmbook.model.phases import ROTATIONS, rotation_chapters
+from swarmbook.params import Params
+
+__all__ = ["rotate"]
+
+
+@click.command(epilog=example("swarmbook rotate params/lab.yaml consul gossip-key"))
+@with_parameters
+@can_leave_out
+@click.argument("what", nargs=-1, type=click.Choice(["all", *ROTATIONS]), metavar="WHAT...", required=True)
+@approvals
+@signing_key_option
+@with_json
+def rotate(params: Params, what: tuple[str, ...], **options: Any) -> None:
+    """Rotate secrets and certificate authorities (CAs).
+
+    Creates new credentials (notebook 29) and deploys them without interrupting clients.
+
+    WHAT is `all`, or one or more CAs and secrets. The CAs are engine, consul, replication, database and swarm. The
+    secrets are gossip-key, consul-tokens, password (for mariadb_user), watch-password (for the exporters), join-tokens
+    and unlock-key.
+
+    Rotating `database` or `password` takes two runs. After the first run, both the old and the new credential are
+    valid. Update your clients, then repeat the command to revoke the old credential.
+
+    To finish an interrupted rotation, use `swarmbook run PARAMS`.
+    """
+    from swarmbook.phases.rotation import two_stages
+
+    require_machines(params, "rotate")
+    names = list(ROTATIONS) if "all" in what else [name for name in ROTATIONS if name in what]
+    given = params.model_copy(update={"rotate": ["all"] if "all" in what else names})
+    try:
+        Session(
+            given,
+            list(dict.fromkeys([*with_03(rotation_chapters(names), params), *(["24"] if params.with_watch else [])])),
+            "rotate",
+            **options,
+        ).run()
+    finally:
+        for line in two_stages(open_book(given)):
+            say(f"{line}; then: swarmbook rotate PARAMS {line.partition(':')[0]}", err=True)

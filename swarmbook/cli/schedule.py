@@ -1,0 +1,110 @@
+"""`schedule`: `verify`, `backup` or `archive` at regular times, by systemd or cron."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sys
+from pathlib import Path
+
+import click
+
+from swarmbook.base.errors import UsageError
+from swarmbook.base.files import write_atomic
+from swarmbook.cli.common import example, read_params, require_machines, say
+from swarmbook.render.schedule import COMMANDS, EVERY, Watch, cron_line, units
+from swarmbook.state.cluster import home
+from swarmbook.state.ssh_config import ENVIRONMENT
+
+__all__ = ["schedule"]
+
+#: Prefixes of the environment variables that hold restic's credentials, by the type of repository.
+_CREDENTIALS = {
+    "rest": ("RESTIC_REST_",), "s3": ("AWS_",), "b2": ("B2_",), "azure": ("AZURE_",), "gs": ("GOOGLE_",), "swift": ("OS_", "ST_"),
+    "rclone": ("RCLONE_",),
+}  # fmt: skip
+#: cron's default PATH.
+_PATH = ("/usr/bin", "/bin")
+
+
+@click.command(epilog=example("swarmbook schedule params/lab.yaml --every 15m --out ~/.config/systemd/user"))
+@click.argument("path", type=click.Path(dir_okay=False), metavar="PARAMS")
+@click.option("--what", type=click.Choice(list(COMMANDS)), default="verify", show_default=True, help="Job to schedule.")
+@click.option(
+    "--every",
+    type=click.Choice(list(EVERY)),
+    help=f"Interval between runs.  [default: {', '.join(f'{every} for {what}' for what, (_, every) in COMMANDS.items())}]",
+)
+@click.option("--cron", is_flag=True, help="Print a crontab line instead of systemd units.")
+@click.option(
+    "--out",
+    type=click.Path(path_type=Path, file_okay=False),
+    metavar="FOLDER",
+    help="Write the units to this directory, such as ~/.config/systemd/user, instead of printing them.",
+)
+@click.option(
+    "--env-file",
+    type=click.Path(path_type=Path, exists=True, dir_okay=False),
+    metavar="FILE",
+    help="Set the job's environment variables, such as the backup repository's credentials, from this file of NAME=VALUE lines.",
+)
+def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | None, env_file: Path | None) -> None:
+    """Generate a systemd timer or a crontab line.
+
+    The command does not enable the timer or edit your crontab. You can schedule three jobs.
+
+    `verify` checks the cluster. It prints a line and calls the hooks only when a problem appears, changes or clears.
+
+    `backup` takes a backup and runs a test restore.
+
+    `archive` archives the binary logs. If you lose the whole cluster, you lose only the commits made since this job
+    last ran.
+    """
+    params = read_params(path)
+    require_machines(params, what)
+    lost = [name for name, value in params.model_dump().items() if str(value).startswith("env:")]
+    if params.ssh_agent == ENVIRONMENT:
+        lost.append("ssh_agent")
+    if lost:
+        raise UsageError(
+            "scheduled jobs cannot use parameters that refer to your environment variables",
+            where=", ".join(lost),
+            wanted="file:PATH, or a socket path for ssh_agent",
+            seen=", ".join(f"{name}: {getattr(params, name)}" for name in lost),
+            next="save the value in a file with mode 0600 and use file:PATH; for ssh_agent, use the socket path",
+        )
+    uses_restic = what != "verify"
+    prefixes = _CREDENTIALS.get(params.backup_repository.partition(":")[0], ())
+    if uses_restic and not env_file and (names := sorted(name for name in os.environ if name.startswith(prefixes))):
+        raise UsageError(
+            "scheduled jobs cannot use the backup repository's credentials from your environment",
+            where=", ".join(names),
+            wanted="a file with one NAME='VALUE' line for each variable",
+            next=f"save the variables in a file with mode 0600; then: swarmbook schedule PARAMS --what {what} --env-file FILE",
+        )
+    restic = os.path.dirname(os.path.abspath(shutil.which("restic") or "/usr/bin/restic"))
+    watch = Watch(
+        params.cluster,
+        Path(path).absolute(),
+        home().absolute(),
+        Path(sys.argv[0]).absolute(),
+        every or COMMANDS[what][1],
+        what,
+        env_file.absolute() if env_file else None,
+        ":".join([restic, *_PATH]) if uses_restic and restic not in _PATH else "",
+    )
+    if cron:
+        say(cron_line(watch))
+        return
+    made = units(watch)
+    if out is None:
+        say("\n".join(f"# {name}\n{text}" for name, text in made.items()), nl=False)
+        return
+    folder = out.expanduser()
+    folder.mkdir(parents=True, exist_ok=True)
+    for name, text in made.items():
+        write_atomic(folder / name, text)
+        say(f"wrote {folder / name}")
+    timer = next(name for name in made if name.endswith(".timer"))
+    user = "" if folder.is_relative_to("/etc") else " --user"
+    say(f"next: systemctl{user} daemon-reload && systemctl{user} enable --now {timer}")

@@ -1,0 +1,157 @@
+"""Commands that stand in for machines: rented ones, and hosts you own."""
+
+from __future__ import annotations
+
+import re
+import threading
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from swarmbook.base.errors import ForeignData, UsageError
+from swarmbook.base.text import typed
+from swarmbook.cli.common import example, say, with_parameters
+from swarmbook.params import Params, load_params
+from swarmbook.state.cluster import home
+
+if TYPE_CHECKING:
+    from swarmbook.providers.softlayer.simulator import Fault
+
+__all__ = ["lab_hosts", "rehearse_command"]
+
+_HEAD = "# REHEARSAL of "
+
+
+def _faults(context: click.Context, option: click.Parameter, texts: tuple[str, ...]) -> list[Fault]:
+    from swarmbook.providers.softlayer.simulator import Fault
+
+    try:
+        return [Fault.parse(text) for text in texts]
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from None
+
+
+@click.command("rehearse", epilog=example("swarmbook rehearse params/softlayer.yaml"))
+@click.argument("path", type=click.Path(path_type=Path, dir_okay=False), metavar="[PARAMS]", required=False)
+@click.option(
+    "--out",
+    type=click.Path(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="File to write.  [default: the name of PARAMS, ending in .rehearsal.yaml]",
+)
+@click.option(
+    "--up",
+    type=click.FloatRange(0),
+    metavar="SECONDS",
+    help="Minimum time for a simulated instance to start.  [default: 20]",
+)
+@click.option(
+    "--fault",
+    "faults",
+    multiple=True,
+    callback=_faults,
+    metavar="FAULT",
+    help="Inject a fault: KIND[,on=CALL or HOSTNAME][,times=N][,seconds=S].",
+)
+@click.option("--behave", is_flag=True, help="Clear all injected faults.")
+@click.option(
+    "--serve", is_flag=True, help="Serve the simulated API for slcli and print each call, until you press Ctrl-C."
+)
+@click.option("--port", default=0, show_default=True, help="Port for --serve on 127.0.0.1. Use 0 for any free port.")
+def rehearse_command(
+    path: Path | None, out: Path | None, up: float | None, faults: list[Fault], behave: bool, serve: bool, port: int
+) -> None:
+    """Simulate a SoftLayer deployment on lab machines.
+
+    Writes a copy of PARAMS with different values for `cluster` and `sl_endpoint`. You can use the copy with any
+    command. Nothing is ordered or charged, and your keys are not sent anywhere.
+
+    The simulated account is stored in rehearsal/. Remove its machines with `swarmbook cancel`.
+    """
+    from swarmbook.providers.softlayer.simulator.service import set_up
+
+    if path is None and not (faults or behave or serve or up is not None):
+        raise UsageError(
+            "nothing to rehearse",
+            wanted="parameters, --serve, or a fault to inject",
+            next="swarmbook rehearse params/softlayer.yaml",
+        )
+    if path is not None:
+        params = load_params(path)
+        written = out or path.with_name(f"{path.stem}.rehearsal.yaml")
+        _write(path, written, params)
+        say(
+            f"{written}: a copy of {path} with cluster {params.cluster}-rehearsal and sl_endpoint rehearsal\nnext: swarmbook run {written}"
+        )
+    if faults or behave or up is not None:
+        up_s, injected = set_up(home(), up_s=up, faults=faults, behave=behave)
+        say(
+            f"an instance takes at least {up_s:g} s to start; {'injected faults: ' + '; '.join(injected) if injected else 'no faults are injected'}"
+        )
+    if serve:
+        _serve(port)
+
+
+def _write(path: Path, out: Path, params: Params) -> None:
+    if params.provider != "softlayer":
+        raise UsageError(
+            "only the SoftLayer provider can be rehearsed",
+            where=str(path),
+            wanted="provider: softlayer",
+            seen=f"provider: {params.provider}",
+            next=f"a lab costs nothing, so run it directly: swarmbook run {typed(path)}"
+            if params.provider == "lab"
+            else "use a SoftLayer parameter file, such as params/softlayer.yaml",
+        )
+    if out.exists() and not out.read_text(encoding="utf-8").startswith(_HEAD):
+        raise ForeignData(
+            "the file already exists and is not a rehearsal file",
+            where=str(out),
+            next="choose a different file with --out FILE",
+        )
+    kept = [
+        line
+        for line in path.read_text(encoding="utf-8").splitlines()
+        if not re.match(r"(sl_endpoint|cluster)\s*:", line)
+    ]
+    head = [
+        f"{_HEAD}{path.name}: simulates the cloud with lab machines on this computer. Nothing is ordered or charged.",
+        f"# Written by: swarmbook rehearse {path.name}. Only the next two lines differ from that file.",
+        f"cluster: {params.cluster}-rehearsal",
+        "sl_endpoint: rehearsal",
+        "",
+    ]
+    out.write_text("\n".join([*head, *kept]) + "\n", encoding="utf-8")
+    load_params(out)
+
+
+def _serve(port: int) -> None:
+    from swarmbook.providers.softlayer.simulator.auth import shown_to_slcli
+    from swarmbook.providers.softlayer.simulator.service import rehearse
+
+    service = rehearse(home(), str(Params().lab_base_image), port)
+    service.cloud.watch = lambda call: say(f"{call.name}{f' {call.id}' if call.id is not None else ''}", err=True)
+    with service, shown_to_slcli(home(), service.xmlrpc, service.key) as file:
+        say(f"# REHEARSAL: only you can read the settings; for example:\nslcli -C {file} vs list")
+        try:
+            threading.Event().wait()
+        except KeyboardInterrupt:
+            say("simulator stopped; its account and machines are kept", err=True)
+
+
+@click.command(
+    "lab-hosts", epilog=example("swarmbook lab-hosts params/generic.yaml && swarmbook run params/generic.yaml")
+)
+@with_parameters
+@click.option("--down", is_flag=True, help="Remove these machines instead.")
+def lab_hosts(params: Params, down: bool) -> None:
+    """Create lab machines for testing the generic provider.
+
+    Creates one machine for each host in PARAMS, reachable only over SSH. Each host must use the address 127.0.0.1 and a
+    different port. If ssh_key_file does not exist, a key is generated.
+    """
+    from swarmbook.providers.lab.hosts import stand_up, take_down
+
+    lines = take_down(params, home()) if down else stand_up(params, home())
+    say("\n".join(lines) or ("nothing to remove" if down else "the machines already exist"))

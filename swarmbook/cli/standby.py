@@ -1,0 +1,39 @@
+"""`standby`: a cluster follows another one, and takes its place."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from swarmbook.cli.common import example, require_machines, with_json, with_parameters
+from swarmbook.cli.run import approvals, signing_key_option
+from swarmbook.cli.session import Session
+from swarmbook.params import Params
+
+__all__ = ["standby"]
+
+
+@click.command(epilog=example("swarmbook standby params/lab.yaml --take-over switch"))
+@with_parameters
+@click.option(
+    "--take-over",
+    "takeover",
+    type=click.Choice(["switch", "lost"]),
+    help="Promote this cluster. `switch` first blocks writes on the source, so no transactions are lost. Use `lost` if the source is down.  [default: the takeover parameter]",
+)
+@approvals
+@signing_key_option
+@with_json
+def standby(params: Params, takeover: Any, **options: Any) -> None:
+    """Replicate from another cluster, or take over from it.
+
+    Starts replication from the source cluster set in standby_of, and blocks writes on this cluster (notebooks 07 and
+    28). You must first restore a backup of the source with `swarmbook restore PARAMS --of CLUSTER`.
+
+    With --take-over, this cluster starts accepting writes after you type PROMOTE. To switch back, set standby_of in the
+    other cluster's parameter file and take over from there.
+    """
+    require_machines(params, "standby")
+    params = params.model_copy(update={"takeover": takeover or params.takeover})
+    Session(params, ["28"] if params.takeover != "no" else ["07", "28"], "standby", **options).run()

@@ -1,0 +1,325 @@
+"""Commands that show a cluster, and lead to its nodes."""
+
+from __future__ import annotations
+
+import difflib
+import json
+import os
+import sys
+from itertools import islice
+from pathlib import Path
+
+import click
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import SwarmbookError, UsageError, WorldError
+from swarmbook.cli.common import (
+    example,
+    known_secrets,
+    open_book,
+    require_machines,
+    say,
+    screen,
+    with_json,
+    with_parameters,
+)
+from swarmbook.cli.completion import cluster_names, failure_names, node_names
+from swarmbook.model.node import Node
+from swarmbook.model.phases import PHASES
+from swarmbook.params import Params
+from swarmbook.state.cluster import Cluster, home
+
+__all__ = ["explain", "logs", "ls", "scp", "show_params", "ssh", "status"]
+
+
+@click.command(epilog=example("swarmbook status params/lab.yaml --json"))
+@with_parameters
+@with_json
+def status(params: Params, as_json: bool) -> None:
+    """Show the state of every node and how to connect.
+
+    Exits with code 1 if a node is unhealthy, or 3 if a node is unreachable.
+    """
+    from swarmbook.diagnosis.status import how_to_reach, outage, status_table
+    from swarmbook.diagnosis.status import status as ask
+    from swarmbook.phases import certificates
+
+    require_machines(params, "status")
+    book = open_book(params)
+    rows = ask(book)
+    table = status_table(rows)
+    say(
+        json.dumps(table.to_json(), indent=2)
+        if as_json
+        else f"{table.to_text(screen())}\n\nCertificates expire in: {certificates.summary(book.cluster)}\n\n"
+        + (outage(rows) or f"How to reach it:\n{how_to_reach(book)}")
+    )
+    book.close()
+    sys.exit(3 if not all(row.reachable for row in rows) else 0 if all(row.fine for row in rows) else 1)
+
+
+@click.command(epilog=example("swarmbook logs params/lab.yaml sw2 --since 2h"))
+@with_parameters
+@click.argument("nodes", nargs=-1, metavar="[NODE]...", shell_complete=node_names)
+@click.option(
+    "--out",
+    type=click.Path(path_type=Path, file_okay=False),
+    metavar="FOLDER",
+    help="Directory to write to.  [default: logs/CLUSTER/STAMP in the project directory]",
+)
+@click.option(
+    "--since",
+    metavar="WHEN",
+    help="Collect entries newer than an age (30m, 2h, 1d) or a timestamp (2026-11-25T02:57:37Z).  [default: the last 400 lines of each log]",
+)
+@with_json
+def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | None, as_json: bool) -> None:
+    """Collect logs and diagnostics from the nodes.
+
+    Covers Docker, the swarm, Consul, Galera, disks, memory and the network. Writes one file per node, with secrets
+    masked, and prints the most relevant lines. Collects from all nodes unless you name some.
+
+    Exits with code 3 if a node is unreachable.
+    """
+    from swarmbook.diagnosis.logs import collect, parse_since
+    from swarmbook.record.stamp import new_folder
+
+    moment = parse_since(since) if since else None
+    require_machines(params, "logs")
+    book = open_book(params)
+    known_secrets(params)
+    try:
+        folder = out.absolute() if out else new_folder(home() / "logs" / params.cluster)
+        found = collect(book, folder, names=nodes, since=moment, fresh=moment)
+    except OSError as error:
+        raise WorldError(
+            "the logs could not be written",
+            where=str(error.filename),
+            seen=error.strerror or str(error),
+            next="choose a different directory with --out FOLDER",
+        ) from None
+    if as_json:
+        say(json.dumps(found.to_json(), indent=2))
+    else:
+        for node in found.nodes:
+            say(
+                f"{os.path.relpath(node.file)}  {node.size // 1024 + 1} KiB"
+                + (f"  {node.trouble}" if node.trouble else "")
+            )
+        say(
+            "\n".join(
+                ["\nRelevant log lines:", *(f"  {line}" for line in found.lines)]
+                if found.lines
+                else ["\nNo relevant log lines were found."]
+            )
+        )
+    sys.exit(0 if all(node.answered for node in found.nodes) else 3)
+
+
+def the_cluster(name: str | None, node: str = "") -> Cluster:
+    """Open the cluster by name, or the only one there is, or the only one that has such a node."""
+    folder = home() / "clusters"
+    names = sorted(p.parent.name for p in folder.glob("*/cluster.json"))
+    if name is None and len(names) > 1 and node:
+        having = [each for each in names if _has(each, node)]
+        name = having[0] if len(having) == 1 else None
+    elif name is None and len(names) == 1:
+        name = names[0]
+    if name is None or name not in names:
+        raise UsageError(
+            "no existing cluster was selected" if names else "this project has no cluster",
+            where=str(folder),
+            wanted="--cluster with one of these" if names else None,
+            seen=", ".join(names) or "none",
+            next=f"swarmbook --help; for example: --cluster {names[0]}" if names else "swarmbook run PARAMS",
+            code=Code.USAGE if names else Code.CLUSTER_NOT_THERE,
+        )
+    return Cluster(name)
+
+
+def _has(cluster: str, node: str) -> bool:
+    try:
+        return any(each.name == node for each in Cluster(cluster).nodes)
+    except SwarmbookError:  # another cluster's broken folder is no reason to keep someone from this one
+        return False
+
+
+which_cluster = click.option(
+    "--cluster",
+    metavar="NAME",
+    help="Cluster to use. Required only if more than one cluster matches.",
+    shell_complete=cluster_names,
+)
+
+
+def one_node(cluster: Cluster, name: str) -> Node:
+    """Return a node of a cluster by name."""
+    for node in cluster.nodes:
+        if node.name == name:
+            return node
+    raise UsageError(
+        f"no node {name} in cluster {cluster.name}",
+        where=str(cluster.file),
+        wanted=", ".join(n.name for n in cluster.nodes),
+        next="swarmbook ls",
+        code=Code.NODE_UNKNOWN,
+    )
+
+
+@click.command(epilog=example("swarmbook ls sw1 8501"))
+@click.argument("node", required=False, shell_complete=node_names)
+@click.argument("port", type=click.IntRange(1, 65535), required=False)
+@which_cluster
+@with_json
+def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -> None:
+    """List the nodes and their addresses.
+
+    With NODE and PORT, prints the HOST:PORT address at which you can reach that port.
+    """
+    from swarmbook.model.checks import Table
+
+    if node is not None:
+        if port is None:
+            raise UsageError("no port was given", wanted="a node and a port", next=f"swarmbook ls {node} 8501")
+        found = the_cluster(cluster, node)
+        to = one_node(found, node)
+        if to.tunnelled(port):
+            from swarmbook.diagnosis.status import by_ssh
+
+            raise UsageError(
+                f"port {port} of {node} can only be reached through SSH",
+                wanted="an SSH tunnel, running in a separate terminal",
+                next=by_ssh(found, to, [port]),
+            )
+        say(str(to.reach(port)))
+        return
+
+    def by_jump(node: Node) -> str:
+        via = "by way of" if as_json else "via"  # the JSON value is released
+        return f"{node.ssh} {via} {node.jump.ssh}" if node.jump else str(node.ssh)
+
+    nodes = the_cluster(cluster).nodes
+    ports = sorted({port for node in nodes for port in node.ports})
+    table = Table(
+        ["node", "id", "private", "ssh", *(f"port {port}" for port in ports)],
+        [[n.name, n.id, n.private_address, by_jump(n), *(n.reach(p) for p in ports)] for n in nodes],
+    )
+    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+
+
+class _Remote(click.Command):
+    """A command that ends in a remote command, whose ``-h`` and ``--help`` belong to the remote program."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        own: list[str] = []
+        rest: list[str] = []
+        words = iter(args)
+        for word in words:
+            if word == "--":
+                rest += words
+            elif word == "--cluster":
+                own += [word, *islice(words, 1)]
+            elif word.startswith("--cluster=") or (word in ctx.help_option_names and len(rest) < 2):
+                own.append(word)
+            else:
+                rest.append(word)
+        # An unfinished --cluster stays last, so that click reports or completes it.
+        unchanged = len(rest) < 2 or own[-1:] == ["--cluster"]
+        return super().parse_args(ctx, args if unchanged else [*own, "--", *rest])
+
+
+@click.command(
+    cls=_Remote, context_settings={"ignore_unknown_options": True}, epilog=example("swarmbook ssh sw1 docker ps")
+)
+@click.argument("node", shell_complete=node_names)
+@click.argument("command", nargs=-1, type=click.UNPROCESSED)
+@which_cluster
+def ssh(node: str, command: tuple[str, ...], cluster: str | None) -> None:
+    """Log in to a node, or run a command on it."""
+    found = the_cluster(cluster, node)
+    _exec(["ssh", "-F", str(found.ssh_config), one_node(found, node).name, *command])
+
+
+@click.command(
+    context_settings={"ignore_unknown_options": True}, epilog=example("swarmbook scp sw1:/etc/docker/daemon.json .")
+)
+@click.argument("arguments", nargs=-1, required=True, type=click.UNPROCESSED)
+@which_cluster
+def scp(arguments: tuple[str, ...], cluster: str | None) -> None:
+    """Copy files to or from a node.
+
+    Write a remote path as NODE:PATH.
+    """
+    node = next((path.partition(":")[0] for path in arguments if ":" in path), "")
+    _exec(["scp", "-F", str(the_cluster(cluster, node).ssh_config), *arguments])
+
+
+def _exec(command: list[str]) -> None:
+    try:
+        os.execvp(command[0], command)
+    except FileNotFoundError:
+        raise UsageError(f"{command[0]} is not installed", next="install the OpenSSH client") from None
+
+
+@click.command("params", epilog=example("swarmbook params --json"))
+@with_json
+def show_params(as_json: bool) -> None:
+    """List all parameters and their defaults.
+
+    Also shows each parameter's type, its description and the notebooks that use it.
+    """
+    from swarmbook.model.checks import Table
+    from swarmbook.params import phase_params
+
+    rows = [
+        [
+            name,
+            type(field.default).__name__,
+            json.dumps(field.default),
+            " ".join(n for n in PHASES if name in phase_params(n)),
+            field.description,
+        ]
+        for name, field in Params.model_fields.items()
+    ]
+    table = Table(["name", "type", "default", "notebooks", "meaning"], rows)
+    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+
+
+@click.command(epilog=example("swarmbook explain disk-not-empty"))
+@click.argument("name", required=False, shell_complete=failure_names)
+@with_json
+def explain(name: str | None, as_json: bool) -> None:
+    """Explain an error and how to fix it.
+
+    NAME is an error code or the name of a known failure. Without NAME, lists all known failures.
+    """
+    from swarmbook.base.catalog import known
+    from swarmbook.model.checks import Table
+
+    failures = {failure.name: failure for failure in known()}
+    name = next((failure.name for failure in known() if name in failure.codes), name) if name not in failures else name
+    if name is None:
+        table = Table(["name", "what"], [[failure.name, failure.title] for failure in failures.values()])
+        say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+        return
+    if name not in failures:
+        close = difflib.get_close_matches(name, failures, n=1)
+        raise UsageError(
+            f"no known failure {name}", seen=f"did you mean {close[0]}?" if close else None, next="swarmbook explain"
+        )
+    failure = failures[name]
+    if as_json:
+        say(
+            json.dumps(
+                {
+                    "name": name,
+                    "title": failure.title,
+                    "means": failure.means,
+                    "fix": failure.fix,
+                    "codes": failure.codes,
+                },
+                indent=2,
+            )
+        )
+    else:
+        say(f"{failure.title}\n\nCause\n{failure.means}\n\nFix\n{failure.fix}")

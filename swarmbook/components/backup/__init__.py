@@ -1,0 +1,1 @@
+"""Backups, the binary log archive and restic."""

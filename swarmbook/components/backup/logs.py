@@ -1,0 +1,230 @@
+"""Commands that read a member's position, binary logs and commit index."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+from swarmbook.agent.commit_index import FOLDER, UNLOGGED
+from swarmbook.model.archive import Span
+from swarmbook.model.gtids import followed_in, number_in
+from swarmbook.model.pitr import read_moment
+from swarmbook.ssh.commands import Script, sh
+from swarmbook.ssh.compression import PACK
+from swarmbook.ssh.probe import Facts, Probe, line, number
+
+__all__ = ["Log", "Written", "closed", "index_lines", "lacked", "read_closed", "read_written", "stream", "written"]
+
+_UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+_PATH = re.compile(r"(?:/[A-Za-z0-9_][A-Za-z0-9_.-]*)+")
+_LOG = re.compile(r"[A-Za-z0-9_-]{1,64}\.[0-9]{6,10}")
+#: Logs per segment. A longer backlog takes several segments.
+_MOST_LOGS = 2000
+_CLIENT = """q() { docker exec --interactive @{container} mariadb --user=root --batch --skip-column-names "$@"; }"""
+#: Turns names of logs into lines of name and GTID list: the last transactions before each log.
+_BEFORE = sh(
+    """sed "s/.*/SHOW BINLOG EVENTS IN '&' LIMIT 3;/" | q | awk -F '\\t' '$3 == "Gtid_list" { print $1 "\\t" $6 }'"""
+)
+
+
+@dataclass(frozen=True)
+class Written:
+    """A member's position, and the state of its binary log.
+
+    Args:
+        on: It writes a binary log, with GTIDs that all members agree on. Otherwise the other fields are empty.
+        history: The Galera cluster UUID.
+        source: Domain and server of the GTIDs.
+        number: The number of the last transaction in its log.
+        folder: Where the logs are in its container.
+        now: Its clock when it was asked, in seconds since 1970.
+        used: The last number used, which is above ``number`` after DDL that logged nothing.
+        oldest: The last number before its oldest log; 0 if unknown.
+        followed: The last GTIDs that it received as a standby.
+        unlogged: When it last ran without a binary log, in seconds since 1970; 0 if never.
+    """
+
+    on: bool
+    history: str = ""
+    source: str = ""
+    number: int = 0
+    folder: str = ""
+    now: int = 0
+    used: int = 0
+    oldest: int = 0
+    followed: str = ""
+    unlogged: int = 0
+
+    @property
+    def domain(self) -> int:
+        """The domain of the GTIDs."""
+        return int(self.source.partition("-")[0])
+
+
+_WRITTEN = (
+    "SET SESSION wsrep_sync_wait = 0, wsrep_dirty_reads = OFF; SELECT 'now', UNIX_TIMESTAMP(); "
+    "SET SESSION wsrep_sync_wait = {wait}; SELECT 'written', @@gtid_binlog_pos; SET SESSION wsrep_sync_wait = 0; "
+    "SELECT 'log', IFNULL(@@log_bin_basename, ''); SELECT 'seen', WSREP_LAST_SEEN_GTID(); "
+    "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_state_uuid'; SELECT 'on', @@log_bin AND @@log_slave_updates AND @@wsrep_gtid_mode"
+)
+
+
+def written(container: str, *, wait: bool = False) -> Probe[Written | None]:
+    """Ask a member for its position. The answer is None if the member is not ready for queries.
+
+    Args:
+        container: The member's container.
+        wait: First wait until the member has applied everything that the cluster has committed.
+    """
+    script = sh(
+        """@!{client}
+q -e @{sql} </dev/null | as said
+q -e 'SHOW BINARY LOGS' </dev/null 2>/dev/null | sed -n '1s/\\t.*//p' | @!{before} | as oldest
+docker exec @{container} stat -c %Y @{unlogged} 2>/dev/null | as unlogged""",
+        client=sh(_CLIENT, container=container),
+        sql=_WRITTEN.format(wait=int(wait)),
+        before=_BEFORE,
+        container=container,
+        unlogged=str(FOLDER / UNLOGGED),
+    )
+    return Probe(script, read_written)
+
+
+def read_written(facts: Facts) -> Written | None:
+    """Read the facts of :func:`written`.
+
+    Raises:
+        ValueError: A fact is malformed.
+    """
+    said = {key: value for key, _, value in (each.partition("\t") for each in facts["said"] if each)}
+    if said.get("on") != "1":
+        return Written(False) if "on" in said else None
+    if not said["wsrep_cluster_state_uuid"]:  # it has not joined yet
+        return None
+    history, (folder, _, _) = said["wsrep_cluster_state_uuid"], said["log"].rpartition("/")
+    if not _UUID.fullmatch(history) or not _PATH.fullmatch(folder):
+        raise ValueError(f"invalid cluster UUID or log folder: {line(history)!r}, {line(folder)!r}")
+    seen = read_moment(said["seen"])
+    domain = int(seen.source.partition("-")[0])
+    return Written(
+        True,
+        history,
+        seen.source,
+        number_in(said["written"], domain),
+        folder,
+        number(said["now"], 1 << 33),
+        seen.number,
+        number_in("".join(facts["oldest"]), domain),
+        followed_in(said["written"], seen.source),
+        number("".join(facts["unlogged"]) or "0", 1 << 33),
+    )
+
+
+@dataclass(frozen=True)
+class Log:
+    """One binary log of a member.
+
+    Args:
+        name: The file's name.
+        before: The number of the last transaction before it; 0 if unknown.
+        size: Its bytes.
+    """
+
+    name: str
+    before: int
+    size: int = 0
+
+
+#: LOCAL, because Galera would otherwise rotate the logs of all members. A member can have more logs than fit into an answer,
+#: so they are read from the newest back to the first log that is needed, and only the oldest of those are printed.
+_CLOSED = """@!{client}
+[ @{rotate} = 0 ] || q -e 'FLUSH LOCAL BINARY LOGS' </dev/null || exit 1
+all=$(q -e 'SHOW BINARY LOGS' </dev/null) || exit 1
+needed=$(echo "$all" | cut -f 1 | tac | @!{before} 2>/dev/null | awk -F '\\t' -v domain=@{domain} -v after=@{after} '
+    { last = 0; count = split($2, gtids, /[^0-9-]+/)
+      for (i = 1; i <= count; i++) if (split(gtids[i], part, "-") == 3 && part[1] == domain && part[3] + 0 > last + 0) last = part[3]
+      print $1 "\\t" last
+      if (last + 0 <= after) exit }' | tac | head -n @{most})
+echo "$needed" | as before
+echo "$all" | grep -F -A @{most} "$(echo "$needed" | head -n 1 | cut -f 1)" | head -n @{most} | as sizes"""
+
+
+def closed(container: str, domain: int, after: int, *, rotate: bool = True) -> Probe[tuple[Log, ...]]:
+    """List a member's binary logs, in order, from the log that holds the transaction after a number.
+
+    Args:
+        container: The member's container.
+        domain: The domain of the cluster's transactions.
+        after: The number.
+        rotate: First close the current log, so that it can be archived.
+    """
+    client = sh(_CLIENT, container=container)
+    script = sh(_CLOSED, client=client, rotate=int(rotate), before=_BEFORE, domain=domain, after=after, most=_MOST_LOGS)
+    return Probe(script, read_closed)
+
+
+def read_closed(facts: Facts) -> tuple[Log, ...]:
+    """Read the facts of :func:`closed`.
+
+    Raises:
+        ValueError: A fact is malformed.
+    """
+    sizes = dict(each.split("\t")[:2] for each in facts["sizes"] if each)
+    before = dict(each.split("\t") for each in facts["before"] if each)
+    if not sizes or list(sizes) != list(before) or not all(map(_LOG.fullmatch, sizes)):
+        raise ValueError(f"{len(sizes)} binary logs, of which {len(before)} have a GTID list")
+    return tuple(Log(name, number(before[name], (1 << 63) - 1), number(size)) for name, size in sizes.items())
+
+
+def lacked(logs: Sequence[Log], gap: Span) -> tuple[list[Log], Span]:
+    """Choose the closed logs that cover a part of a gap, and return them with the numbers that they cover.
+
+    Example:
+        >>> lacked([Log("b.000002", 5), Log("b.000003", 9), Log("b.000004", 12), Log("b.000005", 20)], (10, 11))
+        ([Log(name='b.000003', before=9, size=0)], (10, 12))
+        >>> lacked([Log("b.000001", 5), Log("b.000002", 5)], (4, 8))
+        ([], (0, 0))
+
+    Args:
+        logs: Consecutive logs. The last log only marks the end of the others.
+        gap: The missing numbers.
+    """
+    found = [(log, after.before) for log, after in pairwise(logs) if after.before >= gap[0] and log.before < gap[1]]
+    if not found or found[0][0].before >= found[-1][1]:
+        return [], (0, 0)
+    return [log for log, _ in found], (max(found[0][0].before + 1, gap[0]), found[-1][1])
+
+
+def stream(container: str, folder: str, names: Sequence[str]) -> Script:
+    """Build the command that streams a member's logs as a compressed tar archive.
+
+    Args:
+        container: The member's container.
+        folder: Where the logs are in the container.
+        names: The logs.
+    """
+    return _packed(container, sh("tar --create --file=- --directory @{folder} @{names}", folder=folder, names=names))
+
+
+def index_lines(container: str, history: str, since: int) -> Script:
+    """Build the command that streams a member's commit index, compressed. A member without an index prints nothing.
+
+    Args:
+        container: The member's container.
+        history: The Galera cluster UUID.
+        since: Files that were last written before this time, in seconds since 1970, are skipped.
+    """
+    files = sh(
+        "{ [ ! -d @{folder} ] || find @{folder} -type f -name @{name} -newermt @{since} -exec cat {} +; }",
+        folder=str(FOLDER),
+        name=f"{history}.*",
+        since=f"@{since}",
+    )
+    return _packed(container, files)
+
+
+def _packed(container: str, script: Script) -> Script:
+    inner = sh("@!{script} | @!{pack}", script=script, pack=PACK)
+    return sh("docker exec --user mysql @{container} bash -o pipefail -c @{inner}", container=container, inner=inner)

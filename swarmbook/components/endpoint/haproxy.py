@@ -1,0 +1,100 @@
+"""HAProxy's settings: a text, made of the parameters alone."""
+
+from __future__ import annotations
+
+import math
+
+from swarmbook.components.galera.agents import AGENT_PORT
+from swarmbook.params import Params
+
+__all__ = ["haproxy_cfg"]
+
+#: Places for members, a multiple of this many, three for each: one that starts again has another address, and takes another place until its
+#: last one is free. Members come and go, and the settings stay: HAProxy would have to be replaced for others, and that cuts every session.
+_PLACES = 24
+
+#: Milliseconds from one question to a member's agent to the next. Two answers that it is not right, or none, take it out.
+#: The agent delays an unchanged answer by up to 400 ms, which "timeout check" has to allow for.
+_INTER = {"writer": 100, "reader": 250}
+
+# Sources: https://docs.haproxy.org/3.0/configuration.html, by the keywords' names.
+_CFG = """# The {role} of {cluster}: connections are passed on as they are, TLS included.
+global
+    log stdout format raw local0 notice
+    maxconn 4000
+    # Unused server slots are scheduled too. Starting all checks together lets one wake-up serve them all.
+    max-spread-checks 1
+    lua-load /usr/local/share/swarmbook/cut.lua
+    lua-load /usr/local/share/swarmbook/hold.lua
+    # One that is replaced finishes what is short. A pooled connection never ends by itself, and its node takes no new ones meanwhile.
+    hard-stop-after 2s
+
+defaults
+    mode tcp
+    log global
+    option dontlog-normal
+    # A pooled connection may be idle for as long as the server allows, eight hours; a peer that is gone is found by keepalives.
+    timeout client 9h
+    timeout server 9h
+    option clitcpka
+    option srvtcpka
+    timeout connect 500ms
+    timeout check 700ms
+    retries 3
+    option redispatch 1
+
+# The engine's own name server knows all members by one name. One that starts again has another address then.
+resolvers engine
+    nameserver engine 127.0.0.11:53
+    # As many addresses as there are members come in one answer.
+    accepted_payload_size 8192
+    resolve_retries 2
+    timeout resolve 1s
+    timeout retry 300ms
+    hold valid 500ms
+    # An address that is no longer named is asked for so long all the same: a member that stops has no name before it has handed over.
+    hold obsolete 2m
+    hold nx 20d
+    hold refused 20d
+    hold timeout 20d
+    hold other 20d
+
+frontend health
+    bind 127.0.0.1:8404
+    mode http
+    timeout client 2s
+    monitor-uri /
+
+frontend {role}
+    bind :3306
+    tcp-request inspect-delay 15s
+    tcp-request content lua.hold members {wanted}
+    default_backend members
+
+backend members
+    balance {balance}
+    option httpchk
+    # An address may have been given to another cluster's member meanwhile, whose agent denies it by this.
+    http-check send meth GET uri /{role} hdr X-Galera-Cluster {cluster}
+    http-check disable-on-404
+    default-server check port {port} inter {inter}ms fastinter 50ms downinter {inter}ms fall 2 rise 1 resolvers engine init-addr none resolve-prefer ipv4
+    server-template member {places} {cluster}:3306
+"""
+
+
+def haproxy_cfg(params: Params, role: str) -> str:
+    """Return the settings of the service that leads to a role.
+
+    Args:
+        params: The parameters.
+        role: ``writer`` or ``reader``.
+    """
+    return _CFG.format(
+        role=role,
+        cluster=params.mariadb_cluster_name,
+        balance="leastconn" if role == "reader" else "first",
+        port=AGENT_PORT,
+        inter=_INTER[role],
+        wanted="any" if role == "reader" else "one",
+        places=_PLACES * math.ceil(3 * len(params.members()) / _PLACES),
+    )

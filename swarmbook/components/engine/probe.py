@@ -1,0 +1,177 @@
+"""How a node's engine is: one probe."""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from swarmbook.base.sanitize import plain
+from swarmbook.components.engine.settings import DRIVER_FACTS, FOLDER, SETTINGS
+from swarmbook.components.engine.unit import options_of, start_line
+from swarmbook.components.host.distros import OS_RELEASE, read_os_release
+from swarmbook.components.host.ownership import DROP_IN, SWARM_OWNERSHIP
+from swarmbook.components.host.resolver import RESOLV_CONF, nameservers
+from swarmbook.model.health import SwarmState
+from swarmbook.ssh.commands import lines, sh
+from swarmbook.ssh.probe import Facts, Probe, name, number, word
+from swarmbook.ssh.probe import line as one_line
+
+__all__ = ["API_PORT", "DROP_IN", "ENGINE", "UNDO", "Engine", "Tasks", "tasks"]
+
+#: What it was set to before we wrote, until it has started with that.
+UNDO = "/etc/swarmbook/engine-undo"
+_VERSION = re.compile(r"[0-9A-Za-z.+~:-]{0,60}")
+
+
+@dataclass(frozen=True)
+class Engine:
+    """A node's engine as it is.
+
+    Args:
+        version: Of the installed engine, or nothing.
+        active: Whether the service runs.
+        enabled: Whether it starts at boot.
+        start_line: ``ExecStart`` of the unit and of drop-ins that are not ours.
+        options: What it is started with, by the names that daemon.json has for them.
+        settings: Text of daemon.json.
+        drop_in: Text of our drop-in.
+        certificate: PEM of the API's certificate.
+        authority: PEM of the CA that clients of the API must come from.
+        key: SHA-256 of the certificate's key file.
+        nameservers: Name servers of the node itself.
+        driver: Storage driver of the running engine.
+        labels: Labels of the running engine.
+        swarm: The running engine's part in a swarm.
+        api: What our client and a stranger got from the API; empty when it was not asked.
+        release: The node's os-release.
+        under: What its data would lie on: file system, ``ftype=0`` where xfs lacks it.
+        unread: What a run wrote for it before it was killed, and the engine has not started with: certificates, or where the
+            settings of before are kept.
+        foreign_swarm: Whether it is in a swarm that swarmbook did not create.
+    """
+
+    version: str = ""
+    active: bool = False
+    enabled: bool = False
+    start_line: str = ""
+    options: frozenset[str] = frozenset()
+    settings: str = ""
+    drop_in: str = ""
+    certificate: str = ""
+    authority: str = ""
+    key: str = ""
+    nameservers: tuple[str, ...] = ()
+    driver: str = ""
+    labels: tuple[str, ...] = ()
+    swarm: SwarmState = SwarmState.NONE
+    api: str = ""
+    release: Mapping[str, str] = field(default_factory=dict)
+    under: tuple[str, ...] = ()
+    unread: tuple[str, ...] = ()
+    foreign_swarm: bool = False
+
+
+_SCRIPT = sh(
+    """unit= drop_ins= pid=0 active= enabled= info=
+while IFS== read -r what is; do
+  case $what in
+    FragmentPath) unit=$is ;; DropInPaths) drop_ins=$is ;; MainPID) pid=$is ;; ActiveState) active=$is ;; UnitFileState) enabled=$is ;;
+  esac
+done <<_
+$(systemctl show -p FragmentPath -p DropInPaths -p MainPID -p ActiveState -p UnitFileState docker.service 2>/dev/null)
+_
+[ "$active" != active ] || info=$(docker info --format '{{json .}}' 2>/dev/null)
+# The installed engine takes a tenth of a second to say its version; where it is the one that runs, that one has said it.
+if [ -n "$info" ] && [ "$(readlink -f "$(command -v dockerd)")" = "$(readlink "/proc/$pid/exe")" ]; then
+  echo runs
+else
+  dockerd --version 2>/dev/null | sed -n 's/^Docker version \\([^,]*\\),.*/\\1/p'
+fi | as version
+echo "$active" | as active
+echo "$enabled" | as enabled
+for file in $unit $drop_ins; do
+  [ "$file" = @{drop_in} ] || { base64 -w0 "$file" 2>/dev/null; echo; }
+done | as unit
+{ [ "$pid" = 0 ] || base64 -w0 "/proc/$pid/cmdline" 2>/dev/null; } | as started
+base64 -w0 @{settings} 2>/dev/null | as settings
+base64 -w0 @{drop_in} 2>/dev/null | as drop_in
+base64 -w0 @{folder}/cert.pem 2>/dev/null | as certificate
+base64 -w0 @{folder}/ca.pem 2>/dev/null | as authority
+sha256sum @{folder}/key.pem 2>/dev/null | cut -d' ' -f1 | as key
+{ [ ! -e /run/docker.pid ] || find @{folder} -type f -newer /run/docker.pid; ls -d @{undo}; } 2>/dev/null | as unread
+@!{ownership}
+printf '%s\\n' "$info" | as info""",
+    ownership=SWARM_OWNERSHIP,
+    settings=SETTINGS,
+    drop_in=DROP_IN,
+    folder=FOLDER,
+    undo=UNDO,
+)
+
+
+def _read(facts: Facts) -> Engine:
+    def one(fact: str) -> str:
+        return "".join(facts[fact]).strip()
+
+    def decoded(data: str) -> str:
+        return base64.b64decode(data, validate=True).decode(errors="replace")
+
+    def text(fact: str) -> str:
+        return plain(decoded(one(fact)))
+
+    line = plain(start_line(decoded(each) for each in facts["unit"] if each))
+    info = json.loads(one("info") or "null") or {}
+    version = str(info["ServerVersion"]) if one("version") == "runs" else one("version")
+    if not _VERSION.fullmatch(version):
+        raise ValueError(f"invalid version: {version[:80]!r}")
+    return Engine(
+        version=version,
+        active=one("active") == "active",
+        enabled=one("enabled") == "enabled",
+        start_line=line,
+        options=options_of([part for part in decoded(one("started")).split("\0") if part], line),
+        settings=text("settings"),
+        drop_in=text("drop_in"),
+        certificate=text("certificate"),
+        authority=text("authority"),
+        key=word(one("key")),
+        nameservers=nameservers(facts),
+        driver=word(str(info.get("Driver") or "")),
+        labels=tuple(one_line(str(label)) for label in info.get("Labels") or ()),
+        swarm=SwarmState.read(str((info.get("Swarm") or {}).get("LocalNodeState") or "none")),
+        release=read_os_release(facts["os"]),
+        under=tuple(one_line(each) for each in facts["under"] if each),
+        unread=tuple(one_line(each) for each in facts["unread"] if each),
+        foreign_swarm="foreign" in facts.get("ownership", ()),
+    )
+
+
+#: A node's engine, but for what its API answers.
+ENGINE: Probe[Engine] = Probe(lines(OS_RELEASE, RESOLV_CONF, _SCRIPT, DRIVER_FACTS), _read)
+
+#: The port of an engine's API, as our drop-in has it; None where there is none yet.
+API_PORT: Probe[int | None] = Probe(
+    sh("sed -n 's/^ExecStart=.* -H tcp:[^ ]*:\\([0-9]*\\)$/\\1/p' @{drop_in} 2>/dev/null | as port", drop_in=DROP_IN),
+    lambda facts: number("".join(facts["port"]), 65535) if any(facts["port"]) else None,
+)
+
+#: The swarm's tasks on a node: status by service.
+Tasks = Mapping[str, str]
+
+
+def _read_tasks(facts: Facts) -> Tasks:
+    # An image chooses its labels itself: as JSON, a label of several lines is one line, and no service's name.
+    pairs = (json.loads(each) for each in facts["tasks"] if each)
+    return {name(service): one_line(status) for service, status in pairs}
+
+
+tasks: Probe[Tasks] = Probe(
+    sh(
+        "docker ps --filter label=com.docker.swarm.service.name "
+        """--format '[{{json (.Label "com.docker.swarm.service.name")}},{{json .Status}}]' | as tasks"""
+    ),
+    _read_tasks,
+)

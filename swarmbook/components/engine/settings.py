@@ -1,0 +1,216 @@
+"""What an engine is set to: its daemon.json, its start line, and what its storage driver stands on."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Any
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import WorldError
+from swarmbook.components.host.engine_data import MOUNT_POINT, OLDEST_ENGINE
+from swarmbook.components.host.resolver import for_containers
+from swarmbook.model.node import Endpoint, Node
+from swarmbook.params import Params
+from swarmbook.ssh.commands import sh
+
+__all__ = [
+    "DRIVER_FACTS",
+    "FOLDER",
+    "SETTINGS",
+    "driver_for",
+    "drop_in_for",
+    "merge_settings",
+    "refuse_driver",
+    "settings_for",
+]
+
+FOLDER = "/etc/docker/swarmbook"
+SETTINGS = "/etc/docker/daemon.json"
+#: The name that an engine reports as its storage driver when it uses the containerd image store.
+_CONTAINERD_STORE = "overlayfs"
+
+#: Gives the fact ``under``: what :func:`refuse_driver` wants to know of a node.
+DRIVER_FACTS = sh(
+    """at=@{at}; [ -d $at ] || at=${at%/*}
+type=$(findmnt -n -o FSTYPE --target $at | tail -n 1)
+{ echo "$type"
+if [ "$type" = xfs ] && command -v xfs_info >/dev/null; then xfs_info $at 2>/dev/null | grep -o 'ftype=0'; fi; } | as under""",
+    at=MOUNT_POINT,
+)
+
+
+def refuse_driver(host: str, driver: str, under: Sequence[str]) -> None:
+    """Refuse a storage driver that has nothing to stand on.
+
+    Args:
+        host: For the message.
+        driver: The storage driver that is wanted.
+        under: What the engine's data would lie on; empty where it could not be read.
+
+    Raises:
+        WorldError: It would not start, or not with this driver.
+    """
+    if not under:
+        return
+    filesystem = under[0]
+    if driver == "devicemapper":
+        wanted, fine, seen = "overlay2 or btrfs", False, f"devicemapper, which Docker {OLDEST_ENGINE} removed"
+    elif driver == "btrfs":
+        wanted, fine, seen = "btrfs", filesystem == "btrfs", filesystem
+    else:
+        wanted, fine = (
+            "ext4, btrfs, or xfs created with ftype=1",
+            filesystem in ("ext4", "btrfs", "xfs") and "ftype=0" not in under,
+        )
+        seen = " ".join(under)
+    if not fine:
+        raise WorldError(
+            f"the storage driver {driver} cannot be used on {host}",
+            where=f"{host}: {MOUNT_POINT}",
+            wanted=wanted,
+            seen=seen,
+            next="to format the disk: swarmbook run PARAMS --only 02; or choose a storage_driver that matches storage_layout",
+        )
+
+
+def driver_for(requested: str, running: str, settings: str) -> str:
+    """Choose the storage driver. An engine that uses the containerd image store keeps it.
+
+    Switching stores would hide the engine's images and containers.
+
+    Args:
+        requested: The parameter ``storage_driver``.
+        running: The driver of the running engine; empty if the engine is stopped.
+        settings: Text of its daemon.json.
+    """
+    enabled = re.search(r'"containerd-snapshotter"\s*:\s*true', settings)
+    return _CONTAINERD_STORE if enabled or running == _CONTAINERD_STORE else requested
+
+
+def settings_for(params: Params, node: Node, nameservers: tuple[str, ...], driver: str = "") -> dict[str, Any]:
+    """Build what daemon.json has to say on a node.
+
+    Args:
+        params: The parameters.
+        node: The node.
+        nameservers: Name servers the node itself uses; those on its loopback cannot be reached from a container.
+        driver: The result of :func:`driver_for`; by default the parameter ``storage_driver``.
+    """
+    upstream = [a for a in (params.dns_primary, params.dns_secondary) if a] or for_containers(nameservers)
+    settings: dict[str, Any] = {
+        "storage-driver": driver or params.storage_driver,
+        "dns": list(dict.fromkeys([node.private_address, *upstream])),
+        "log-driver": "json-file",
+        "log-opts": {"max-size": params.log_max_size, "max-file": str(params.log_max_files)},
+        "labels": [f"dc={params.datacenter}", f"instance_type={params.instance_type}"],
+        "tlsverify": True,
+        "tlscacert": f"{FOLDER}/ca.pem",
+        "tlscert": f"{FOLDER}/cert.pem",
+        "tlskey": f"{FOLDER}/key.pem",
+    }
+    if params.dns_search_domain:
+        settings["dns-search"] = [params.dns_search_domain]
+    return settings
+
+
+#: What an engine may be set to so that no swarm, or none of the book's services, runs on it; and in whose words.
+_RULES_OUT = {
+    "live-restore": "it is incompatible with swarm mode",
+    "cluster-store": "it belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
+    "cluster-advertise": "it belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
+    "userns-remap": "it prevents containers from using the host network, which Consul requires",
+}
+
+
+def _refuse_ruled_out(host: str, settings: Mapping[str, Any], ours: Iterable[str], options: Collection[str]) -> None:
+    """Refuse what would keep an engine out of a swarm, or from starting, before it is touched.
+
+    Raises:
+        WorldError: Its settings or its start line say so.
+    """
+    for key, why in _RULES_OUT.items():
+        if settings.get(key) or key in options:
+            where = SETTINGS if settings.get(key) else "the dockerd command line (systemctl cat docker)"
+            raise WorldError(
+                f"Docker on {host} is configured with {key}, which swarmbook does not support; Docker was not changed",
+                where=f"{host}: {where}",
+                wanted=f"no {key}: {why}",
+                seen=f"{key}: {json.dumps(settings[key]) if settings.get(key) else 'given'}",
+                next=f"log in: swarmbook ssh {host}; remove the setting if nothing else needs it, then: systemctl restart docker",
+                code=Code.ENGINE_SETTINGS_RULE_OUT,
+            )
+    if twice := sorted({*ours} & {*options} - {"hosts"}):
+        raise WorldError(
+            f"the dockerd command line on {host} has options that swarmbook sets in daemon.json, and Docker does not start with both; Docker was not changed",
+            where=f"{host}: systemctl cat docker, /etc/default/docker, /etc/sysconfig/docker",
+            wanted=f"none of {', '.join(sorted(ours))} on the command line",
+            seen=" ".join(f"--{key}" for key in twice),
+            next=f"log in: swarmbook ssh {host}; remove these options from the command line, then: systemctl daemon-reload && systemctl restart docker",
+            code=Code.ENGINE_SETTINGS_RULE_OUT,
+        )
+
+
+def merge_settings(host: str, existing: str, ours: Mapping[str, Any], started_with: Collection[str] = ()) -> str:
+    """Merge our settings into a daemon.json; what is not ours stays.
+
+    Args:
+        host: For the message.
+        existing: Its text, perhaps empty.
+        ours: Our keys.
+        started_with: What the engine's command line gives, by the names that the file has for them.
+
+    Raises:
+        WorldError: The file is not JSON, so that nothing can be merged into it; or the engine is set to what rules the book out.
+    """
+    try:
+        settings = json.loads(existing) if existing.strip() else {}
+        if not isinstance(settings, dict):
+            raise ValueError("not an object")
+        options, labels = settings.get("log-opts") or {}, settings.get("labels") or []
+        if (
+            not isinstance(options, dict)
+            or not isinstance(labels, list)
+            or not all(isinstance(label, str) for label in labels)
+        ):
+            raise ValueError("log-opts is not an object, or labels is not a list of strings")
+    except ValueError as error:
+        raise WorldError(
+            "Docker's configuration file is invalid; it was not changed",
+            where=f"{host}: {SETTINGS}",
+            wanted="a JSON object",
+            seen=str(error),
+            next=f"log in and correct the file: swarmbook ssh {host}",
+            code=Code.ENGINE_SETTINGS_NOT_READ,
+        ) from None
+    _refuse_ruled_out(host, settings, ours, started_with)
+    if settings.get("hosts"):  # dockerd does not start when it is given addresses both here and by its unit's -H
+        raise WorldError(
+            "Docker's configuration file sets hosts, which conflicts with the API address that swarmbook configures",
+            where=f"{host}: {SETTINGS}",
+            wanted="no hosts key, because the systemd unit sets the listen addresses",
+            seen=f"hosts: {json.dumps(settings['hosts'])}",
+            next=f"log in and remove the hosts key: swarmbook ssh {host}",
+        )
+    # Options of a driver that is no longer asked for would keep the engine from starting.
+    kept = [option for option in settings.get("storage-opts") or [] if not str(option).startswith("dm.")]
+    if "storage-opts" in settings:
+        settings = {
+            **{key: value for key, value in settings.items() if key != "storage-opts"},
+            **({"storage-opts": kept} if kept else {}),
+        }
+    merged = {**settings, **ours}
+    if ours.get("storage-driver") == _CONTAINERD_STORE:  # so that the choice can be read while the engine is stopped
+        merged["features"] = {**(settings.get("features") or {}), "containerd-snapshotter": True}
+    merged["log-opts"] = (
+        {**options, **ours["log-opts"]} if settings.get("log-driver") == ours["log-driver"] else ours["log-opts"]
+    )
+    keys = {label.partition("=")[0] for label in ours["labels"]}
+    merged["labels"] = [label for label in labels if label.partition("=")[0] not in keys] + list(ours["labels"])
+    return json.dumps(merged, indent=2, sort_keys=True) + "\n"
+
+
+def drop_in_for(start_line: str, api: Endpoint) -> str:
+    """Render the unit's own start line with the API's address added; systemd wants it emptied first."""
+    return f"[Service]\nExecStart=\nExecStart={start_line} -H tcp://{api}\n"

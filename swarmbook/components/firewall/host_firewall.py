@@ -1,0 +1,170 @@
+"""Rules that open the cluster's ports in a node's own firewall, ufw or firewalld.
+
+swarmbook's nftables table can only drop packets: a packet that it accepts still passes through the host's firewall. Each rule added here
+carries a marker, and rules without the marker are never changed.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from swarmbook.base.sanitize import plain
+from swarmbook.components.firewall.ports import Port, Users
+from swarmbook.ssh.commands import Script, lines, sh
+from swarmbook.ssh.probe import Facts, word
+
+__all__ = [
+    "ACTIVE",
+    "HOST_FIREWALL",
+    "HostFirewall",
+    "add_rules",
+    "read_host_firewall",
+    "remove_rules",
+    "required_rules",
+]
+
+_UFW_MARKER = " comment 'swarmbook'"
+#: firewalld's rules have no comments, so an unusual priority is the marker. A positive priority leaves the owner's deny rules in force.
+_FIREWALLD_MARKER = 'rule priority="4567" '
+#: The command that changes each of firewalld's rule stores. "offline" is the permanent store while the service is stopped.
+_FIREWALLD_STORES = {
+    "runtime": ("firewall-cmd",),
+    "permanent": ("firewall-cmd", "--permanent"),
+    "offline": ("firewall-offline-cmd",),
+}
+#: ufw takes at most 15 ports in one rule.
+_PORTS_PER_RULE = 15
+
+#: Prints the name of the active firewall manager, if there is one.
+ACTIVE = sh(
+    """if command -v firewall-cmd >/dev/null && systemctl is-active -q firewalld; then echo firewalld
+elif command -v ufw >/dev/null && grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf; then echo ufw; fi"""
+)
+
+#: Gives the facts that :func:`read_host_firewall` reads. firewalld's rules are printed as ``STORE ZONE RULE``.
+HOST_FIREWALL = sh(
+    """zone_rules() { awk -v store=$1 '/^[^ \\t]/ { zone = $1 } $1 == "rule" || $1 == "interfaces:" { sub(/^[ \\t]+/, ""); print store, zone, $0 }'; }
+manager=$(@!{active})
+echo "$manager" | as manager
+if [ "$manager" = firewalld ]; then
+  firewall-cmd --get-default-zone | as zones
+  ip -o -4 address show | awk '{ split($4, a, "/"); print a[1], $2 }' | as interfaces
+fi
+{ if [ "$manager" = firewalld ]; then
+  firewall-cmd --list-all-zones | zone_rules runtime
+  firewall-cmd --permanent --list-all-zones | zone_rules permanent
+elif command -v firewall-offline-cmd >/dev/null; then
+  firewall-offline-cmd --list-all-zones | zone_rules offline
+fi
+! command -v ufw >/dev/null || LC_ALL=C ufw show added | grep '^ufw '; } | as host_rules""",
+    active=ACTIVE,
+)
+
+
+@dataclass(frozen=True)
+class HostFirewall:
+    """A node's own firewall.
+
+    Args:
+        manager: ``ufw`` or ``firewalld``; empty if neither is active.
+        rules: All of its rules.
+        zones: firewalld's zone for each of the node's addresses.
+    """
+
+    manager: str = ""
+    rules: tuple[str, ...] = ()
+    zones: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def ours(self) -> tuple[str, ...]:
+        """The rules that swarmbook added."""
+        return tuple(rule for rule in self.rules if rule.endswith(_UFW_MARKER) or _FIREWALLD_MARKER in rule)
+
+    def missing(self, required: Iterable[str]) -> list[str]:
+        """List the rules to add. If the owner has the same rule, adding ours would replace it."""
+        bare = {rule.partition(" comment ")[0] for rule in self.rules}
+        return [rule for rule in required if rule.partition(" comment ")[0] not in bare]
+
+
+def read_host_firewall(facts: Facts) -> HostFirewall:
+    """Read the facts of :data:`HOST_FIREWALL`."""
+    listed = [plain(rule).strip() for rule in facts.get("host_rules", ())]
+    bound = [rule.split() for rule in listed if rule.startswith("runtime ") and " interfaces:" in rule]
+    zone_of = {interface: word(words[1]) for words in bound for interface in words[3:]}
+    default = word("".join(facts.get("zones", ())))
+    addresses = (entry.split() for entry in facts.get("interfaces", ()))
+    return HostFirewall(
+        word("".join(facts.get("manager", ()))),
+        tuple(rule for rule in listed if " interfaces:" not in rule),
+        tuple((address, zone_of.get(interface, default)) for address, interface in addresses),
+    )
+
+
+def required_rules(firewall: HostFirewall, own: str, peers: Sequence[str], ports: Sequence[Port]) -> tuple[str, ...]:
+    """List the rules that a node's firewall needs, in the form in which the firewall prints them.
+
+    Clients need none, because Docker forwards published ports ahead of both managers.
+
+    Args:
+        firewall: The node's firewall.
+        own: The node's private address.
+        peers: The addresses that may use the cluster's ports.
+        ports: The cluster's ports.
+    """
+    between = [port for port in ports if Users.NODES in port.users]
+    if firewall.manager == "firewalld":  # Docker puts its bridges into a zone that accepts everything
+        allowed = [
+            *(f'port port="{port.number}" protocol="{port.protocol}"' for port in between),
+            'protocol value="esp"',
+        ]
+        zone = dict(firewall.zones).get(own, "")
+        return tuple(
+            f'{store} {zone} {_FIREWALLD_MARKER}family="ipv4" source address="{peer}" {what} accept'
+            for store in ("runtime", "permanent")
+            for peer in peers
+            for what in allowed
+        )
+    if firewall.manager == "ufw":
+        local = [port for port in ports if Users.CONTAINERS in port.users]
+        rules = [f"from {peer} {to}" for peer in peers for to in (*_ufw_targets(own, between), f"to {own} proto esp")]
+        rules += [
+            f"in on {bridge} {to}" for bridge in ("docker0", "docker_gwbridge") for to in _ufw_targets(own, local)
+        ]
+        return tuple(f"ufw allow {rule}{_UFW_MARKER}" for rule in rules)
+    return ()
+
+
+def _ufw_targets(own: str, ports: Sequence[Port]) -> Iterable[str]:
+    for protocol in ("tcp", "udp"):
+        numbers = [str(number) for number in sorted({port.number for port in ports if port.protocol == protocol})]
+        for start in range(0, len(numbers), _PORTS_PER_RULE):
+            yield f"to {own} port {','.join(numbers[start : start + _PORTS_PER_RULE])} proto {protocol}"
+
+
+def _commands(rules: Iterable[str], *, add: bool) -> Script:
+    commands = [sh("set -e")]
+    batches: dict[tuple[str, str], list[str]] = {}
+    for rule in rules:
+        if rule.startswith("ufw "):
+            commands.append(sh("ufw @{words} >/dev/null", words=[*([] if add else ["delete"]), *shlex.split(rule)[1:]]))
+        else:
+            store, zone, text = rule.split(" ", 2)
+            batches.setdefault((store, zone), []).append(f"--{'add' if add else 'remove'}-rich-rule={text}")
+    # Both stores are changed directly. A reload would drop the owner's runtime rules and Docker's.
+    for (store, zone), options in batches.items():
+        commands.append(
+            sh("@{command} @{options}", command=_FIREWALLD_STORES[store], options=[f"--zone={zone}", *options])
+        )
+    return lines(*commands)
+
+
+def add_rules(rules: Iterable[str]) -> Script:
+    """Return the script that adds rules."""
+    return _commands(rules, add=True)
+
+
+def remove_rules(rules: Iterable[str]) -> Script:
+    """Return the script that removes rules."""
+    return _commands(rules, add=False)

@@ -1,0 +1,272 @@
+"""Digests of a member's schema and table contents, computed by the server.
+
+The statements run as root over the member's local socket, so they need no account and nothing from the image but the client.
+Decision 0075 explains the method.
+"""
+
+from __future__ import annotations
+
+import json
+import secrets
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+
+from swarmbook.base.wait import scaled
+from swarmbook.book.book import Book
+from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.components.galera.sql import VERIFY_SCHEMA
+from swarmbook.ssh.channel import Output
+from swarmbook.ssh.commands import Script, sh
+from swarmbook.ssh.fleet import fan_out
+from swarmbook.ssh.probe import line, number, understood, word
+
+__all__ = ["TIMED_OUT", "Reading", "parse", "read_contents", "read_schemas"]
+
+TIMED_OUT = "timed out"
+#: Seconds in which all members have to reach the barrier.
+_BARRIER_S = 60
+#: If more tables than this have to be read again, all are: their names are passed on a command line.
+_MOST_SELECTED = 200
+
+# The inner timeout ends the client, which would outlive `docker exec`.
+_CLIENT = """c=$(@!{running} -q | head -n 1)
+[ -n "$c" ] || { echo 'the member is not running' >&2; exit 1; }
+sql() {
+  docker exec -i "$c" timeout @{seconds} mariadb --batch --raw --skip-column-names --binary-mode --skip-reconnect \\
+    --default-character-set=utf8mb4 --database=mysql --delimiter=// --init-command=@{session} "$@"
+}
+@!{work}"""
+_STATEMENTS = "printf '%s' @{statements} | sql"
+
+# Independent of mariadb_settings. A lock wait is short, because the caller retries.
+_SESSION = (
+    "SET SESSION sql_mode = '', time_zone = '+00:00', max_statement_time = 0, sql_big_selects = 1, group_concat_max_len = 1048576, "
+    "sql_select_limit = 18446744073709551615, lock_wait_timeout = 10, wsrep_sync_wait = 0, completion_type = 'NO_CHAIN'"
+)
+
+# The server counts replicated statements as well as local ones.
+_DDL_COUNT = """(SELECT CAST(SUM(VARIABLE_VALUE) AS UNSIGNED) FROM information_schema.GLOBAL_STATUS
+  WHERE VARIABLE_NAME REGEXP '^COM_(CREATE|ALTER|DROP|RENAME|TRUNCATE|OPTIMIZE|REPAIR)' AND VARIABLE_NAME NOT LIKE '%TEMPORARY%')"""
+# Waits until the member has applied all earlier commits.
+_SYNC = """SET SESSION wsrep_sync_wait = 1//
+SELECT COUNT(*) INTO @synced FROM mysql.wsrep_cluster//
+SET SESSION wsrep_sync_wait = 0//
+"""
+_AFTER = f"{_SYNC}SELECT JSON_ARRAY('after', {_DDL_COUNT})//\n"
+
+# The server lists any directory in its data directory as a schema, with the prefix #mysql50# if the name is not valid.
+_USER_SCHEMA = "{0} NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND {0} NOT LIKE '#mysql50#%'"
+
+#: The parts of a definition: view of information_schema, namespace, schema column, name column and compared columns.
+#: Omitted because they differ between healthy members: AUTO_INCREMENT, statistics, timestamps, and an event's status and originator.
+_PARTS = (
+    ("SCHEMATA", "'database'", "SCHEMA_NAME", "NULL", "DEFAULT_COLLATION_NAME, SCHEMA_COMMENT"),
+    ("TABLES", "'table'", "TABLE_SCHEMA", "TABLE_NAME", "TABLE_TYPE, ENGINE, TABLE_COLLATION, CREATE_OPTIONS, TABLE_COMMENT"),
+    ("COLUMNS", "'table'", "TABLE_SCHEMA", "TABLE_NAME",
+     "COLUMN_NAME, ORDINAL_POSITION, COLUMN_TYPE, IS_NULLABLE, COLUMN_DEFAULT, COLLATION_NAME, EXTRA, GENERATION_EXPRESSION, COLUMN_COMMENT"),
+    ("STATISTICS", "'table'", "TABLE_SCHEMA", "TABLE_NAME",
+     "INDEX_NAME, NON_UNIQUE, SEQ_IN_INDEX, COLUMN_NAME, COLLATION, SUB_PART, INDEX_TYPE, IGNORED"),
+    ("KEY_COLUMN_USAGE", "'table'", "TABLE_SCHEMA", "TABLE_NAME",
+     "CONSTRAINT_NAME, COLUMN_NAME, ORDINAL_POSITION, REFERENCED_TABLE_SCHEMA, REFERENCED_TABLE_NAME, REFERENCED_COLUMN_NAME"),
+    ("REFERENTIAL_CONSTRAINTS", "'table'", "CONSTRAINT_SCHEMA", "TABLE_NAME", "CONSTRAINT_NAME, UPDATE_RULE, DELETE_RULE"),
+    ("CHECK_CONSTRAINTS", "'table'", "CONSTRAINT_SCHEMA", "TABLE_NAME", "CONSTRAINT_NAME, CHECK_CLAUSE"),
+    ("PARTITIONS", "'table'", "TABLE_SCHEMA", "TABLE_NAME",
+     "PARTITION_NAME, SUBPARTITION_NAME, PARTITION_METHOD, PARTITION_EXPRESSION, SUBPARTITION_EXPRESSION, PARTITION_DESCRIPTION"),
+    ("VIEWS", "'table'", "TABLE_SCHEMA", "TABLE_NAME", "VIEW_DEFINITION, CHECK_OPTION, DEFINER, SECURITY_TYPE, ALGORITHM"),
+    ("TRIGGERS", "'trigger'", "TRIGGER_SCHEMA", "TRIGGER_NAME",
+     "EVENT_OBJECT_TABLE, EVENT_MANIPULATION, ACTION_TIMING, ACTION_ORDER, ACTION_STATEMENT, SQL_MODE, DEFINER"),
+    ("ROUTINES", "LOWER(ROUTINE_TYPE)", "ROUTINE_SCHEMA", "ROUTINE_NAME",
+     "ROUTINE_DEFINITION, IS_DETERMINISTIC, SQL_DATA_ACCESS, SECURITY_TYPE, SQL_MODE, DEFINER, ROUTINE_COMMENT"),
+    ("PARAMETERS", "LOWER(ROUTINE_TYPE)", "SPECIFIC_SCHEMA", "SPECIFIC_NAME", "ORDINAL_POSITION, PARAMETER_MODE, PARAMETER_NAME, DTD_IDENTIFIER"),
+    ("EVENTS", "'event'", "EVENT_SCHEMA", "EVENT_NAME",
+     "EVENT_DEFINITION, EXECUTE_AT, INTERVAL_VALUE, INTERVAL_FIELD, STARTS, ENDS, ON_COMPLETION, SQL_MODE, DEFINER"),
+)  # fmt: skip
+
+#: A 64-bit hash. The sum of these hashes does not depend on the order of the rows.
+_HASH = "CAST(CONV(LEFT(MD5({0}), 16), 16, 10) AS UNSIGNED)"
+_QUOTED = "CONCAT('`', REPLACE({0}, '`', '``'), '`')"
+_TABLE = f"CONCAT({_QUOTED.format('t.db')}, '.', {_QUOTED.format('t.name')})"
+
+_DEFINITIONS = " UNION ALL ".join(
+    f"SELECT CONCAT({kind}, ' ', CONCAT_WS('.', {schema}, {name})) COLLATE utf8mb3_bin AS object, "  # noqa: S608 - constants
+    f"{_HASH.format(f'JSON_ARRAY({columns})')} AS hash FROM information_schema.{view} WHERE {_USER_SCHEMA.format(schema)}\n"
+    for view, kind, schema, name, columns in _PARTS
+)
+
+# A sequence stores its options in its only row.
+_SCHEMA = f"""SELECT JSON_ARRAY('before', {_DDL_COUNT})//
+{_SYNC}SELECT JSON_ARRAY('digest', object, CONCAT(SUM(hash))) FROM ({_DEFINITIONS}) parts GROUP BY object//
+BEGIN NOT ATOMIC
+  DECLARE CONTINUE HANDLER FOR 1054, 1146 DO 0;
+  FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
+            WHERE TABLE_TYPE = 'SEQUENCE' AND {_USER_SCHEMA.format("TABLE_SCHEMA")}) DO
+    SET @object = CONCAT('sequence ', t.db, '.', t.name), @query = CONCAT('SELECT JSON_ARRAY(''digest'', @object, ',
+      'MD5(JSON_ARRAY(minimum_value, maximum_value, start_value, increment, cache_size, cycle_option))) FROM ', {_TABLE});
+    EXECUTE IMMEDIATE @query;
+  END FOR;
+END//
+{_AFTER}"""  # noqa: S608 - constants
+
+# Prints the statements that read the tables. The DDL count includes the barrier's statement in advance.
+# A table's first digest is empty, and remains so if a schema change makes the second statement fail or rolls the transaction back.
+# The rollback to the savepoint releases the table's metadata lock. A FLOAT is widened because its text has only six digits.
+_CHECKSUMS = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {_DDL_COUNT} + 1, ')//')//
+{_SYNC}BEGIN NOT ATOMIC
+  FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, HEX(CONCAT('table ', TABLE_SCHEMA, '.', TABLE_NAME)) AS object
+            FROM information_schema.TABLES WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND {_USER_SCHEMA.format("TABLE_SCHEMA")}
+            HAVING @selected = '' OR FIND_IN_SET(object, @selected)) DO
+    SET @start = CONCAT('SELECT JSON_ARRAY(''digest'', _utf8mb4 0x', t.object, ', ');
+    SELECT GROUP_CONCAT('IFNULL(MD5(', {_QUOTED.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '), ''-'')'
+                        ORDER BY ORDINAL_POSITION) INTO @columns
+      FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND IS_GENERATED = 'NEVER';
+    SELECT CONCAT(@start, QUOTE(''), ')// ', @start, 'CONCAT(COUNT(*), '':'', IFNULL(SUM(',
+      '{_HASH.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))) FROM ', {_TABLE},
+      ' WHERE @@in_transaction HAVING @@in_transaction// ROLLBACK TO unlocked//');
+  END FOR;
+END//
+"""  # noqa: S608 - constants
+
+# The barrier. Each member locks the name of a table that does not exist, and one member then drops that table. Galera runs
+# the statement at the same position on every member, and commits nothing later while the statement waits for the lock.
+# So all snapshots contain the same transactions. A member releases its lock as soon as it has its own snapshot.
+_DROP = f"DROP TABLE IF EXISTS {VERIFY_SCHEMA}.{{barrier}}"
+_BLOCKED = f"""EXISTS (SELECT 1 FROM information_schema.PROCESSLIST
+  WHERE INFO = '{_DROP}' AND STATE = 'Waiting for table metadata lock')"""  # noqa: S608 - constants
+_LOCKED = "EXISTS (SELECT 1 FROM information_schema.PROCESSLIST WHERE INFO LIKE '%{barrier}%' AND STATE = 'User lock')"
+_WAIT = """BEGIN NOT ATOMIC
+  DECLARE deadline DATETIME DEFAULT SYSDATE() + INTERVAL {seconds} SECOND;
+  WHILE NOT {condition} AND SYSDATE() < deadline DO DO SLEEP(0.02); END WHILE;
+END//
+"""
+# A separate session holds the lock until the reading session releases a user lock or ends. Galera interrupts the holder's current
+# statement when the barrier arrives, and MariaDB 11.8.9 can crash if that statement reads information_schema. The lock survives
+# the interruption. The five short waits that follow limit how long commits can pause.
+_HOLD = f"""SET SESSION wsrep_on = OFF, wait_timeout = 5//
+{{wait}}BACKUP LOCK {VERIFY_SCHEMA}.{{barrier}}//
+DO GET_LOCK('{{barrier}}', {{seconds}})//
+{"DO GET_LOCK('{barrier}', 1)//" * 5}
+"""
+# If the client stops while commits wait for it, wait_timeout closes the session.
+_SNAPSHOT = f"""SET SESSION wait_timeout = 5//
+SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ//
+DO GET_LOCK('{{barrier}}', 0)//
+{{wait}}START TRANSACTION READ ONLY, WITH CONSISTENT SNAPSHOT//
+SET @position = (SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'WSREP_LAST_COMMITTED')//
+IF {_BLOCKED} THEN SELECT JSON_ARRAY('position', @position); ELSE ROLLBACK; END IF//
+DO RELEASE_LOCK('{{barrier}}')//
+SET SESSION wait_timeout = DEFAULT//
+SAVEPOINT unlocked//
+"""  # noqa: S608 - constants
+_CONTENTS = """checksums=$(printf '%s' @{checksums} | sql) || exit
+printf '%s' @{hold} | sql --force 2>/dev/null &
+printf '%s\\n' @{snapshot} "$checksums" @{end} | sql --force
+code=$?
+wait
+exit $code"""
+
+
+@dataclass(frozen=True)
+class Reading:
+    """What one member reported in one attempt.
+
+    Args:
+        digests: By object, such as ``table app.orders``. The digest is empty if the object could not be read.
+        before: The number of DDL statements that the server had started before the reading.
+        after: The same number after the reading; None if the output is incomplete.
+        position: The last commit in the snapshot; None for a reading without a snapshot.
+        error: Why the reading is incomplete.
+    """
+
+    digests: Mapping[str, str] = field(default_factory=dict)
+    before: int | None = None
+    after: int | None = None
+    position: int | None = None
+    error: str = ""
+
+
+def parse(output: Output, node: str) -> Reading:
+    """Parse the output of a member's client.
+
+    Args:
+        output: One JSON array per line.
+        node: The member's node, for the error message.
+
+    Raises:
+        Refused: The output has another format.
+    """
+    digests: dict[str, str] = {}
+    numbers: dict[str, int] = {}
+    with understood(node):
+        # The last element is empty, or a line that was cut off.
+        for kind, *values in map(json.loads, output.stdout.split("\n")[:-1]):
+            if kind == "digest":
+                name, digest = values
+                digests[str(name)] = word(digest)
+            else:
+                numbers[kind] = number(*values)
+    after = numbers.get("after")
+    error = ""
+    if after is None:
+        # The client prints the failed statement before the error.
+        last = output.stderr.strip().rpartition("\n")[2]
+        error = TIMED_OUT if output.exit == 124 else line(last) or "incomplete output"
+    return Reading(digests, numbers.get("before"), after, numbers.get("position"), error)
+
+
+def _run(book: Book, node: str, work: Script, timeout_s: float) -> Output:
+    running = of_service(service_name(book.params, node))
+    script = sh(_CLIENT, running=running, seconds=f"{timeout_s:.0f}", session=_SESSION, work=work)
+    return book.fleet[node].run(script, check=False, timeout_s=timeout_s)
+
+
+def _on_all(book: Book, statements: str, nodes: Collection[str]) -> dict[str, Output]:
+    work = sh(_STATEMENTS, statements=statements)
+    return book.fleet.each(lambda host: _run(book, host.name, work, book.params.wait_timeout), nodes)
+
+
+def read_schemas(book: Book) -> dict[str, Reading]:
+    """Read a digest of every object's definition on every member.
+
+    Args:
+        book: The open book.
+    """
+    return {node: parse(output, node) for node, output in _on_all(book, _SCHEMA, book.params.members()).items()}
+
+
+def read_contents(book: Book, objects: Collection[str]) -> dict[str, Reading]:
+    """Read a digest of the rows of every InnoDB table on every member, from snapshots at the same position.
+
+    Args:
+        book: The open book.
+        objects: The tables to read, as a previous reading named them; empty for all tables.
+    """
+    params, nodes = book.params, book.params.members()
+    barrier, seconds = f"barrier_{secrets.token_hex(8)}", round(scaled(_BARRIER_S, params.wait_timeout))
+    selected = ",".join(name.encode().hex().upper() for name in objects) if len(objects) <= _MOST_SELECTED else ""
+
+    def wait(condition: str, limit_s: int) -> str:
+        return _WAIT.format(condition=condition.format(barrier=barrier), seconds=limit_s)
+
+    # Each session outlasts the one that it waits for.
+    contents = sh(
+        _CONTENTS,
+        checksums=f"SET @selected = '{selected}'//\n{_CHECKSUMS}",
+        hold=_HOLD.format(
+            barrier=barrier, wait=wait("IS_USED_LOCK('{barrier}') IS NOT NULL", seconds), seconds=3 * seconds
+        ),
+        snapshot=_SNAPSHOT.format(barrier=barrier, wait=wait(_BLOCKED, 2 * seconds)),
+        end=f"COMMIT//\n{_AFTER}",
+    )
+
+    def work(node: str) -> Reading:
+        if not node:
+            _on_all(book, wait(_LOCKED, seconds), nodes)
+            _on_all(book, _DROP.format(barrier=barrier), nodes[:1])
+            return Reading()
+        found = parse(_run(book, node, contents, params.verify_timeout), node)
+        return (
+            found if found.error or found.position is not None else replace(found, error="missed the common snapshot")
+        )
+
+    readings = fan_out(work, {**{node: node for node in nodes}, "the barrier": ""}, len(nodes) + 1)
+    return {node: readings[node] for node in nodes}

@@ -1,0 +1,111 @@
+"""The gate before each node's turn: nothing goes while something else is not whole."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import WaitTimeout
+from swarmbook.base.wait import wait_for
+from swarmbook.book.book import Book
+from swarmbook.components.consul.agents import wait_for_agents
+from swarmbook.components.consul.api import api
+from swarmbook.components.galera.liveness import at_ease
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.state import late, observe
+from swarmbook.model.health import Role
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Probe, line
+
+__all__ = ["pass_gate", "swarm_manager", "wait_until_whole"]
+
+
+def _short(cluster: str) -> Probe[list[str]]:
+    """Ask which services lack a task: also those of another database, whose member may be the one too many."""
+    script = sh(
+        """found=$(docker service ls --filter @{label} --format '{{.Replicas}} {{.Name}}') || echo yes | as failed
+echo "$found" | as services""",
+        label=f"label={stack.CLUSTER_LABEL}={cluster}",
+    )
+
+    def read(facts: Mapping[str, Sequence[str]]) -> list[str]:
+        if "failed" in facts:
+            return ["the manager cannot list the services"]
+        found = [line(each) for each in facts["services"] if each]
+        return [each for each in found if len(set(each.split()[0].split("/"))) > 1]
+
+    return Probe(script, read)
+
+
+def wait_until_whole(book: Book, where: str) -> None:
+    """Wait until every node of the swarm is ready, every service whole, all members Synced and at ease, and raft whole, Consul's too.
+
+    Args:
+        book: The open book.
+        where: For the message.
+
+    Raises:
+        WaitTimeout: It takes too long; carries the last thing seen.
+    """
+    manager = require_swarm(book)
+    members = book.params.members()
+    managers: set[str | None] = set()
+
+    def look() -> tuple[bool, str]:
+        swarm = observe(book).nodes.values()
+        managers.clear()
+        managers.update(node.labels.get("name") for node in swarm if node.role is Role.MANAGER)
+        behind = [
+            f"{node.hostname}: {node.state} {node.availability}"
+            for node in swarm
+            if late(node) or node.availability != "active"
+        ]
+        if behind:
+            return False, "; ".join(behind)
+        short = book.fleet[manager].ask(_short(book.cluster.name), quiet=True)
+        return (False, "; ".join(short)) if short else at_ease(book, members, len(members))
+
+    wait_for(
+        "all nodes are ready, and all members are Synced and free of flow control",
+        look,
+        timeout_s=book.params.wait_timeout,
+        where=where,
+        next="swarmbook status PARAMS",
+        first_s=0.2,
+    )
+    wait_for_agents(book, {name: api(book, name) for name in book.params.nodes if name in managers})
+
+
+def pass_gate(book: Book, before: str) -> None:
+    """Hold a node's turn back until the cluster is whole.
+
+    Args:
+        book: The open book.
+        before: Whose turn it is, for the message.
+
+    Raises:
+        WaitTimeout: The gate does not open in time; carries the last thing seen.
+    """
+    try:
+        wait_until_whole(book, before)
+    except WaitTimeout as error:
+        raise WaitTimeout(
+            f"the health check before {before} failed: {error.what}",
+            where=before,
+            wanted="all nodes ready, all services fully running, all members Synced and free of flow control, and all Raft peers healthy",
+            seen=error.seen,
+            next="fix the problem shown above and repeat the command; it resumes where it stopped",
+            code=Code.GATE_CLOSED,
+        ) from None
+
+
+def swarm_manager(book: Book, not_on: str) -> str:
+    """Return a manager that takes commands while another node has its turn.
+
+    Args:
+        book: The open book.
+        not_on: That node.
+    """
+    others = [name for name in book.params.managers() if name != not_on]
+    return next((name for name in others if name in book.params.nodes), "") or require_swarm(book)

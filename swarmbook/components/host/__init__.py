@@ -1,0 +1,1 @@
+"""A node's operating system, packages and disks."""

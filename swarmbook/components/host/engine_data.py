@@ -1,0 +1,64 @@
+"""Where an engine keeps its data, and which engine versions swarmbook supports."""
+
+from __future__ import annotations
+
+import re
+
+from swarmbook.base.errors import WorldError
+from swarmbook.ssh.commands import Script, sh
+
+__all__ = [
+    "INSTALLED_VERSION",
+    "MOUNT_POINT",
+    "OLDEST_ENGINE",
+    "candidate_version",
+    "engine_too_old",
+    "require_supported_engine",
+    "version_of",
+]
+
+MOUNT_POINT = "/var/lib/docker"
+#: The stack files use Compose format 3.12 and ``start_interval``, which Docker 25 introduced.
+OLDEST_ENGINE = 25
+
+#: Prints the version of the installed engine, if there is one.
+INSTALLED_VERSION = sh("dockerd --version 2>/dev/null | sed -n 's/^Docker version \\([^,]*\\),.*/\\1/p'")
+
+
+def candidate_version(package: str) -> Script:
+    """Return the script that prints the version of a package that apt would install, if there is one."""
+    return sh(
+        "LC_ALL=C apt-cache policy @{name} 2>/dev/null | sed -n 's/^  Candidate: \\([0-9]\\)/\\1/p'", name=package
+    )
+
+
+def version_of(version: str) -> tuple[int, ...]:
+    """Parse the version of an engine or its package; empty if it has no number.
+
+    Example:
+        >>> version_of("20.10.24+dfsg1"), version_of("5:27.3.1-1"), version_of("")
+        ((20, 10, 24), (27, 3, 1), ())
+    """
+    found = re.match(r"(?:\d+:)?(\d+(?:\.\d+)*)", version)
+    return tuple(map(int, found[1].split("."))) if found else ()
+
+
+def engine_too_old(version: str) -> bool:
+    """Tell whether an engine version is known to be unsupported."""
+    return () < version_of(version) < (OLDEST_ENGINE,)
+
+
+def require_supported_engine(host: str, version: str) -> None:
+    """Refuse an installed engine that is too old.
+
+    Raises:
+        WorldError: It is too old.
+    """
+    if engine_too_old(version):
+        raise WorldError(
+            f"the Docker Engine on {host} is too old",
+            where=host,
+            wanted=f"Docker {OLDEST_ENGINE} or later",
+            seen=version,
+            next="upgrade the engine; or remove its package, set docker_source: docker, and run again",
+        )

@@ -1,0 +1,67 @@
+"""Records on a node that show what swarmbook created there, so that it removes nothing else."""
+
+from __future__ import annotations
+
+from swarmbook.components.host.engine_data import MOUNT_POINT
+from swarmbook.ssh.commands import Script, sh
+
+__all__ = ["DROP_IN", "OWNER", "RELEASE", "SWARM_OWNERSHIP", "claim", "record_new_swarm"]
+
+#: swarmbook's drop-in for docker.service.
+DROP_IN = "/etc/systemd/system/docker.service.d/swarmbook.conf"
+_CLUSTER_RECORD = "/etc/swarmbook/cluster"
+#: The ID of the cluster's swarm.
+_SWARM_RECORD = "/etc/swarmbook/swarm"
+_NO_SWARM = "no swarm"
+
+#: Prints the name of the cluster that the node belongs to. Version 0.1.0 wrote no records; the next run of 03 adds them.
+OWNER = sh("cat @{record} 2>/dev/null", record=_CLUSTER_RECORD)
+#: Frees a node that has left its cluster for use in another one.
+RELEASE = sh("rm -f @{record}", record=_CLUSTER_RECORD)
+
+#: Gives the fact ``ownership``: ``foreign`` for a swarm that is not the cluster's, ``unrecorded`` for the cluster's swarm without a record,
+#: and nothing for the recorded swarm or no swarm.
+#:
+#: The node's swarm certificate contains the swarm's ID. Unlike ``docker info``, it also identifies the swarm on a worker, without a
+#: quorum, and when the engine is locked or stopped. Without a record, the drop-in decides, because it is written only to an engine
+#: that is in no swarm. A swarm that was formed by hand, as notebook 03 shows, belongs to the cluster once Consul is deployed on it.
+SWARM_OWNERSHIP = sh(
+    """{ crt=@{data}/@{crt}
+[ -e "$crt" ] || ! systemctl is-active -q docker.service || crt=$(docker info -f '{{.DockerRootDir}}' 2>/dev/null)/@{crt}
+if [ ! -e "$crt" ]; then :
+elif [ ! -e @{record} ]; then [ -e @{drop_in} ] && echo unrecorded || echo foreign
+elif grep -qxF @{none} @{record}; then [ -e /etc/swarmbook/consul ] && echo unrecorded || echo foreign
+else awk '/^-----END/ { exit } !/^-/' "$crt" | base64 -d | grep -qaFf @{record} || echo foreign
+fi; } | as ownership""",
+    none=_NO_SWARM,
+    data=MOUNT_POINT,
+    crt="swarm/certificates/swarm-node.crt",
+    record=_SWARM_RECORD,
+    drop_in=DROP_IN,
+)
+
+
+def claim(cluster: str, swarm_id: str = _NO_SWARM) -> Script:
+    """Return the script that records a node's cluster, and the swarm that it is in or is about to join."""
+    return sh(
+        "mkdir -p /etc/swarmbook && echo @{cluster} > @{first} && echo @{swarm} > @{second} && sync @{first} @{second}",
+        cluster=cluster,
+        swarm=swarm_id,
+        first=_CLUSTER_RECORD,
+        second=_SWARM_RECORD,
+    )
+
+
+def record_new_swarm(cluster: str, init: Script) -> Script:
+    """Return the script that creates a swarm and records its ID.
+
+    The ID is known only afterwards. The record is absent in between, so an interrupted run still recognizes the swarm as its own.
+    """
+    return sh(
+        """@!{none} && rm @{record} || exit
+@!{init} || { @!{none}; exit 1; }
+id=$(docker info -f '{{.Swarm.Cluster.ID}}') && [ -n "$id" ] && echo "$id" > @{record} && sync @{record}""",
+        record=_SWARM_RECORD,
+        init=init,
+        none=claim(cluster),
+    )

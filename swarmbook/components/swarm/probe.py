@@ -1,0 +1,108 @@
+"""What nodes and managers say about the swarm: two probes."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from swarmbook.components.host.ownership import SWARM_OWNERSHIP
+from swarmbook.docker.types import SwarmNode
+from swarmbook.model.health import SwarmState
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Facts, Probe, line, network, node_id, word
+
+__all__ = ["LISTING", "LOCAL", "NOT_INSTALLED", "Local"]
+
+NOT_INSTALLED = "not installed"
+
+
+@dataclass(frozen=True)
+class Local:
+    """What a node says about itself.
+
+    Args:
+        state: Its part in a swarm.
+        id: Its id in the swarm; empty while it is in none.
+        manager: Whether it manages the swarm.
+        swarm: The swarm's id, where it knows it.
+        autolock: Whether managers are locked when their engine starts, as far as it knows.
+        heartbeat_s: Seconds in which each node reports to the swarm, as far as it knows; 0 where it does not.
+        error: What its engine says is wrong with its part.
+        routes: Networks that it has routes to.
+        answers: Whether an engine answered at all.
+        silence: How its engine is where it does not answer: ``stopped``, ``not installed``, or what systemd says.
+        foreign: Whether its swarm is one that swarmbook did not create.
+        unrecorded: Whether its swarm is the cluster's, but the node has no record of it.
+    """
+
+    state: SwarmState = SwarmState.INACTIVE
+    id: str = ""
+    manager: bool = False
+    swarm: str = ""
+    autolock: bool = False
+    heartbeat_s: float = 0
+    error: str = ""
+    routes: tuple[str, ...] = ()
+    answers: bool = True
+    silence: str = ""
+    foreign: bool = False
+    unrecorded: bool = False
+
+
+def _silence(unit: Sequence[str]) -> str:
+    """Say how an engine is that does not answer, from what systemd knows of its unit."""
+    known = dict(entry.split("=", 1) for entry in unit if "=" in entry)
+    if known.get("LoadState") == "not-found":
+        return NOT_INSTALLED
+    state = word(known.get("ActiveState", "unknown"))
+    return {"inactive": "stopped", "active": "running, but unresponsive"}.get(state, state)
+
+
+def _local(facts: Facts) -> Local:
+    text = "".join(facts["swarm"])
+    if not text.startswith("{"):
+        return Local(SwarmState.NONE, error=line(text), answers=False, silence=_silence(facts["unit"]))
+    swarm: dict[str, Any] = json.loads(text)
+    node, known = str(swarm.get("NodeID") or ""), swarm.get("Cluster") or {}
+    cluster = str(known.get("ID") or "")
+    spec = known.get("Spec") or {}
+    return Local(
+        SwarmState.read(str(swarm["LocalNodeState"] or "inactive")),
+        node_id(node) if node else "",
+        swarm.get("ControlAvailable") is True,
+        node_id(cluster) if cluster else "",
+        (spec.get("EncryptionConfig") or {}).get("AutoLockManagers") is True,
+        int((spec.get("Dispatcher") or {}).get("HeartbeatPeriod") or 0) / 1e9,
+        line(str(swarm.get("Error") or "")),
+        tuple(network(route) for route in facts["routes"] if "/" in route),
+        foreign="foreign" in facts.get("ownership", ()),
+        unrecorded="unrecorded" in facts.get("ownership", ()),
+    )
+
+
+#: What a node says about its own part in a swarm.
+LOCAL: Probe[Local] = Probe(
+    sh(
+        "docker info --format '{{json .Swarm}}' 2>&1 | as swarm; "
+        "systemctl show -p LoadState -p ActiveState docker.service 2>/dev/null | as unit; "
+        "@!{ownership}; "
+        "ip -4 -o route show scope link | cut -d' ' -f1 | as routes",
+        ownership=SWARM_OWNERSHIP,
+    ),
+    _local,
+)
+
+
+def _listing(facts: Facts) -> tuple[SwarmNode, ...] | str:
+    text = "".join(facts["nodes"])
+    if not text.startswith("["):
+        return line(text)
+    return tuple(SwarmNode.from_json(entry) for entry in json.loads(text))
+
+
+#: Every node of the swarm, asked on a manager; what the engine says where it cannot list them.
+LISTING: Probe[tuple[SwarmNode, ...] | str] = Probe(
+    sh("docker node inspect $(docker node ls -q) 2>&1 | as nodes"), _listing
+)

@@ -1,0 +1,210 @@
+"""The Docker Engine that the lab's machines run on: found, or installed and started where we may."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import subprocess
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+from swarmbook.base.activity import doing
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import EngineUnavailable
+from swarmbook.base.wait import wait_for
+from swarmbook.docker.api import Engine, local_engine
+from swarmbook.docker.containers import Containers
+from swarmbook.docker.local import own_environment
+from swarmbook.model.checks import Check
+
+__all__ = ["engine_outlook", "engine_there", "ensure_engine", "stop_own_engine"]
+
+_PID = Path("/run/swarmbook-dockerd.pid")
+_LOG = Path("/var/log/swarmbook-dockerd.log")
+
+
+def engine_there() -> Engine | None:
+    """Return this computer's engine, or None when none runs; none is started to find that out.
+
+    Raises:
+        EngineUnavailable: The environment names one, and it does not answer, so what is there is unknown.
+    """
+    engine = local_engine()
+    if engine is None and (named := own_environment().get("DOCKER_HOST")):
+        raise EngineUnavailable(
+            "the Docker Engine at DOCKER_HOST does not respond",
+            where=f"DOCKER_HOST={named}",
+            next="start that engine, or: unset DOCKER_HOST",
+            code=Code.ENGINE_NOT_THERE,
+        )
+    return engine
+
+
+def ensure_engine(timeout_s: float = 60) -> Engine:
+    """Find an engine that runs, or make one run.
+
+    What the environment names (``DOCKER_HOST``) or the usual socket is taken; failing that, root on Debian or Ubuntu
+    gets one installed and started.
+
+    Args:
+        timeout_s: Seconds a started engine may take.
+
+    Raises:
+        EngineUnavailable: There is none, and none can be started; one line says what to do.
+    """
+    engine = engine_there()
+    if engine is not None:
+        return engine
+    if os.geteuid() != 0:
+        raise EngineUnavailable(
+            "no Docker Engine is accessible",
+            where="this computer",
+            next="start Docker or join the docker group; or run as root on Debian or Ubuntu, where swarmbook installs Docker",
+            code=Code.ENGINE_NOT_THERE,
+        )
+    if shutil.which("dockerd") is None:
+        if shutil.which("apt-get") is None:
+            raise EngineUnavailable(
+                "no Docker Engine is installed",
+                where="this computer",
+                next="install Docker (https://docs.docker.com/engine/install/) and run again",
+                code=Code.ENGINE_NOT_THERE,
+            )
+        install_packages(["docker.io"])
+    return _start(timeout_s)
+
+
+def engine_outlook() -> Check:
+    """Check whether the lab's machines have an engine, or :func:`ensure_engine` would get one; nothing is started."""
+    engine = local_engine()
+    if engine is not None:
+        seen, ok = "answers", True
+        engine.close()
+    elif named := own_environment().get("DOCKER_HOST"):
+        seen, ok = f"the engine at DOCKER_HOST does not respond: {named}", False
+    elif os.geteuid() != 0:
+        seen, ok = (
+            "not accessible: start Docker, join the docker group, or run as root on Debian or Ubuntu",
+            False,
+        )
+    elif shutil.which("dockerd"):
+        seen, ok = "installed; 01 starts it", True
+    elif shutil.which("apt-get"):
+        seen, ok = "not there; 01 installs docker.io and starts it", True
+    else:
+        seen, ok = "not installed, and apt is not available to install it", False
+    return Check("here", "Docker Engine for the machines", "answers, or can be started", seen, ok)
+
+
+def install_packages(names: list[str], timeout_s: float = 600) -> None:
+    """Install Debian packages on this computer; another process that holds apt's or dpkg's locks is waited for.
+
+    Args:
+        names: The packages.
+        timeout_s: Seconds that the other process may take.
+
+    Raises:
+        EngineUnavailable: apt failed; carries its last lines.
+        WaitTimeout: Another process kept the locks; carries apt's words, which name it.
+    """
+    for command in (["apt-get", "update"], ["apt-get", "install", "-y", "--no-install-recommends", *names]):
+        with doing("here", " ".join(command)):
+            failed = wait_for(
+                "the apt lock is free",
+                partial(_apt, command),
+                timeout_s=timeout_s,
+                where="this computer",
+                next="wait for the process that holds the lock, then run again",
+                code=Code.PACKAGES_LOCKED,
+                works=True,
+            )
+        if failed:
+            raise EngineUnavailable(
+                f"{' '.join(names)} could not be installed",
+                where=" ".join(command),
+                seen=failed,
+                next=f"fix apt, or install {' '.join(names)} manually, then run again",
+            )
+
+
+def _apt(command: list[str]) -> tuple[bool, str]:
+    """Run apt-get: whether the locks were free, and its last lines if it failed."""
+    environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8"}
+    done = subprocess.run(
+        command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
+    )
+    tail = "\n".join((done.stderr or done.stdout).strip().splitlines()[-5:])
+    return "Could not get lock" not in done.stderr, tail if done.returncode else ""
+
+
+def _start(timeout_s: float) -> Engine:
+    if Path("/run/systemd/system").is_dir():
+        done = subprocess.run(["systemctl", "start", "docker"], capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise EngineUnavailable(
+                "docker.service does not start",
+                where="this computer",
+                seen=done.stderr.strip(),
+                next="journalctl -u docker -n 50",
+                code=Code.ENGINE_NOT_THERE,
+            )
+    else:
+        # No init to hand it to: a session of its own, so that a Ctrl-C at our terminal does not reach it.
+        with _LOG.open("ab") as log:
+            process = subprocess.Popen(
+                ["dockerd"], stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
+            )
+        _PID.write_text(f"{process.pid}\n")
+
+        def alive() -> tuple[bool, Engine | None]:
+            if process.poll() is not None:
+                tail = "\n".join(_LOG.read_text(errors="replace").strip().splitlines()[-5:])
+                raise EngineUnavailable(
+                    "the Docker Engine does not start",
+                    where=str(_LOG),
+                    seen=tail,
+                    next="dockerd --debug",
+                    code=Code.ENGINE_NOT_THERE,
+                )
+            engine = local_engine()
+            return engine is not None, engine
+
+        return _answering(alive, timeout_s, f"tail {_LOG}")
+    return _answering(lambda: ((engine := local_engine()) is not None, engine), timeout_s, "journalctl -u docker -n 50")
+
+
+def _answering(probe: Callable[[], tuple[bool, Engine | None]], timeout_s: float, next: str) -> Engine:
+    engine = wait_for("the Docker Engine responds", probe, timeout_s=timeout_s, where="this computer", next=next)
+    assert engine is not None
+    return engine
+
+
+def stop_own_engine(timeout_s: float = 30) -> bool:
+    """Stop the engine that :func:`ensure_engine` started, if it runs no container.
+
+    Returns:
+        Whether one was stopped.
+    """
+    engine = local_engine()
+    if not _PID.exists() or engine is None or Containers(engine).any_runs():
+        return False
+    pid = int(_PID.read_text())
+    if Path(f"/proc/{pid}/comm").exists() and Path(f"/proc/{pid}/comm").read_text().strip() == "dockerd":
+        os.kill(pid, 15)
+        wait_for(
+            "the Docker Engine has stopped",
+            lambda: (_gone(pid), pid),
+            timeout_s=timeout_s,
+            where=f"process {pid}",
+            next=f"tail {_LOG}",
+        )
+    _PID.unlink()
+    return True
+
+
+def _gone(pid: int) -> bool:
+    with contextlib.suppress(ChildProcessError):  # ours is a child only when the same process started it
+        os.waitpid(pid, os.WNOHANG)
+    return not Path(f"/proc/{pid}").exists()

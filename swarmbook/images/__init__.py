@@ -1,0 +1,211 @@
+"""Images: built once, and named by what went into them (their recipe) and by what came out (their content)."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import secrets
+import tarfile
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from importlib.resources import files
+
+from swarmbook.base.activity import doing
+from swarmbook.docker.api import Engine
+from swarmbook.docker.images import (
+    build_image,
+    labelled_images,
+    remove_image,
+    remove_readers,
+    tag_image,
+    untag_image,
+)
+from swarmbook.images.bases import Base, find_base
+from swarmbook.images.contents import PACKAGES, read_contents
+from swarmbook.images.labels import ARCHITECTURE, BASE, CONSUL_VERSION, LABEL, PREFIX, RECIPE
+from swarmbook.images.releases import build_of, consul_versions
+from swarmbook.ssh.fleet import fan_out
+
+__all__ = ["LABEL", "Recipe", "carries", "ensure_image", "node_image", "rebuild_images", "remove_images"]
+
+#: Digits of a hash in a tag: 48 bits each, of which those of the content are held against the image itself.
+_DIGITS = 12
+
+
+@dataclass(frozen=True)
+class Recipe:
+    """What an image is to be made of.
+
+    Args:
+        name: A folder of ``swarmbook/images``.
+        base: The base image, as the parameters name it.
+        source: Where what is not of the distribution comes from, as the parameters say; of Consul's image alone.
+        version: The parameter ``consul_version``; for Consul's image only.
+        current: The cluster's current Consul version, which a build keeps if ``version`` is empty. Not part of the hash,
+            because only an engine can report it.
+        architecture: The nodes' CPU architecture, if it differs from the building engine's. Not part of the hash, so that
+            operators on different computers agree on a cluster's images.
+    """
+
+    name: str
+    base: str
+    source: str = ""
+    version: str = ""
+    current: str = ""
+    architecture: str = ""
+
+    @property
+    def hash(self) -> str:
+        """The hash of it: an image of another recipe is another image."""
+        digest = hashlib.sha256(f"{self.base}\0{self.source}{self.version}".encode())
+        for file, content in _context(self.name).items():
+            digest.update(file.encode() + b"\0" + content + b"\0")
+        return digest.hexdigest()[:_DIGITS]
+
+    @property
+    def tag(self) -> str:
+        """The tag as far as it is known before the image was built; no image has just this one."""
+        return f"{PREFIX}{self.name}:{self.hash}"
+
+    def made(self, tag: str) -> bool:
+        """Tell whether an image of that tag was made by this recipe."""
+        return tag.startswith(f"{self.tag}-")
+
+
+def _context(name: str) -> dict[str, bytes]:
+    """Return the build context: the files in the image's folder, and for the Galera image the package ``swarmbook.agent``."""
+    folders = {"": files("swarmbook.images") / name}
+    if name == "galera":
+        folders["agent/"] = files("swarmbook.agent")
+    return {
+        prefix + entry.name: entry.read_bytes()
+        for prefix, folder in folders.items()
+        for entry in sorted(folder.iterdir(), key=lambda e: e.name)
+        if entry.is_file()
+    }
+
+
+def carries(engine: Engine, tag: str) -> bool:
+    """Tell whether an engine has an image, and its content is the one that the tag names."""
+    _, dash, content = tag.rpartition(":")[2].partition("-")
+    return bool(dash) and engine.image_content(tag)[:_DIGITS] == content
+
+
+def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
+    """Make sure that an engine has an image of a recipe: the one that was built last, or a new one.
+
+    Args:
+        engine: The engine.
+        recipe: The recipe.
+
+    Returns:
+        The tag, and whether it had to be built.
+
+    Raises:
+        WorldError: The build failed; carries its last lines.
+    """
+    versions = (None, *consul_versions(recipe.source, recipe.version or recipe.current))  # None: not Consul's image
+    for image in labelled_images(engine, f"{RECIPE}={recipe.hash}"):
+        if image.labels.get(ARCHITECTURE, "") != recipe.architecture:
+            continue
+        for tag in image.tags:
+            if recipe.made(tag) and image.labels.get(CONSUL_VERSION) in versions and carries(engine, tag):
+                return tag, False
+    return _make(engine, recipe, find_base(engine, recipe.base, architecture=recipe.architecture), fresh=False), True
+
+
+def rebuild_images(engine: Engine, recipes: Mapping[str, Recipe]) -> dict[str, str]:
+    """Build images again, on a base that is pulled or bootstrapped again, with the packages of today.
+
+    Args:
+        engine: The engine.
+        recipes: By name.
+
+    Returns:
+        The new tags, by name. Images that were there stay.
+
+    Raises:
+        WorldError: A build failed; carries its last lines.
+    """
+    needed = {(recipe.base, recipe.architecture) for recipe in recipes.values()}
+    bases = {key: find_base(engine, key[0], fresh=True, architecture=key[1]) for key in needed}
+
+    def one(recipe: Recipe) -> str:
+        return _make(engine, recipe, bases[recipe.base, recipe.architecture], fresh=True)
+
+    return fan_out(one, recipes)
+
+
+def node_image(engine: Engine) -> str | None:
+    """Return the id of a machine image that is there, of whatever version; None if there is none."""
+    return next((image.id for image in labelled_images(engine, f"{LABEL}=node")), None)
+
+
+def remove_images(engine: Engine) -> list[str]:
+    """Remove every image that this library has built, and the containers left from reading one; return their names."""
+    removed = [f"container {reader}" for reader in remove_readers(engine)]
+    for image in labelled_images(engine, LABEL):
+        remove_image(engine, image)
+        removed += image.names
+    return sorted(removed)
+
+
+def _make(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -> str:
+    """Build an image, look what is in it, and give it the tag that says so."""
+    aside = f"{PREFIX}{recipe.name}:building-{secrets.token_hex(4)}"  # another process may build the same
+    labels = {LABEL: recipe.name, RECIPE: recipe.hash, BASE: base.reference}
+    if recipe.architecture:
+        labels[ARCHITECTURE] = recipe.architecture
+    dockerfile, arguments = build_of(recipe.name, recipe.source, recipe.version or recipe.current)
+    with doing("here", f"docker build -t {recipe.tag}") as say:
+
+        def show(line: str) -> None:
+            say(f"docker build -t {recipe.tag}: {line}")
+
+        _build(engine, recipe, aside, {"BASE": base.reference, **arguments}, dockerfile, labels, show, fresh=fresh)
+        # The list of packages is a label: it goes with the image wherever that goes, and adds no layer to it.
+        _label(engine, aside, {PACKAGES: read_contents(engine, aside)}, show, recipe.architecture)
+    tag = f"{recipe.tag}-{engine.image_content(aside)[:_DIGITS]}"
+    tag_image(engine, aside, tag)
+    untag_image(engine, aside)
+    return tag
+
+
+def _build(
+    engine: Engine,
+    recipe: Recipe,
+    tag: str,
+    arguments: Mapping[str, str],
+    dockerfile: str,
+    labels: Mapping[str, str],
+    say: Callable[[str], None],
+    *,
+    fresh: bool,
+) -> None:
+    context = _context(recipe.name)
+    build_image(
+        engine,
+        tag,
+        _archive(context),
+        dockerfile,
+        arguments=arguments,
+        labels=labels,
+        say=say,
+        fresh=fresh,
+        architecture=recipe.architecture,
+    )
+
+
+def _label(engine: Engine, tag: str, labels: Mapping[str, str], say: Callable[[str], None], architecture: str) -> None:
+    context = _archive({"Dockerfile": f"FROM {tag}\n".encode()})
+    build_image(engine, tag, context, "Dockerfile", arguments={}, labels=labels, say=say, architecture=architecture)
+
+
+def _archive(context: Mapping[str, bytes]) -> bytes:
+    stream = io.BytesIO()
+    with tarfile.open(fileobj=stream, mode="w") as tar:
+        for file, content in context.items():
+            entry = tarfile.TarInfo(file)
+            entry.size, entry.mode = len(content), 0o644  # the same on every checkout, so that the engine's cache holds
+            tar.addfile(entry, io.BytesIO(content))
+    return stream.getvalue()

@@ -1,0 +1,82 @@
+"""Chooses the Consul version and where it comes from: HashiCorp's signed release, or Debian 11's package."""
+
+from __future__ import annotations
+
+import contextlib
+import queue
+import threading
+
+import requests
+
+from swarmbook.base.activity import doing
+from swarmbook.base.translate import foreign
+
+__all__ = ["DEFAULT", "PACKAGED", "RELEASES", "build_of", "consul_versions", "reachable"]
+
+RELEASES = "https://releases.hashicorp.com"
+#: The release that new clusters get.
+DEFAULT = "2.0.4"
+#: The version in Debian 11, the last Debian release with a Consul package.
+PACKAGED = "1.8.7"
+_TRIES = 3
+
+
+def consul_versions(source: str, version: str) -> tuple[str, ...]:
+    """List the Consul versions that an image may contain, the preferred one first.
+
+    Args:
+        source: The parameter ``consul_source``.
+        version: The parameter ``consul_version``, or else the cluster's current version. Empty for a new cluster.
+    """
+    if source == "debian":
+        return (PACKAGED,)
+    if source == "hashicorp" and version in ("", PACKAGED):
+        return (DEFAULT,)
+    return (version,) if version else (DEFAULT, PACKAGED)
+
+
+def build_of(name: str, source: str, version: str) -> tuple[str, dict[str, str]]:
+    """Return an image's Dockerfile and its build arguments, apart from the base image.
+
+    Args:
+        name: The image.
+        source: See :func:`consul_versions`.
+        version: See :func:`consul_versions`.
+    """
+    if name != "consul":
+        return "Dockerfile", {}
+    chosen, *fallback = consul_versions(source, version)
+    if chosen == PACKAGED or (fallback and not reachable(RELEASES)):
+        return "Dockerfile.package", {}
+    return "Dockerfile", {"CONSUL_VERSION": chosen}
+
+
+def reachable(address: str, patience_s: float = 4.0) -> bool:
+    """Tell whether this computer can connect to a release server.
+
+    A slow or overloaded server counts as reachable: the download retries, and fails the build if it must.
+    The attempts overlap, so one lost packet does not decide the result. Each runs in a thread because DNS lookups have no timeout.
+
+    Args:
+        address: The server's URL.
+        patience_s: Timeout for all attempts together, in seconds.
+    """
+    results: queue.SimpleQueue[bool] = queue.SimpleQueue()
+
+    def ask() -> None:
+        try:
+            status = requests.head(f"{address}/consul/", timeout=patience_s / 2, allow_redirects=False).status_code
+            results.put(status < 400 or status == 429 or status >= 500)
+        except requests.ConnectTimeout:
+            pass
+        except Exception as error:
+            if not foreign(error):
+                raise
+            results.put(isinstance(error, requests.ReadTimeout))
+
+    with doing("here", f"curl -I {address}/consul/"):
+        for _ in range(_TRIES):
+            threading.Thread(target=ask, daemon=True).start()
+            with contextlib.suppress(queue.Empty):
+                return results.get(timeout=patience_s / _TRIES)
+    return False

@@ -1,1 +1,0 @@
-"""Where machines come from: providers, the local lab, images, rehearsed machines."""

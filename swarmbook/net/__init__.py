@@ -1,0 +1,1 @@
+"""HTTP, TLS and socket helpers."""

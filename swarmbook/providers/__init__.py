@@ -1,0 +1,47 @@
+"""Where machines come from."""
+
+from __future__ import annotations
+
+from urllib.parse import urlsplit
+
+from swarmbook.base.errors import UsageError
+from swarmbook.book.book import Book
+from swarmbook.params import Params
+from swarmbook.providers.base import Provider
+from swarmbook.providers.softlayer.api import CLOSED_OFF
+
+__all__ = ["Provider", "costs_money", "provider_for", "rehearsed"]
+
+
+def costs_money(params: Params) -> bool:
+    """Tell whether these machines cost money, so that ORDER must be typed; needs no request to the provider."""
+    return bool(params.provider in ("softlayer", "ec2") or (params.provider == "lab" and params.lab_hourly_cost > 0))
+
+
+def rehearsed(params: Params) -> bool:
+    """Tell whether machines of these parameters only look rented."""
+    return bool(
+        params.provider == "softlayer"
+        and (params.sl_endpoint == "rehearsal" or urlsplit(params.sl_endpoint).hostname in CLOSED_OFF)
+    )
+
+
+def provider_for(book: Book) -> Provider:
+    """Return the provider that the parameters name."""
+    if book.params.provider == "lab":
+        from swarmbook.providers.lab.provider import LabProvider
+
+        return LabProvider(book)
+    if book.params.provider == "generic":
+        from swarmbook.providers.generic.provider import GenericProvider
+
+        return GenericProvider(book)
+    if book.params.provider == "softlayer":
+        from swarmbook.providers.softlayer.provider import SoftLayerProvider
+
+        return SoftLayerProvider(book)
+    if book.params.provider == "ec2":
+        from swarmbook.providers.ec2.provider import Ec2Provider
+
+        return Ec2Provider(book)
+    raise UsageError(f"unknown provider: {book.params.provider}", next="swarmbook params")

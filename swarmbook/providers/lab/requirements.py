@@ -1,0 +1,72 @@
+"""What a computer must provide to run a lab. It is checked before any image is built."""
+
+from __future__ import annotations
+
+import platform
+import shutil
+import subprocess
+from collections.abc import Collection
+from pathlib import Path
+
+from swarmbook.base.errors import WorldError
+from swarmbook.docker.api import Engine, Info
+
+__all__ = ["lab_host_problem", "require_lab_host"]
+
+#: Kernel modules for the second disk of a lab machine, and the file that names each one once it is loaded.
+_MODULES = {"loop": "/proc/devices", "btrfs": "/proc/filesystems"}
+_ELSEWHERE = "run the lab in a Linux virtual machine, or use provider: generic"
+
+
+def lab_host_problem(engine: Info, system: str, missing: Collection[str]) -> tuple[str, str] | None:
+    """Return why a lab cannot run here and what to do about it, or None if it can run.
+
+    Args:
+        engine: The engine that would run the machines.
+        system: This computer's operating system, as :func:`platform.system` names it.
+        missing: Modules that the engine's kernel lacks.
+    """
+    if system != "Linux" or engine.system == "windows":
+        return f"a lab requires Linux, and this is {system if system != 'Linux' else 'a Windows engine'}", _ELSEWHERE
+    if "rootless" in engine.security:
+        return (
+            "the engine is rootless, so its containers cannot attach loop devices",
+            "switch to an engine that runs as root: docker context use default; unset DOCKER_HOST",
+        )
+    if "userns" in engine.security:
+        return (
+            "the engine uses userns-remap, so its containers cannot attach loop devices",
+            "remove userns-remap from /etc/docker/daemon.json, then: systemctl restart docker",
+        )
+    if missing:
+        names = " ".join(missing)
+        return f"the kernel has no module {names}", f"install the module, then: modprobe -a {names}; or {_ELSEWHERE}"
+    return None
+
+
+def _available(module: str) -> bool:
+    if module in Path(_MODULES[module]).read_text().split():
+        return True
+    modprobe = shutil.which("modprobe") or shutil.which("modprobe", path="/usr/sbin:/sbin")
+    if modprobe is None or not Path("/lib/modules", platform.release()).is_dir():
+        return True  # inside a container, the host may load it on demand
+    return subprocess.run([modprobe, "-n", "-q", module], capture_output=True, check=False).returncode == 0
+
+
+def require_lab_host(engine: Engine) -> None:
+    """Refuse an engine on which lab machines would never boot.
+
+    Raises:
+        WorldError: It cannot run a lab.
+    """
+    about, system = engine.about(), platform.system()
+    local = system == "Linux" and about.kernel == platform.release()
+    missing = [module for module in _MODULES if local and not _available(module)]
+    if problem := lab_host_problem(about, system, missing):
+        raise WorldError(
+            "this computer cannot run a lab; nothing was created",
+            where=engine.name,
+            wanted="a Docker Engine that runs as root on Linux, with loop devices and btrfs",
+            seen=problem[0],
+            next=problem[1],
+        )

@@ -1,0 +1,205 @@
+"""The record of a notebook that a person runs, cell by cell: the same folder as a run's, sealed when its kernel ends."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import io
+import sys
+import time
+from dataclasses import replace
+from datetime import datetime, timezone
+from pathlib import Path
+from typing import Any
+
+from nbformat import v4
+
+from swarmbook.base.errors import SwarmbookError, UsageError
+from swarmbook.base.titles import title_of
+from swarmbook.base.translate import border
+from swarmbook.model import states
+from swarmbook.model.ledger import Ledger
+from swarmbook.model.results import Chapter, ChapterRecord, RunResult
+from swarmbook.model.transcript import Transcript
+from swarmbook.params import Params, phase_params
+from swarmbook.record.evidence import BY_HAND, Evidence
+from swarmbook.record.notebooks import read_notebook, recorded_step, step_titles
+from swarmbook.record.signing import Signing
+from swarmbook.record.stamp import new_folder
+from swarmbook.runner.console import Console
+from swarmbook.runner.execution import save_notebook
+from swarmbook.runner.run import finish, summarize
+from swarmbook.state.cluster import Cluster
+
+__all__ = ["ByHand"]
+
+_NOTE = f"{BY_HAND}: these cells were run interactively in a notebook, in the order shown"
+#: The title of a cell that the book does not have.
+_OWN = "A cell of one's own"
+
+
+#: What draws a widget: it needs the kernel, which is gone when someone reads the record.
+_WIDGET = "application/vnd.jupyter.widget-view+json"
+
+
+class _Printed:
+    """A stream that a cell prints to, with ears: all of it goes on as it is."""
+
+    def __init__(self, stream: Any, cell: Any) -> None:
+        self.stream, self._cell = stream, cell
+        self._name = str(getattr(stream, "name", "stdout"))
+
+    def write(self, text: str) -> Any:
+        last = self._cell.outputs[-1] if self._cell.outputs else None
+        if last is None or last.output_type != "stream" or last.name != self._name:
+            last = v4.new_output("stream", name=self._name, text="")
+            self._cell.outputs.append(last)
+        last.text += text
+        return self.stream.write(text)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.stream, name)
+
+
+class ByHand:
+    """Records one notebook from its first step on; nothing is written before that.
+
+    Args:
+        path: The notebook, as the book has it: its headings name the steps.
+        chapter: Number and name of its phase.
+        params: Its parameters.
+        cluster: The cluster.
+        transcript: Where its steps note what they run.
+    """
+
+    def __init__(
+        self, path: Path, chapter: tuple[str, str], params: Params, cluster: Cluster, transcript: Transcript
+    ) -> None:
+        self.cluster, self.transcript = cluster, transcript
+        self._titles: dict[str, str] = {}
+        with contextlib.suppress(UsageError):  # an editor may be saving it just now
+            nb = read_notebook(path)
+            self._titles = {cell.source.strip(): title for cell, title in zip(nb.cells, step_titles(nb)) if title}
+        values = {name: getattr(params, name) for name in phase_params(chapter[0]) if name != "confirm"}
+        self._chapter = Chapter(path, values, *chapter)
+        code = "\n".join(f"{name} = {value!r}" for name, value in values.items())
+        self._nb = v4.new_notebook(metadata={"language_info": {"name": "python"}})
+        self._nb.cells = [v4.new_code_cell(code, metadata={"tags": ["parameters"]})]
+        self._record = ChapterRecord(*chapter, states.RUNNING, notebook=self._chapter.notebook)
+        self._evidence: Evidence | None = None
+        self._began = time.monotonic()
+        self._cell: Any = None
+        self._title = ""
+        self._shell: Any = None
+
+    # -- what IPython tells ------------------------------------------------------------------------
+
+    def listen(self, shell: Any) -> None:
+        """Hear of the cells from the next one on.
+
+        Args:
+            shell: IPython's.
+        """
+        self._shell = shell
+        shell.events.register("pre_run_cell", self._starts)
+        shell.events.register("post_run_cell", self._ends)
+        shell.display_pub.register_hook(self._shows)
+        atexit.register(self.close)
+
+    def _starts(self, info: Any) -> None:
+        source = str(info.raw_cell).strip()
+        if not source or "open_book(" in source:  # that one closes this record, and begins the next
+            return
+        self._title = self._titles.get(source, _OWN)
+        with contextlib.suppress(SwarmbookError), border():
+            if self._evidence is None:
+                self._begin()
+            assert self._evidence is not None
+            self._evidence.step_began(self._chapter, self._title)
+        self._cell = v4.new_code_cell(source, metadata={"papermill": {"start_time": _now(), "status": states.RUNNING}})
+        self._nb.cells += [v4.new_markdown_cell(f"## {title_of('step', self._title)}"), self._cell]
+        sys.stdout, sys.stderr = _Printed(sys.stdout, self._cell), _Printed(sys.stderr, self._cell)
+
+    def _shows(self, message: Any) -> Any:
+        """Keep what a cell displays; it is passed on as it is."""
+        content = message.get("content", {})
+        shown = message.get("header", {}).get("msg_type") == "display_data"
+        if self._cell is not None and shown and _WIDGET not in content["data"] and any(content["data"].values()):
+            self._cell.outputs.append(v4.new_output("display_data", content["data"], metadata=content["metadata"]))
+        return message
+
+    def _ends(self, result: Any) -> None:
+        cell, self._cell = self._cell, None
+        for name in ("stdout", "stderr"):
+            if isinstance(now := getattr(sys, name), _Printed):
+                setattr(sys, name, now.stream)
+        if cell is None or self._evidence is None:
+            return
+        if result.result is not None:
+            data, metadata = self._shell.display_formatter.format(result.result)
+            cell.outputs.append(v4.new_output("execute_result", data, metadata=metadata, execution_count=None))
+        error = result.error_before_exec or result.error_in_exec
+        if error is not None:
+            said = {"ename": type(error).__name__, "evalue": str(error)}
+            cell.outputs.append(v4.new_output("error", **said, traceback=[f"{said['ename']}: {said['evalue']}"]))
+            self._record = replace(self._record, error=said)
+        done = cell.metadata.papermill
+        stopped = isinstance(error, KeyboardInterrupt)
+        done.status = states.INTERRUPTED if stopped else states.FAILED if error is not None else states.COMPLETED
+        done.duration = (datetime.now(timezone.utc) - datetime.fromisoformat(done.start_time)).total_seconds()
+        step = recorded_step(cell, self._record.number, self._record.name, self._title)
+        self._record = replace(self._record, steps=(*self._record.steps, step))
+        with contextlib.suppress(SwarmbookError), border():
+            self._evidence.step_ended(step)
+            self._save()
+
+    # -- the folder --------------------------------------------------------------------------------
+
+    def _begin(self) -> None:
+        folder = new_folder(self.cluster.root / "runs" / self.cluster.name)
+        self._evidence = Evidence(folder, self.cluster, Signing(self.cluster, None), note=_NOTE)
+        self._evidence.began([self._chapter], self._chapter.parameters)
+        self._evidence.chapter_began(self._chapter)
+        self.transcript.record_in(Ledger(folder))
+
+    def _result(self, status: str) -> RunResult:
+        assert self._evidence is not None
+        failed = status not in (states.RUNNING, states.COMPLETED)
+        seconds = round(time.monotonic() - self._began, 3)
+        return RunResult(self._evidence.folder, status, int(failed), seconds, (self._record,))
+
+    def _save(self) -> None:
+        result = self._result(self._record.status)
+        self._nb.metadata["papermill"] = {"status": self._record.status}
+        save_notebook(self._nb, result.folder / self._record.notebook)
+        summarize(result, Console(io.StringIO()))
+
+    def close(self) -> None:
+        """Seal the folder: the last try of each step says how the notebook ended."""
+        atexit.unregister(self.close)
+        if self._shell is not None:
+            for event, heard in (("pre_run_cell", self._starts), ("post_run_cell", self._ends)):
+                with contextlib.suppress(ValueError):
+                    self._shell.events.unregister(event, heard)
+            self._shell.display_pub.unregister_hook(self._shows)
+            self._shell = None
+        if self._evidence is None:
+            return
+        last = {step.title: step.status for step in self._record.steps}
+        status = next((word for word in last.values() if word != states.COMPLETED), states.COMPLETED)
+        self._record = replace(
+            self._record,
+            status=status,
+            seconds=round(time.monotonic() - self._began, 3),
+            error=None if status == states.COMPLETED else self._record.error,
+        )
+        with contextlib.suppress(SwarmbookError), border():
+            self._save()
+            self._evidence.chapter_ended(self._record)
+            finish(self._result(status), self._evidence, Console(io.StringIO()))
+        self._evidence = None
+        self.transcript.record_in(None)  # a sealed ledger takes no more
+
+
+def _now() -> str:
+    return datetime.now(timezone.utc).isoformat()

@@ -1,0 +1,1 @@
+"""Access to hosts over SSH."""

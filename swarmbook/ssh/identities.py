@@ -1,0 +1,197 @@
+"""Keys with which someone logs in: the cluster's own, one in a file of its owner's, or one that an ssh-agent holds and signs with."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import hashlib
+import os
+import re
+import socket
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import WorldError
+from swarmbook.base.text import many, typed
+from swarmbook.base.translate import foreign, words
+from swarmbook.model.node import Identity
+from swarmbook.state.ssh_config import ENVIRONMENT
+
+__all__ = ["Held", "Tries", "held_by", "in_words", "lacks_key", "print_of"]
+
+#: Seconds for an agent to answer; one that asks its owner first is given time to be answered.
+_AGENT_S = 60
+
+
+@dataclass(frozen=True)
+class Held:
+    """A key that an agent holds.
+
+    Args:
+        public: Type and key.
+        comment: What its owner calls it.
+    """
+
+    public: str
+    comment: str
+
+
+def print_of(public: str) -> str:
+    """Return a key's fingerprint as ``ssh-keygen -l`` and ``ssh-add -l`` write it."""
+    digest = hashlib.sha256(base64.b64decode(public.split()[1])).digest()
+    return f"SHA256:{base64.b64encode(digest).decode().rstrip('=')}"
+
+
+def in_words(identity: Identity) -> str:
+    """Say which key it is."""
+    if identity.own:
+        return "the cluster's key"
+    if identity.file:
+        return identity.file
+    at = f"${ENVIRONMENT}" if identity.agent == ENVIRONMENT else identity.agent
+    return f"{identity.public.split()[0]} {print_of(identity.public)} of the agent at {at}"
+
+
+def lacks_key(what: str, agent: str, *, wanted: str, seen: str, next: str) -> WorldError:
+    """Return the error of an agent that does not help."""
+    named = f"{agent} ({os.environ.get(ENVIRONMENT) or 'empty'})" if agent == ENVIRONMENT else agent
+    return WorldError(what, where=named, wanted=wanted, seen=seen, next=next, code=Code.SSH_AGENT_LACKS_KEY)
+
+
+def held_by(agent: str) -> list[Held]:
+    """List the keys that an agent holds.
+
+    Raises:
+        WorldError: There is none, or it holds none.
+    """
+    with _asked(agent) as keys:
+        found = [Held(f"{key.get_name()} {base64.b64encode(key.blob).decode()}", key.comment) for key in keys]
+    if not found:
+        raise lacks_key(
+            "the SSH agent has no keys",
+            agent,
+            wanted="a key that your hosts accept",
+            seen="no keys",
+            next="add your default key with ssh-add, or another key with ssh-add FILE",
+        )
+    return found
+
+
+@contextlib.contextmanager
+def _asked(agent: str) -> Iterator[Sequence[Any]]:
+    """Yield the keys of an agent; they sign as long as this lasts."""
+    from paramiko.agent import AgentSSH
+
+    class Asked(AgentSSH):  # type: ignore[misc]  # paramiko's own goes to the socket of the environment alone
+        def __init__(self, connection: socket.socket) -> None:
+            super().__init__()
+            self._connect(connection)
+
+    path = os.environ.get(ENVIRONMENT, "") if agent == ENVIRONMENT else os.path.expanduser(agent)
+    if not path:
+        raise lacks_key(
+            "no SSH agent was found",
+            agent,
+            wanted="an environment with an SSH agent",
+            seen=f"{ENVIRONMENT} is not set; cron, sudo and new terminals do not inherit it",
+            next='start an agent: eval "$(ssh-agent)" && ssh-add; or set ssh_agent to the path of an agent\'s socket',
+        )
+    with contextlib.closing(socket.socket(socket.AF_UNIX)) as connection:
+        connection.settimeout(_AGENT_S)
+        try:
+            connection.connect(path)
+            keys = Asked(connection).get_keys()
+        except Exception as error:
+            if not foreign(error):
+                raise
+            raise lacks_key(
+                "the SSH agent does not respond",
+                agent,
+                wanted=f"an agent at {path}",
+                seen=words(error),
+                next='check the agent with ssh-add -l; to start a new agent: eval "$(ssh-agent)" && ssh-add',
+            ) from None
+        yield keys
+
+
+class Tries:
+    """Keys that are tried one after the other within one connection; several connections that fail would be held against us.
+
+    Args:
+        user: Who logs in.
+        identities: The keys, in turn.
+        own: The file of the cluster's own key.
+    """
+
+    def __init__(self, user: str, identities: Sequence[Identity], own: Path) -> None:
+        self.user, self._identities, self.own = user, identities, own
+        self.accepted: Identity | None = None
+        self.tried = 0
+
+    @property
+    def own_key(self) -> bool:
+        """Whether it is the cluster's own key alone."""
+        return all(identity.own for identity in self._identities)
+
+    def __str__(self) -> str:
+        return "; ".join(map(in_words, self._identities))
+
+    def authenticate(self, transport: Any) -> list[str]:
+        """Log in; paramiko calls it, in the place of its own tries.
+
+        Raises:
+            AuthenticationException: No key was accepted, or more than a key is asked for.
+            FileNotFoundError: A file is gone.
+            WorldError: An agent is gone, or has the key no more.
+        """
+        import paramiko
+
+        refused: Exception = paramiko.AuthenticationException("no key")
+        with contextlib.ExitStack() as stack:
+            agents: dict[str, dict[str, Any]] = {}
+            for identity in self._identities:
+                self.tried += 1
+                try:
+                    more = transport.auth_publickey(self.user, self._key(identity, agents, stack))
+                except paramiko.AuthenticationException as error:
+                    refused = error
+                    if not transport.is_active():
+                        break
+                    continue
+                except paramiko.SSHException as error:
+                    if identity.public and re.search("agent|sign", str(error)):  # its owner was asked, and said no
+                        raise lacks_key(
+                            "the SSH agent did not sign the login request",
+                            identity.agent,
+                            wanted=f"a signature by {in_words(identity)}",
+                            seen=str(error),
+                            next="check whether the agent is waiting for a confirmation (ssh-add -c) or a security key, then run again",
+                        ) from None
+                    raise
+                if more:
+                    raise paramiko.BadAuthenticationType("the server requires more than a key to log in", more)
+                self.accepted = identity
+                return []
+        raise refused
+
+    def _key(self, identity: Identity, agents: dict[str, dict[str, Any]], stack: contextlib.ExitStack) -> Any:
+        import paramiko
+
+        if not identity.public:
+            return paramiko.PKey.from_path(Path(identity.file) if identity.file else self.own)
+        if identity.agent not in agents:
+            keys = stack.enter_context(_asked(identity.agent))
+            agents[identity.agent] = {base64.b64encode(key.blob).decode(): key for key in keys}
+        key = agents[identity.agent].get(identity.public.split()[1])
+        if key is None:
+            raise lacks_key(
+                "the key is no longer loaded in the SSH agent",
+                identity.agent,
+                wanted=in_words(identity),
+                seen=f"the agent has only {many(len(agents[identity.agent]), 'other key')}",
+                next=f"load the key with ssh-add FILE, and check that ssh-add -l lists {typed(print_of(identity.public))}",
+            )
+        return key

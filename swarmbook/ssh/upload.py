@@ -1,0 +1,55 @@
+"""Files on their way to a node: one command takes them, and puts them in place once all have arrived whole."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import PurePosixPath
+from typing import TYPE_CHECKING
+
+from swarmbook.ssh.channel import Flow
+from swarmbook.ssh.commands import Script, lines, sh
+
+if TYPE_CHECKING:
+    from swarmbook.ssh.hosts import Host
+
+__all__ = ["put_all", "taking"]
+
+# A connection that breaks is an end of file over there: no file takes the old one's place before all have arrived whole.
+_TAKE = """(umask 022; mkdir -p @{folder}) && umask 077 && rm -f @{new} && head -c @{size} > @{new} || exit 1
+[ "$(stat -c %s @{new})" = @{size} ] || { rm -f @{new}; echo 'the file was truncated in transit' >&2; exit 1; }
+chmod @{mode} @{new} || exit 1"""
+
+
+def taking(files: Mapping[str, tuple[int, int]]) -> Script:
+    """Build the command that takes files from its standard input, one behind the other: written aside, given their modes, renamed.
+
+    They are synced before they are renamed, so that a power cut leaves the old file or the new one, and never an empty one.
+
+    Args:
+        files: Size in bytes, and permissions, by absolute path.
+    """
+    folders = {path: str(PurePosixPath(path).parent) for path in files}
+    arrive = [
+        sh(_TAKE, folder=folders[path], new=f"{path}.new", size=size, mode=f"{mode:04o}")
+        for path, (size, mode) in files.items()
+    ]
+    return lines(
+        *arrive,
+        sh("sync @{new} || exit 1", new=[f"{path}.new" for path in files]),
+        *(sh("mv -f @{new} @{path} || exit 1", new=f"{path}.new", path=path) for path in files),
+        sh("sync @{folders}", folders=sorted(set(folders.values()))),
+    )
+
+
+def put_all(host: Host, files: Mapping[str, tuple[bytes, int]]) -> None:
+    """Write several small files on a node as root, by one command.
+
+    Args:
+        host: The node.
+        files: Contents, never shown, and permissions, by absolute path over there.
+
+    Raises:
+        CommandFailed: One could not be written, or did not arrive whole.
+    """
+    sizes = {path: (len(content), mode) for path, (content, mode) in files.items()}
+    host.run(taking(sizes), flow=Flow([content for content, _ in files.values()]))

@@ -1,0 +1,70 @@
+"""Which status a writer restores and records for an event, and what verify makes of the statuses."""
+
+import pytest
+
+from swarmbook.agent.client import Client, Trouble
+from swarmbook.agent.events import Event, Events, to_record, to_restore
+from swarmbook.components.galera.events import run_once
+
+EVENT, ALTERED = Event("61", "65", 100), Event("61", "65", 101)
+UNKNOWN = "SLAVESIDE_DISABLED"
+
+
+@pytest.mark.parametrize(
+    ("local", "recorded", "restored"),
+    [
+        ({EVENT: UNKNOWN}, {EVENT: "ENABLED"}, {EVENT: "ENABLED"}),
+        ({EVENT: UNKNOWN}, {EVENT: "DISABLED"}, {EVENT: "DISABLED"}),
+        ({EVENT: "ENABLED"}, {EVENT: "DISABLED"}, {EVENT: "DISABLED"}),  # a one-time event that ran on another member
+        ({EVENT: "ENABLED"}, {EVENT: "ENABLED"}, {}),
+        ({ALTERED: UNKNOWN}, {EVENT: "ENABLED"}, {}),  # the change may have disabled it
+        ({EVENT: UNKNOWN}, {}, {}),
+        ({}, {EVENT: "ENABLED"}, {}),
+    ],
+)
+def test_only_a_recorded_status_of_the_same_version_is_restored(local, recorded, restored):
+    assert to_restore(local, recorded) == restored
+
+
+def test_only_changes_are_recorded():
+    assert to_record({EVENT: "ENABLED"}, {EVENT: "ENABLED"}) == to_record({EVENT: UNKNOWN}, {}) == []
+    delete, replace = to_record({ALTERED: "DISABLED"}, {EVENT: "ENABLED"})
+    assert delete.startswith("DELETE") and replace.endswith("(x'61', x'65', 101, 'DISABLED');")
+
+
+@pytest.mark.parametrize(
+    ("statuses", "on", "ok", "seen"),
+    [
+        (["ENABLED"], True, True, "one member"),
+        (["DISABLED"], True, True, "one member"),
+        (["ENABLED", UNKNOWN], True, True, "one member"),
+        ([UNKNOWN], True, False, "app.e runs on no member"),
+        (["ENABLED", "ENABLED"], True, False, "app.e runs on sw0 and sw1"),
+        (["ENABLED"], False, True, "event_scheduler is OFF"),
+    ],
+)
+def test_the_check(statuses, on, ok, seen):
+    (check,) = run_once({f"sw{n}": (("app.e", status, on),) for n, status in enumerate(statuses)})
+    assert check.ok is ok and seen in check.seen
+
+
+def test_no_answer_is_not_taken_for_no_events():
+    assert run_once({"sw1": ()}) == []
+    assert [check.ok for check in run_once({"sw1": None})] == [False]
+
+
+def test_restoring_is_repeated_after_a_timeout(monkeypatch):
+    attempts = []
+
+    def ask(_, *statements):
+        if "ALTER DEFINER" in statements[-1]:
+            attempts.append(statements)
+            raise Trouble("no answer in time")
+        return [["61", "65", "100", "ENABLED" if "swarmbook_events" in statements[0] else UNKNOWN]]
+
+    monkeypatch.setattr(Client, "ask", ask)
+    events = Events(print)
+    for _ in range(2):
+        with pytest.raises(Trouble):
+            events.keep()
+    assert len(attempts) == 2

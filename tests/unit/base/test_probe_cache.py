@@ -1,0 +1,115 @@
+"""Answers that the kernels of a run share: for a moment, and until something is changed."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any, cast
+
+import pytest
+
+from swarmbook.base import probe_cache
+from swarmbook.book.book import Book
+from swarmbook.book.shared_probes import ask_lately
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Probe, Refused, number
+
+COUNT = Probe(sh("nproc | as cores"), lambda facts: number(facts["cores"][0]))
+
+
+class Node:
+    """A node that counts how often it is asked."""
+
+    name = "sw1"
+
+    def __init__(self) -> None:
+        self.asked = 0
+
+    def ask(self, probe: Probe[Any], *, quiet: bool = False) -> Any:
+        self.asked += 1
+        return probe.answer(f"cores\n {self.asked}\n", self.name)
+
+
+def book(phase: str) -> tuple[Book, list[str]]:
+    typed: list[str] = []
+    transcript = SimpleNamespace(record=lambda host, text, *_: typed.append(text))
+    return cast(Book, SimpleNamespace(phase=phase, transcript=transcript)), typed
+
+
+@pytest.fixture
+def shared(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setenv(probe_cache.FOLDER, str(tmp_path))
+    return tmp_path
+
+
+def ask(phase: str, node: Node) -> tuple[int, list[str]]:
+    opened, typed = book(phase)
+    return ask_lately(opened, cast(Host, node), COUNT), typed
+
+
+def test_the_next_notebook_does_not_ask_again_and_says_so(shared: Path) -> None:
+    node = Node()
+    assert ask("03", node) == (1, [])
+    answer, typed = ask("05", node)
+    assert answer == 1 and node.asked == 1
+    assert typed == [f"{COUNT.command}\n# Not run again: a recent result was reused."]
+
+
+def test_what_was_changed_since_is_asked_again(shared: Path) -> None:
+    node = Node()
+    ask("03", node)
+    probe_cache.forget()
+    assert ask("05", node)[0] == 2
+    assert ask("05", node)[0] == 2
+
+
+def test_an_answer_that_was_on_its_way_while_something_changed_does_not_hold(shared: Path) -> None:
+    node = Node()
+    asked = time.monotonic()
+    probe_cache.forget()
+    probe_cache.keep(f"sw1\0{COUNT.command}", asked, {"cores": ["7"]})
+    assert ask("05", node)[0] == 1
+
+
+def test_it_holds_for_a_moment_only(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    node = Node()
+    ask("03", node)
+    monkeypatch.setattr(probe_cache, "_HOLDS_S", 0.0)
+    assert ask("05", node)[0] == 2
+
+
+def test_care_and_persons_ask_each_time(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    node = Node()
+    ask("03", node)
+    assert ask("25", node)[0] == 2
+    monkeypatch.delenv(probe_cache.FOLDER)
+    assert ask("05", node)[0] == 3 and ask("05", node)[0] == 4
+
+
+def test_one_node_does_not_answer_for_another(shared: Path) -> None:
+    node, other = Node(), Node()
+    other.name = "sw2"
+    ask("03", node)
+    assert ask("05", other) == (1, []) and other.asked == 1
+
+
+def test_an_answer_that_is_refused_is_not_kept(shared: Path) -> None:
+    opened, _ = book("03")
+    lying = Probe(COUNT.script, lambda facts: number(facts["none"][0]))
+    with pytest.raises(Refused):
+        ask_lately(opened, cast(Host, Node()), lying)
+    assert not list(shared.iterdir())
+
+
+def test_on_a_full_disk_nothing_fails_and_nothing_old_holds(shared: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    node = Node()
+    ask("03", node)
+
+    def full(*_: Any) -> None:
+        raise OSError(28, "No space left on device")
+
+    monkeypatch.setattr(probe_cache, "_write", full)
+    probe_cache.forget()
+    assert ask("05", node)[0] == 2 and ask("05", node)[0] == 3

@@ -1,0 +1,47 @@
+"""Hosts that a process plays, and a runner that logs in to them and asks."""
+
+from __future__ import annotations
+
+import functools
+from pathlib import Path
+
+from benchmarks.hosts import growth
+from benchmarks.simulated_hosts import Recorded, played
+from swarmbook.model.node import Endpoint, Node
+from swarmbook.model.transcript import Transcript
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.fleet import Fleet
+from swarmbook.ssh.keys import generate_key
+from swarmbook.ssh.probe import Probe
+from swarmbook.state.cluster import Cluster
+
+WHO = Probe(sh("hostname | as name"), lambda facts: "".join(facts["name"]))
+
+
+def test_a_runner_meets_more_hosts_than_it_logs_in_to_at_once(tmp_path: Path) -> None:
+    cluster = Cluster("many", tmp_path)
+    cluster.folder.mkdir(parents=True)
+    generate_key(cluster.key_file, "operator")
+    with played(40, functools.partial(Recorded, {str(WHO.command): "name\n one of many\n"}), 0) as ends:
+        nodes = [Node(f"h{port}", "", "", "127.0.0.1", Endpoint("127.0.0.1", port), key) for port, key in ends]
+        cluster.save_nodes(nodes, "generic")
+        fleet = Fleet(cluster, nodes, Transcript())
+        try:
+            assert fleet.each(lambda host: host.ask(WHO)) == {node.name: "one of many" for node in nodes}
+        finally:
+            fleet.close()
+
+
+def test_growth_is_held_against_the_target() -> None:
+    few = {"hosts": 10, "plan_s": 2.0, "first_s": 10.0, "again_s": 8.0, "login_s": 0.2, "ask_s": 2.8, "work_s": 1.0}
+    many = {"hosts": 100, "plan_s": 2.0, "first_s": 47.0, "again_s": 8.0, "login_s": 1.3, "ask_s": 6.3, "work_s": 6.5}
+    few["bare_s"] = 3.0
+    many |= {"bare_s": 6.0, "logins": 3, "commands": 12}
+    assert growth(few, many) == [
+        "plan: 100 hosts take 1.0 times as long as 10; wanted: 1.3",
+        "first run: 100 hosts take 4.7 times as long as 10; wanted: 1.3",
+        "again: 100 hosts take 1.0 times as long as 10; wanted: 1.3",
+        "What stands in the way: of the 7.6 s that it takes to log in to 100 hosts and ask them, the runner's own work on one core is 6.5 s, "
+        "and another core plays the hosts",
+        "A second run may take 2.4 s longer for 100 hosts; paramiko alone takes 3.0 s longer for its 3 logins and 12 commands a host",
+    ]

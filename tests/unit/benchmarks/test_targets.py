@@ -1,0 +1,48 @@
+"""What `make bench` says of the book's speed."""
+
+from __future__ import annotations
+
+import pytest
+
+from benchmarks.build import Measured, Size
+from benchmarks.targets import obstacle, targets
+
+
+def size(nodes: int, fresh_s: float, least_s: float, again_s: float, floor_s: float = 0.0) -> Size:
+    fresh = Measured(fresh_s, 71, 0.1, 0.2, fresh_s, least_s, costs={"01 provision_instances": 0.4})
+    again = Measured(again_s, 0, 0.1, 0.2, again_s, again_s / 2, costs={"01 provision_instances": 0.3})
+    return Size(nodes, 3, fresh, again, (fresh_s,), (again_s,), (floor_s,) if floor_s else (), (4.5,))
+
+
+@pytest.mark.parametrize(
+    ("wall_s", "least_s", "words"),
+    [(9.0, 5.0, ""), (15.0, 12.0, "the cores: they are at work for 12.0 s"), (15.0, 4.0, "waiting: 11.0 s")],
+)
+def test_what_stands_in_the_way(wall_s: float, least_s: float, words: str) -> None:
+    assert obstacle(wall_s, least_s, 10.0).startswith(words) and bool(words) == bool(obstacle(wall_s, least_s, 10.0))
+
+
+def test_each_target_has_its_verdict_and_a_missed_one_its_reason() -> None:
+    found = {target.what: target for target in targets([size(3, 29.0, 19.0, 11.0, 60.0), size(7, 70.0, 60.0, 7.0)])}
+    assert {what: target.verdict for what, target in found.items()} == {
+        "zero to verified, 3 nodes": "met",
+        "... against raw docker commands": "met",
+        "zero to verified, 7 nodes": "missed",
+        "zero to verified, 15 nodes": "not measured",
+        "second run, 3 nodes": "missed",
+        "second run, 7 nodes": "met",
+        "a notebook beyond its steps, 3 nodes": "met",
+        "a notebook beyond its steps, 7 nodes": "met",
+        "last pause of a wait, 3 nodes": "met",
+        "last pause of a wait, 7 nodes": "met",
+        "3 nodes without images (make prune bench)": "not measured",
+    }
+    assert all(bool(target.why) == (target.verdict == "missed") for target in found.values())
+    assert found["zero to verified, 7 nodes"].why.startswith("the cores: they are at work for 60.0 s, and 40.6 s")
+    assert found["second run, 3 nodes"].why.endswith("the notebooks without any step take 4.5 s")
+
+
+def test_no_target_is_missed_without_a_reason() -> None:
+    slow = Measured(120.0, 0, 0.4, 0.6, 100.0, 70.0, {"01 provision": 80.0}, {"01 provision": 0.9}, late_seconds=0.7)
+    found = targets([Size(3, 3, slow, slow, floor_walls=(60.0,))], cold=slow)
+    assert [bool(target.why) for target in found if target.met is not None] == [True] * 6

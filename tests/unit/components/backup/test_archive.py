@@ -1,0 +1,538 @@
+"""The archive of binary logs: what a stream holds, what the segments cover, how a target is reached, and retention."""
+
+from __future__ import annotations
+
+import io
+import struct
+import subprocess
+import tarfile
+import zlib
+from dataclasses import replace
+from datetime import datetime, timedelta, timezone
+from types import SimpleNamespace
+from typing import Any, cast
+
+import pytest
+import zstandard
+from hypothesis import given
+from hypothesis import strategies as st
+
+from swarmbook.base.codes import Code
+from swarmbook.components.backup.binlog import Held, Reader, Statement, Unwhole, index_file, no_logs
+from swarmbook.components.backup.logs import Log, Written
+from swarmbook.components.backup.restic import Restic
+from swarmbook.components.backup.source import Member
+from swarmbook.model.archive import Piece, Span, index_text, lacking, number_of, read_pieces, superseded, tags_of
+from swarmbook.model.pitr import Moment, Part, Reach, Refusal, Way, Why, expired, read_moment, way_to
+from swarmbook.model.snapshots import Snapshot
+from swarmbook.params import Params
+from swarmbook.phases.backup import find_statements
+from swarmbook.phases.backup.archiving import _Run
+from swarmbook.phases.restore.replay import _require_one_line, extracted
+from swarmbook.ssh.channel import Output
+from swarmbook.testing.errors import raises
+
+NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=timezone.utc)
+UUID, OTHER = "a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef", "b2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef"
+
+
+# -- the stream ----------------------------------------------------------------------------------------------------------
+
+
+def event(kind: int, body: bytes, when: int = 0, server: int = 7) -> bytes:
+    head = struct.pack("<IBIIIH", when, kind, server, 19 + len(body) + 4, 0, 0)
+    return head + body + struct.pack("<I", zlib.crc32(head + body))
+
+
+def begun(number: int, when: int = 0, domain: int = 7, server: int = 7) -> bytes:
+    """A transaction: its GTID, and rows."""
+    return event(162, struct.pack("<QIB6x", number, domain, 0), when, server) + event(23, b"row" * number, when, server)
+
+
+def log(*events: bytes) -> bytes:
+    return b"\xfebin" + event(15, bytes(80) + b"\x01") + b"".join(events)
+
+
+def packed(**logs: bytes) -> bytes:
+    with io.BytesIO() as out:
+        with tarfile.open(fileobj=out, mode="w") as tar:
+            for name, content in logs.items():
+                info = tarfile.TarInfo(name.replace("_", "."))
+                info.size = len(content)
+                tar.addfile(info, io.BytesIO(content))
+        return out.getvalue()
+
+
+def held(stream: bytes, size: int = 1 << 20, **more: Any) -> Held:
+    reader = Reader("7-7", **more)
+    for at in range(0, len(stream), size):
+        reader.feed(stream[at : at + size])
+    return reader.end()
+
+
+STREAM = packed(
+    binlog_000007=log(begun(5, 100), begun(6, 100), begun(1, 101, domain=9)),
+    binlog_000008=log(begun(7, 103), begun(10, 102), event(4, b"rotate")),
+)
+
+
+@given(st.integers(1, 3000))
+def test_a_stream_is_read_in_pieces_of_any_size(size: int) -> None:
+    found = held(STREAM, size)
+    assert found.files == ("binlog.000007", "binlog.000008") and found.size == len(STREAM)
+    assert found.span == (5, 10) and found.followed == "", "a member's local writes were not received as a standby"
+    assert found.others == ("9-7-1",)
+    assert found.first is not None and found.first[1].timestamp() == 100
+    assert found.beyond is None and found.reached is not None and found.reached[0] == 10
+
+
+def test_where_a_moment_is() -> None:
+    def at(second: int, after: int = 0) -> tuple[Any, Any]:
+        found = held(STREAM, after=after, before=datetime.fromtimestamp(second, timezone.utc))
+        return found.reached and found.reached[0], found.beyond and found.beyond[0]
+
+    assert at(99) == (None, 5) and at(101) == (6, 7) and at(104) == (10, None)
+    assert at(103) == (6, 7), "what comes behind it stays out, whatever its own time"
+    ended = held(STREAM, through=6)
+    assert ended.reached is not None and ended.reached[0] == 6
+    assert ended.beyond is not None and ended.beyond[0] == 7
+    assert at(100, after=6) == (None, 7), "what was replayed before does not count"
+
+
+def test_wherever_it_breaks_off_that_is_seen() -> None:
+    data = packed(binlog_000007=log(begun(5), begun(6)))
+    whole = 512 + -(-len(log(begun(5), begun(6))) // 512) * 512
+    for length in range(whole):
+        with pytest.raises(Unwhole):
+            held(data[:length])
+    assert held(packed()).span is None
+
+
+def test_a_bit_that_fell_over_is_seen() -> None:
+    data = bytearray(packed(binlog_000007=log(begun(5), begun(6))))
+    start = 512 + len(log())
+    for at in range(start, start + len(begun(5) + begun(6))):
+        data[at] ^= 4
+        with pytest.raises(Unwhole):
+            held(bytes(data))
+        data[at] ^= 4
+
+
+@pytest.mark.parametrize(
+    "stream",
+    [
+        b"x" * 2048, packed(binlog_000007=b"no log"), packed(binlog_000007=b"\xfebin" + event(164, b"key")), packed(passwd=log()),
+        packed(binlog_000007=log(begun(5), begun(5))), packed(binlog_000007=log(begun(5), begun(6, server=8))),
+        packed(binlog_000007=log() + b"\0" * 19), STREAM + b"x" * 512,
+    ],
+)  # fmt: skip
+def test_what_is_no_binary_log_is_refused(stream: bytes) -> None:
+    with pytest.raises(Unwhole):
+        held(stream)
+
+
+def test_the_index_precedes_the_logs() -> None:
+    for logs in (STREAM, no_logs()):
+        assert held(index_file(b"1 2 3\n") + logs, 100).index == b"1 2 3\n"
+    with pytest.raises(Unwhole):
+        held(index_file(b"1 2 3\n"))
+
+
+def test_transactions_received_as_a_standby_are_noticed() -> None:
+    stream = packed(binlog_000007=log(begun(5), begun(80, domain=9, server=9), begun(6)))
+    assert held(stream, through=5).followed == "" and held(stream, through=6).followed == "9-9-80"
+    listed = event(163, struct.pack("<IIIQIIQ", 2, 7, 7, 5, 9, 9, 80))
+    assert held(packed(binlog_000009=log(listed, begun(6)))).followed == "9-9-80", "from a log that was not archived"
+
+
+def query(text: bytes, kind: int = 2, when: int = 0) -> bytes:
+    return event(kind, struct.pack("<IIBHH", 1, 0, 3, 0, 2) + b"\0\0app\0" + text, when)
+
+
+def test_statements_are_read_from_every_kind_of_event() -> None:
+    compressed = query(b"\x81\x0c" + zlib.compress(b"DROP TABLE b"), 165)
+    events = begun(5), query(b"DROP TABLE a"), begun(6), compressed, begun(7), event(160, b"DELETE FROM c")
+    found: list[Statement] = []
+    held(packed(binlog_000007=log(*events, begun(1, domain=9), query(b"local"))), 7, on_statement=found.append)
+    assert [(one.number, one.text) for one in found] == [(5, "DROP TABLE a"), (6, "DROP TABLE b"), (7, "DELETE FROM c")]
+
+
+def test_a_statement_is_found_once_with_the_point_before_it() -> None:
+    drop, user = query(b"DROP  TABLE `orders`"), query(b"CREATE USER a IDENTIFIED BY 'hunter2'")
+    logs = {
+        "a": log(begun(5), drop, begun(6), user),
+        "b": log(begun(6), user, begun(9), query(b"DROP TABLE orders", when=100)),
+    }
+    restic = cast("Restic", SimpleNamespace(stream=lambda name, _: [packed(binlog_000001=logs[name])]))
+    pieces = [piece((5, 6), id="a"), piece((6, 9), until=9, id="b")]
+
+    def find(text: str, most: int = 9, since: datetime | None = None) -> list[tuple[str, str]]:
+        return [(one.before, one.statement) for one in find_statements(restic, pieces, text, most, since)]
+
+    assert [before for before, _ in find("drop table orders")] == ["7-7-8@a2b41c1f", "7-7-4@a2b41c1f"]
+    assert find("orders", 1) == find("orders", since=datetime.fromtimestamp(50, timezone.utc)) == find("orders")[:1]
+    assert find("create user") == [("7-7-5@a2b41c1f", "CREATE USER a IDENTIFIED ...")]
+    assert find("truncate") == []
+
+
+# -- segments ------------------------------------------------------------------------------------------------------------
+
+
+def at(second: float) -> datetime:
+    return NOW + timedelta(seconds=second)
+
+
+def piece(span: Span | None, until: float = 0, **other: Any) -> Piece:
+    """A segment without an index, as version 0.1.0 wrote them."""
+    last = span[1] if span else 0
+    return replace(
+        Piece(f"{last:064x}", at(until), "lab", "galera", "m", UUID, "7-7", span, at(until), 9, last), **other
+    )
+
+
+def base(number: int, at: float = 0, **other: Any) -> Snapshot:
+    return replace(
+        Snapshot(f"{int(at):064x}", NOW + timedelta(seconds=at), "lab", "galera", "m", f"{UUID}:{number + 3}", f"0-1-1,7-7-{number}", "11.8", 9, 0.0, True),
+        **other,
+    )  # fmt: skip
+
+
+def test_tags_say_all_of_a_piece() -> None:
+    pieces = [piece((1, 12), until=1), piece(None, 2, since=NOW, position=12, followed="8-8-1,9-9-2", merged=True)]
+    rows = [{"id": one.id, "time": one.time.isoformat(), "tags": tags_of(one)} for one in pieces]
+    assert read_pieces([*rows, {"id": "f" * 64, "time": "x", "tags": ["swarmbook"]}, {"id": "0"}]) == pieces
+    assert not any("," in tag or len(tag) > 1000 for one in pieces for tag in tags_of(one))
+
+
+def test_numbers_that_logged_nothing_are_no_gap_in_a_released_archive() -> None:
+    tags = ["swarmbook-binlog", "source=7-7", "numbers=11-12+14-15", "until=5"]
+    (found,) = read_pieces([{"id": "f" * 64, "time": "2030-01-01T00:00:00Z", "tags": tags}])
+    assert (found.span, found.position, found.since) == ((11, 15), 15, None)
+
+
+@pytest.mark.parametrize("tag", ["numbers=5", "numbers=5-4", "until=today", "bytes=many", "source=x"])
+def test_what_is_no_piece_is_refused(tag: str) -> None:
+    with pytest.raises(ValueError):
+        read_pieces([{"id": "f" * 64, "time": "2030-01-01T00:00:00Z", "tags": ["swarmbook-binlog", tag]}])
+    with pytest.raises(ValueError):
+        read_pieces({})
+
+
+SPANS = st.lists(st.tuples(st.integers(1, 40), st.integers(0, 8)).map(lambda each: (each[0], sum(each))), max_size=8)
+
+
+@given(SPANS, st.integers(0, 50), st.integers(0, 50))
+def test_what_is_missing(spans: list[Span], after: int, through: int) -> None:
+    have = {number for first, last in spans for number in range(first, last + 1)}
+    gone = [number for first, last in lacking(map(piece, spans), after, through) for number in range(first, last + 1)]
+    assert gone == sorted(set(range(after + 1, through + 1)) - have)
+
+
+def test_a_merged_segment_supersedes_only_what_it_repeats() -> None:
+    small = [piece((1, 2), 5, since=at(0)), piece((3, 4), 10, since=at(0)), piece(None, 20, since=at(10))]
+    others = [piece((5, 6), 21), piece((5, 6), 22, since=at(-9)), piece((5, 6), 23, since=NOW, history=OTHER)]
+    merged, later = piece((3, 9), 30, since=at(0), merged=True), piece((9, 9), 40, since=at(20))
+    assert superseded([*small, *others, merged, later]) == small[1:]
+
+
+def test_the_number_of_a_backup() -> None:
+    assert number_of(base(8), "7-7") == 8 and number_of(base(8), "7-1") == 8
+    assert number_of(base(8, gtid=""), "7-7") is None and number_of(base(8, gtid="17-7-5"), "7-7") is None
+
+
+# -- moments -------------------------------------------------------------------------------------------------------------
+
+
+def test_what_a_moment_is() -> None:
+    assert read_moment("2030-01-02T03:04:05Z") == Moment(NOW) == read_moment("2030-01-02 03:04:05")
+    assert read_moment("7-7-812") == Moment(source="7-7", number=812)
+    assert read_moment("7-7-812").word == "7-7-812" and Moment(NOW).word == "2030-01-02T03:04:05"
+    for wrong in ("", "today", "7-7", "2030-13-02 03:04:05", "2030-01-02 03:04:65", "7-7-8 7-7-9", "2030-01-02", "2030-01-02 03:04+25", "0001-01-01 00:00+01"):  # fmt: skip
+        with pytest.raises(ValueError):
+            read_moment(wrong)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "2030-01-02 03:04:05 UTC", "2030-01-02T04:04:05+01:00", "2030-01-01T21:34:05-0530", "2030-01-02 05:04:05 +02",
+        "2030-01-02T03:04:05.999Z", "2030-01-02T03:04:05,123456789+00:00", "20300102T030405Z",
+    ],
+)  # fmt: skip
+def test_spellings_of_a_time(text: str) -> None:
+    assert read_moment(Params(restore_to=text).restore_to) == Moment(NOW)
+
+
+def test_spellings_of_a_gtid() -> None:
+    assert read_moment("2030-01-02 03:04") == Moment(at(-5))
+    assert read_moment("GTID 7-7-8") == read_moment("2030-01-02 03:04:05 UTC, GTID 7-7-8") == gtid(8)
+    assert str(read_moment("7-7-8@a2b41c1f")) == "7-7-8@a2b41c1f"
+
+
+def to(
+    moment: Moment | float,
+    snapshots: list[Snapshot],
+    pieces: list[Piece],
+    owner: str = "lab/galera",
+    index: dict[int, Span] | None = None,
+) -> Way | Refusal:
+    """Plan a restore, and confirm that the alternative which a refusal suggests can be restored as it is printed."""
+    zero = int(NOW.timestamp())
+    text = index_text({number: (zero + first, zero + last) for number, (first, last) in (index or {}).items()})
+    way = way_to(moment if isinstance(moment, Moment) else Moment(at(moment)), snapshots, pieces, owner, lambda _: text)
+    if isinstance(way, Refusal) and way.nearest:
+        nearest = read_moment(Params(restore_to=way.nearest).restore_to)
+        assert isinstance(way_to(nearest, snapshots, pieces, owner, lambda _: text), Way)
+    return way
+
+
+def gtid(number: int, source: str = "7-7") -> Moment:
+    return Moment(source=source, number=number)
+
+
+def parts(way: Way | Refusal) -> list[tuple[int, int]]:
+    assert isinstance(way, Way), way
+    return [(part.after, part.through) for part in way.parts]
+
+
+def why(way: Way | Refusal) -> Why:
+    assert isinstance(way, Refusal), way
+    return way.why
+
+
+BASES = [base(10), base(30, 100)]
+PIECES = [piece((8, 12), until=20), piece((13, 20), until=60), piece((21, 33), until=120), piece((34, 40), until=180)]
+
+
+def test_the_last_backup_before_it_and_what_follows() -> None:
+    assert parts(to(50, BASES, PIECES)) == [(10, 12), (12, 20)]
+    assert parts(to(90, BASES, PIECES)) == [(10, 12), (12, 20), (20, 33)], (
+        "where it is in the last, the times in it say"
+    )
+    assert parts(to(150, BASES, PIECES)) == [(30, 33), (33, 40)]
+    assert cast("Way", to(150, BASES, PIECES)).before == at(150), "without an index, the cut is approximate"
+    assert parts(to(gtid(37), BASES, PIECES)) == [(30, 33), (33, 37)]
+    assert parts(to(gtid(30), BASES, PIECES)) == [], "the backup alone"
+    assert parts(to(gtid(29), BASES, PIECES)) == [(10, 12), (12, 20), (20, 29)]
+
+
+def test_moments_that_cannot_be_had() -> None:
+    early = to(-1, BASES, PIECES)
+    assert why(early) is Why.NO_BACKUP and isinstance(early, Refusal) and "03:04:05 UTC" in early.nearest
+    late = to(181, BASES, PIECES)
+    assert why(late) is Why.AFTER_THE_END and isinstance(late, Refusal)
+    assert late.nearest == "2030-01-02 03:07:05 UTC, GTID 7-7-40@a2b41c1f"
+    assert why(to(gtid(41), BASES, PIECES)) is Why.AFTER_THE_END
+    assert why(to(gtid(9), BASES, PIECES)) is Why.NO_BACKUP
+    assert why(to(gtid(37, "8-8"), BASES, PIECES)) is Why.UNKNOWN
+    assert why(to(50, [base(10, gtid="")], PIECES)) is Why.NO_GTID
+    assert why(to(50, BASES, PIECES, "other/galera")) is Why.NO_BACKUP
+    assert why(to(50, [base(10, complete=False)], PIECES)) is Why.NO_BACKUP
+
+
+def test_behind_a_gap() -> None:
+    holed = [PIECES[0], PIECES[2], PIECES[3]]
+    for moment in (50.0, gtid(15), gtid(25)):
+        refused = to(moment, BASES, holed)
+        assert why(refused) is Why.GAP and isinstance(refused, Refusal)
+        assert refused.gap == "7-7-13 to 7-7-20" and refused.nearest.startswith("2030-01-02 03:04:25 UTC, GTID 7-7-12")
+    assert parts(to(gtid(12), BASES, holed)) == [(10, 12)]
+    assert parts(to(150, BASES, holed)) == [(30, 33), (33, 40)], "a later backup is behind it"
+    assert parts(to(50, BASES, [*holed, piece((11, 22), until=60)])) == [(10, 22)], "another member had it"
+
+
+def test_a_restored_cluster_counts_anew() -> None:
+    """12 comes twice: in the history up to the restore, and in that from there on."""
+    restored = base(11, 200, position=f"{OTHER}:1")
+    later = piece((12, 14), until=260, history=OTHER)
+    assert parts(to(gtid(13), [*BASES, restored], [*PIECES, later])) == [(11, 13)]
+    way = to(gtid(13), [*BASES, restored], [*PIECES, later])
+    assert isinstance(way, Way) and way.base is restored
+    assert parts(to(50, [*BASES, restored], [*PIECES, later])) == [(10, 12), (12, 20)], "a time is in one of them"
+    refused = to(190, [*BASES, restored], [*PIECES, later])
+    assert why(refused) is Why.AFTER_THE_END, "between the two"
+    ambiguous = to(gtid(20), [*BASES, restored], [*PIECES, later])
+    assert ambiguous == Refusal(Why.AMBIGUOUS, "7-7-20@a2b41c1f"), (
+        "the new history may have a 20 that is not archived yet"
+    )
+
+
+INDEX = {10: (-30, 4), 12: (5, 30), 20: (40, 50), 25: (51, 120)}
+INDEXED = [
+    piece((11, 20), 50, since=at(-30)),
+    piece((21, 25), 60, since=at(0)),
+    piece(None, 120, since=at(0), position=25),
+]
+
+
+def test_a_time_is_converted_by_the_index() -> None:
+    def planned(second: int) -> Way | Refusal:
+        return to(second, [base(10)], INDEXED, index=INDEX)
+
+    assert parts(planned(4)) == parts(planned(-20)) == []
+    assert parts(planned(5)) == [(10, 12)] and cast("Way", planned(5)).before is None
+    assert parts(planned(120)) == [(10, 20), (20, 25)], "an idle cluster's archive still advances"
+    assert planned(35) == Refusal(Why.UNRECORDED, "2030-01-02 03:04:35 UTC")
+    assert why(planned(121)) is Why.AFTER_THE_END
+
+
+def test_a_second_between_two_indexes_is_not_approximated() -> None:
+    pieces = [piece((11, 12), 30, since=at(0)), piece((13, 20), 50, since=at(40))]
+    assert why(to(35, [base(10)], pieces, index=INDEX)) is Why.UNRECORDED
+
+
+def test_a_period_as_a_standby_is_refused_until_the_next_backup() -> None:
+    pieces = [piece((11, 12), 30, since=at(0)), piece((13, 25), 120, since=at(31), followed="9-9-80")]
+    bases = [base(10), base(25, 100, followed="9-9-80")]
+    assert parts(to(20, bases, pieces, index=INDEX)) == [(10, 12)]
+    assert why(to(60, bases, pieces, index=INDEX)) is Why.STANDBY
+    assert parts(to(110, bases, pieces, index=INDEX)) == []
+    part, logs = Part(pieces[1], 12, 25), Held(0, (), followed="9-9-80")
+    _require_one_line(Way(bases[1], "7-7", ()), part, logs, None)
+    with raises(Code.MOMENT_BEHIND_GAP, "standby", "9-9-80"):
+        _require_one_line(Way(bases[0], "7-7", ()), part, logs, None)
+
+
+def test_numbers_that_a_released_cluster_reused_are_not_spliced() -> None:
+    abandoned, real = piece((11, 33), 50), piece((24, 54), 500)
+    assert why(to(gtid(30), [base(10), base(26, 200)], [abandoned])) is Why.AFTER_THE_END
+    way = to(gtid(30), [base(10), base(26, 200)], [abandoned, real])
+    assert isinstance(way, Way) and [part.piece for part in way.parts] == [real]
+    logs = held(packed(binlog_000002=log(begun(33, 400), begun(34, 401))), after=33)
+    _require_one_line(way, Part(real, 33, 54), logs, logs.joint)
+    with raises(Code.MOMENT_BEHIND_GAP, "7-7-33 identifies two different transactions"):
+        _require_one_line(way, Part(real, 33, 54), logs, datetime.fromtimestamp(40, timezone.utc))
+
+
+DAY = 86400
+
+
+def test_backups_after_an_accident_keep_the_backup_before_it() -> None:
+    bases, pieces = [base(10), base(12, 60), base(12, 120), base(12, 180)], [piece((11, 12), 70), piece(None, 190)]
+    assert expired(bases, pieces, "lab/galera", "2 last", at(-DAY)) == ([bases[1]], [])
+    assert expired(bases, [], "lab/galera", "2 last", at(-DAY)) == (bases[:2], []), "without an archive"
+    assert expired(bases, pieces, "other/galera", "1 last", at(DAY)) == ([], [])
+
+
+def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None:
+    bases: list[Snapshot] = []
+    pieces: list[Piece] = []
+    for hour in range(1, 24 * 12):
+        pieces.append(piece((hour, hour), hour * 3600))
+        if hour % 5 == 0:
+            bases.append(base(hour, hour * 3600 + 1))
+            old_bases, old_pieces = expired(bases, pieces, "lab/galera", "1 last", at(hour * 3600 - 3 * DAY))
+            bases, pieces = [b for b in bases if b not in old_bases], [p for p in pieces if p not in old_pieces]
+            assert len(bases) <= 6 and len(pieces) <= 24 * 5
+            assert all(
+                isinstance(to(gtid(n), bases, pieces), Way) for n in (max(hour - 72, 5), max(hour - 30, 5), hour)
+            )
+
+
+@given(
+    st.lists(st.tuples(st.integers(1, 60), st.integers(0, 12)), max_size=12),
+    st.lists(st.integers(0, 60), min_size=1, max_size=4, unique=True),
+    st.one_of(st.integers(0, 75), st.integers(0, 75).map(float)),
+)
+def test_every_way_is_whole_and_none_is_overlooked(
+    spans: list[tuple[int, int]], numbers: list[int], moment: int | float
+) -> None:
+    """Transaction N is of second N; a piece that ends with it was closed then; a backup that has it ends half a second later."""
+    pieces = [piece((first, first + more), until=first + more, time=at(99)) for first, more in spans]
+    snapshots = [base(number, number + 0.5) for number in sorted(numbers)]
+    have = {number for first, more in spans for number in range(first, first + more + 1)}
+    way = to(gtid(moment) if isinstance(moment, int) else moment, snapshots, pieces)
+    if isinstance(way, Way):
+        reached = start = number_of(way.base, "7-7") or 0
+        for part in way.parts:
+            assert part.after == reached and part.through > reached
+            assert part.piece.span and part.piece.span[0] <= reached + 1 and part.through <= part.piece.span[1]
+            reached = part.through
+        if isinstance(moment, int):
+            assert reached == moment and start == max(each for each in numbers if each <= moment)
+        else:
+            assert way.base.ended <= NOW + timedelta(seconds=moment)
+            assert (
+                not way.parts
+                or reached >= moment
+                or any(one.until >= NOW + timedelta(seconds=moment) for one in pieces)
+            )
+        return
+    # No backup leads there without a gap.
+    if isinstance(moment, int):
+        assert not any(each <= moment and set(range(each + 1, moment + 1)) <= have for each in numbers)
+    else:
+        before = [each for each in numbers if each + 0.5 <= moment]
+        ends = [first + more for first, more in spans if first + more >= moment]
+        assert not before or not any(set(range(max(before) + 1, end + 1)) <= have for end in ends)
+    if way.why is Why.GAP:
+        first, last = (int(each.rpartition("-")[2]) for each in (way.gap.split(" to ") * 2)[:2])
+        assert not have & set(range(first, last + 1)) and last + 1 in have
+
+
+# -- archive runs --------------------------------------------------------------------------------------------------------
+
+
+class Node:
+    """A member with one closed log that holds some numbers, and an empty current log."""
+
+    def __init__(self, name: str, before: int, numbers: list[int], **state: int) -> None:
+        self.name, self.stream = name, packed(binlog_000001=log(*map(begun, numbers)))
+        self.logs = Log("binlog.000001", before), Log("binlog.000002", numbers[-1])
+        self.member = Member("c", Written(True, UUID, "7-7", numbers[-1], "/logs", oldest=before, **state))
+
+    def ask(self, _: object) -> tuple[Log, ...]:
+        return self.logs
+
+    def run(self, script: str, *, flow: Any, **_: object) -> Output:
+        flow.sink(zstandard.compress(self.stream if "tar --create" in script else b""))
+        return Output(0, "", "")
+
+
+def archive_run(*nodes: Node) -> tuple[list[tuple[str, Span | None]], list[Span]]:
+    """Archive what follows a backup at number 10, and return the new segments and the remaining gaps."""
+    rows: list[dict[str, Any]] = []
+
+    def save(_: str, tags: list[str], __: str, produce: Any) -> Any:
+        result = produce(lambda _: None)
+        rows.append({"id": f"{len(rows):064x}", "time": NOW.isoformat(), "tags": tags})
+        return result
+
+    fleet = type("Fleet", (dict,), {"each": lambda self, work, names: {name: work(self[name]) for name in names}})
+    book = SimpleNamespace(
+        params=Params(), cluster=SimpleNamespace(name="lab"), fleet=fleet({n.name: n for n in nodes})
+    )
+    members, reaches = {node.name: node.member for node in nodes}, [Reach(base(10), 10, "7-7", ())]
+    run = _Run(cast("Any", book), cast("Any", SimpleNamespace(save=save)), members, reaches, nodes[0].member.log)
+    run.store(run.gaps(), 0)
+    return [(one.member, one.span) for one in read_pieces(rows)], run.gaps()
+
+
+def test_numbers_that_logged_nothing_are_no_gap() -> None:
+    assert archive_run(Node("sw3", 10, [12, 15])) == ([("galera-sw3", (11, 15))], [])
+
+
+@pytest.mark.parametrize("before", [13, 0])
+def test_another_member_supplies_what_a_replaced_member_lacks(before: int) -> None:
+    replaced = Node("sw3", before, [14, 15])
+    assert archive_run(replaced) == ([("galera-sw3", (14, 15))], [(11, 13)])
+    both = [("galera-sw3", (14, 15)), ("galera-sw1", (11, 15))]
+    assert archive_run(replaced, Node("sw1", 9, [10, 11, 13, 14, 15])) == (both, [])
+
+
+def test_a_damaged_log_is_an_error_only_if_no_member_has_a_copy() -> None:
+    damaged = Node("sw3", 10, [11])
+    damaged.stream = damaged.stream[:600]
+    assert archive_run(damaged, Node("sw1", 10, [11])) == ([("galera-sw1", (11, 11))], [])
+    with raises(Code.BACKUP_FAILED, "sw3"):
+        archive_run(damaged)
+
+
+def test_a_member_that_ran_without_a_binary_log_does_not_hide_the_gap() -> None:
+    assert archive_run(Node("sw3", 10, [40], unlogged=int(at(60).timestamp()))) == ([("", None)], [(11, 40)])
+
+
+def test_a_segment_is_extracted_whatever_padding_follows_it(tmp_path):
+    segment = zstandard.compress(index_file(b"1 2 3\n") + no_logs() + bytes(1 << 20))
+    subprocess.run(["bash", "-o", "pipefail", "-c", extracted(str(tmp_path))], input=segment, check=True)
+    assert [file.read_bytes() for file in tmp_path.iterdir()] == [b"1 2 3\n"]

@@ -1,0 +1,111 @@
+"""Who may write Consul's raft: servers alone, or whom the parameters accept by name."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from swarmbook.base.errors import WorldError
+from swarmbook.components.consul.version import raft_check, refuse_version_change, takes_raft_from_all
+from swarmbook.images.labels import CONSUL_VERSION
+from swarmbook.params.reading import mistakes_in
+from swarmbook.phases.consul.step import _deployed_version
+
+SERVERS = {"sw1": {"server": True}}
+WITH_CLIENT = {**SERVERS, "sw4": {"server": False}}
+
+
+@pytest.mark.parametrize(
+    ("version", "takes"),
+    [
+        ((1, 8, 7), True), ((1, 8, 15), False), ((1, 9, 8), True), ((1, 9, 9), False), ((1, 10, 1), True), ((1, 10, 2), False), ((1, 7, 14), True),
+        ((1, 12, 0), False), ((1, 22, 5), False), ((1, 8), True), ((), False),
+    ],
+)  # fmt: skip
+def test_the_versions_that_took_raft_from_all(version: tuple[int, ...], takes: bool) -> None:
+    assert takes_raft_from_all(version) is takes
+
+
+@pytest.mark.parametrize(
+    ("version", "configs", "accepted", "ok", "seen"),
+    [
+        ((1, 8, 7), SERVERS, False, True, "servers alone"),
+        ((1, 8, 7), WITH_CLIENT, False, False, "servers, and clients on sw4"),
+        ((1, 8, 7), WITH_CLIENT, True, True, "servers, and clients on sw4, as consul_source: debian accepts"),
+        ((1, 22, 5), WITH_CLIENT, False, True, "servers alone"),
+    ],
+)
+def test_what_04_says_of_it(
+    version: tuple[int, ...], configs: dict[str, dict[str, bool]], accepted: bool, ok: bool, seen: str
+) -> None:
+    (check,) = raft_check(version, configs, accepted)
+    assert (check.ok, check.seen) == (ok, seen)
+
+
+def test_an_unknown_version_says_nothing() -> None:
+    assert raft_check((), WITH_CLIENT, False) == []
+
+
+def refusal(deployed: str, version: str, requested: bool) -> str:
+    new, old = (tuple(int(part) for part in text.split(".") if part) for text in (version, deployed))
+    try:
+        refuse_version_change(new, old, requested)
+    except WorldError as error:
+        return f"{error.what} {error.next}"
+    return ""
+
+
+@pytest.mark.parametrize(
+    ("deployed", "version", "requested"),
+    [
+        ("", "2.0.4", False), ("1.22.5", "", False), ("1.22.5", "1.22.5", False), ("1.8.7", "1.8.7", False),
+        ("1.22.5", "1.22.7", True), ("1.22.5", "2.0.4", True), ("1.22.5", "2.1.0", True), ("2.0.4", "2.2.0", True),
+    ],
+)  # fmt: skip
+def test_supported_version_changes(deployed: str, version: str, requested: bool) -> None:
+    assert refusal(deployed, version, requested) == ""
+
+
+@pytest.mark.parametrize(
+    ("deployed", "version", "requested", "words"),
+    [
+        ("2.0.4", "1.22.5", True, ["downgrades", "set consul_version: 2.0.4,"]),
+        ("2.0.4", "2.0.3", True, ["downgrades"]),
+        ("2.0.4", "1.8.7", False, ["downgrades", "consul_source: hashicorp"]),
+        ("1.22.5", "2.2.0", True, ["at most 2 releases", "first set a 2.1.x version"]),
+        ("1.8.7", "2.0.4", True, ["at most 2 releases", "consul_source: debian", "swarmbook rebuild"]),
+        ("1.22.5", "2.0.4", False, ["is not set", "consul_version: 1.22.5", "consul_version: 2.0.4"]),
+    ],
+)
+def test_refused_version_changes(deployed: str, version: str, requested: bool, words: list[str]) -> None:
+    message = refusal(deployed, version, requested)
+    assert all(each in message for each in words), message
+
+
+def test_the_deployed_version_comes_from_the_servers_image_on_any_node() -> None:
+    tag = f"localhost:1/swarmbook/consul:0123456789ab-{'ab' * 6}"
+    services = {"server": SimpleNamespace(labels={"com.docker.stack.image": tag})}
+    engines: Any = {
+        "sw1": SimpleNamespace(stack_services=lambda stack: services, image_content=lambda tag: ""),
+        "sw2": SimpleNamespace(
+            name="sw2", image_content={tag: "ab" * 32}.get, image_labels={tag: {CONSUL_VERSION: "1.22.5"}}.get
+        ),
+    }
+    assert _deployed_version(engines, "sw1") == (1, 22, 5)
+    services.clear()
+    assert _deployed_version(engines, "sw1") == ()
+
+
+@pytest.mark.parametrize(
+    ("values", "words"),
+    [
+        ({"consul_version": "1.21.0"}, "1.22.0 or later"),
+        ({"consul_version": "latest"}, "such as 2.0.4"),
+        ({"consul_version": "2.0.4", "consul_source": "debian"}, "only Consul 1.8.7"),
+    ],
+)
+def test_an_unusable_version_is_a_parameter_error(values: dict[str, str], words: str) -> None:
+    (mistake,) = mistakes_in(values)
+    assert mistake.key == "consul_version" and words in f"{mistake.what} {mistake.fix}"

@@ -1,0 +1,93 @@
+"""Comparing the members: which differences count, and which member is named."""
+
+from __future__ import annotations
+
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from swarmbook.base.codes import Code
+from swarmbook.components.galera.comparison import Comparison
+from swarmbook.components.galera.digests import Reading, parse
+from swarmbook.components.galera.diverged import forked_in, forked_rows
+from swarmbook.ssh.channel import Output
+from swarmbook.ssh.probe import Refused
+
+T, V = "table app.t", "trigger app.v"
+
+
+def attempt(*digests: dict[str, str], ddl: tuple[int, int] = (5, 5), at: int | None = None) -> dict[str, Reading]:
+    return {f"sw{n}": Reading(each, *ddl, at) for n, each in enumerate(digests, 1)}
+
+
+def failures(result: Comparison) -> dict[str, str]:
+    return {node: check.seen for node in result.readings if not (check := result.check(node, "schema")).ok}
+
+
+def test_equal_members_pass_at_once_even_during_ddl() -> None:
+    result = Comparison().add(attempt({T: "a"}, {T: "a"}, ddl=(5, 9)))
+    assert result.finished and not failures(result)
+
+
+def test_a_schema_difference_needs_two_attempts_and_names_the_minority() -> None:
+    seen = attempt({T: "a", V: "x"}, {T: "b", "event app.e": "x"}, {T: "a", V: "x"})
+    first = Comparison().add(seen)
+    assert not first.finished
+    result = first.add(seen)
+    assert failures(result) == {"sw2": "event app.e is extra, table app.t differs, trigger app.v is missing"}
+    assert result.check("sw2", "schema").code is Code.MEMBERS_DIFFER
+
+
+def test_without_a_majority_every_member_is_named() -> None:
+    assert failures(Comparison().add(attempt({T: "a"}, {T: "b"}, at=7))).keys() == {"sw1", "sw2"}
+
+
+def test_ddl_between_two_attempts_confirms_nothing() -> None:
+    result = Comparison().add(attempt({T: "a"}, {})).add(attempt({T: "a"}, {}, ddl=(7, 7)))
+    assert not result.finished
+    assert "could not be compared (DDL statements" in failures(result)["sw1"] and T in failures(result)["sw1"]
+    result = result.add(attempt({V: "a"}, {}, ddl=(8, 9)))
+    assert result.finished and not failures(result), "the table is gone everywhere, and the trigger is new"
+
+
+def test_a_table_that_ddl_made_unreadable_is_read_again() -> None:
+    result = Comparison().add(attempt({T: "", V: "a"}, {T: "", V: "a"}, ddl=(5, 6), at=7))
+    assert (result.finished, result.suspects) == (False, {T})
+    assert failures(result.add(attempt({T: ""}, {T: ""}, at=9)))["sw1"] == f"{T} cannot be read"
+
+
+@pytest.mark.parametrize("other", [Reading(error="ERROR 2002"), Reading({}, 5, 5, 8)], ids=["error", "other position"])
+def test_a_member_that_was_not_compared_does_not_pass(other: Reading) -> None:
+    result = Comparison().add({**attempt({}, at=7), "sw2": other})
+    assert not result.finished and failures(result).keys() == {"sw1", "sw2"}
+    assert other.error in failures(result)["sw1"]
+
+
+def test_the_clients_output_is_parsed() -> None:
+    text = '["position", "41"]\n["before", 44]\n["digest", "table app.t", ""]\n["digest", "table app.t", "3:286"]\n'
+    cut = Output(1, text + '["dig', "--------------\nSELECT 1\n--------------\n\nERROR 2013 (HY000): Lost connection\n")
+    assert parse(cut, "sw1") == Reading({T: "3:286"}, 44, None, 41, "ERROR 2013 (HY000): Lost connection")
+    assert parse(replace(cut, stdout=text + '["after", 45]\n'), "sw1") == Reading({T: "3:286"}, 44, 45, 41)
+    assert parse(Output(0, "", ""), "sw1").error == "incomplete output"
+
+
+@pytest.mark.parametrize("text", ["noise", "7", '["digest", "t"]', '["digest", "t", 7]', '["after", -1]', "[[], 1]"])
+def test_other_output_is_refused(text: str) -> None:
+    with pytest.raises(Refused):
+        parse(Output(0, f"{text}\n", ""), "sw1")
+
+
+def test_a_diverged_data_directory_fails_and_so_does_an_unreadable_folder(tmp_path: Path) -> None:
+    def check(folder: Path) -> tuple[bool, str, Code]:
+        probe = forked_in(str(folder))
+        done = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=True)
+        (row,) = forked_rows(str(folder), {"sw1": probe.answer(done.stdout, "sw1")})
+        return row.ok, row.seen, row.code
+
+    (tmp_path / "forks").touch()
+    assert check(tmp_path)[:2] == (True, "none")
+    (tmp_path / "forked-20261226T102000Z").mkdir()
+    assert check(tmp_path) == (False, f"{tmp_path}/forked-20261226T102000Z", Code.DIVERGED_DATA)
+    assert check(tmp_path / "absent") == (False, f"{tmp_path}/absent cannot be read", Code.CHECK_FAILED)

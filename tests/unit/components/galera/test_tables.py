@@ -1,0 +1,45 @@
+"""What 08 says of tables that are not replicated."""
+
+from __future__ import annotations
+
+import pytest
+
+from swarmbook.base.codes import Code
+from swarmbook.components.galera.tables import Table, replicated, tables_of
+from swarmbook.params import Params
+from swarmbook.phases.galera.conversion import Unconverted, convert
+from swarmbook.testing.errors import raises
+
+M, P = Table("app", "m", "MyISAM"), Table("app", "p", "InnoDB")
+
+
+@pytest.mark.parametrize(
+    ("found", "known", "one_writer", "fine", "seen"),
+    [
+        ((), [], False, True, "none"),
+        ((M, P), [], False, False, "app.m (MyISAM), app.p (no primary key)"),
+        ((M, P), ["app.m"], False, False, "app.p (no primary key); accepted: app.m (MyISAM)"),
+        ((M, P), [], True, False, "app.m (MyISAM); accepted: app.p (no primary key)"),
+        ((P,), [], True, True, "none; accepted: app.p (no primary key)"),
+        ((M,), ["app.m", "app.other"], False, True, "none; accepted: app.m"),
+        ((Table("app", "m__unreplicated", "MyISAM"),), [], False, True, "original of a converted table"),
+        (None, [], True, False, "no member answered"),
+        (tuple(Table("app", f"t{n}", "Aria") for n in range(12)), [], True, False, "and 2 others"),
+        (tuple(Table("app", f"t{n}", "Aria") for n in range(200)), [], True, False, "and 190 or more others"),
+    ],
+)
+def test_the_check(found, known, one_writer, fine, seen):
+    check = replicated(found, known, one_writer=one_writer)
+    assert check.ok is fine and seen in check.seen
+
+
+def test_an_interrupted_conversion_fails_the_check():
+    found = tables_of("galera_sw1").answer('rows\n ["app", "m__swarmbook", "InnoDB", true]\n whole\n', "sw1")
+    check = replicated(found, [], one_writer=True)
+    assert (check.ok, check.seen) == (False, "app.m (conversion not finished)")
+
+
+@pytest.mark.parametrize("table", [Table("app", "audited", "MyISAM", plain=False), Table("app", "t" * 51, "Aria")])
+def test_nothing_is_converted_if_one_table_cannot_be(table):
+    with raises(Code.TABLES_NOT_REPLICATED, table.name):
+        convert.plan(Params(), Unconverted({M.name: M, table.name: table}, "sw1"))

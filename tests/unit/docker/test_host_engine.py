@@ -1,0 +1,53 @@
+"""What apt is asked for on this computer: its locks are waited for, its own words are kept."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import EngineUnavailable, WaitTimeout
+
+# The real one: conftest.py puts another in its place, so that no test installs anything.
+from swarmbook.docker.host_engine import install_packages
+
+_LOCKED = "E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process 7 (unattended-upgr)"
+
+
+@pytest.fixture
+def apt(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A folder whose file ``says`` is apt's next answer, once; without one it succeeds. ``asked`` has its arguments."""
+    program = tmp_path / "apt-get"
+    program.write_text(
+        f'#!/bin/sh\necho "$*" >> {tmp_path}/asked\n'
+        f"[ -e {tmp_path}/says ] || exit 0\ncat {tmp_path}/says >&2\n[ -e {tmp_path}/stays ] || rm {tmp_path}/says\nexit 100\n"
+    )
+    program.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
+    return tmp_path
+
+
+def test_locks_are_waited_for(apt: Path) -> None:
+    (apt / "says").write_text(_LOCKED)
+    install_packages(["docker.io"])
+    assert (apt / "asked").read_text().splitlines() == [
+        "update",
+        "update",
+        "install -y --no-install-recommends docker.io",
+    ]
+
+
+def test_locks_that_stay_are_named_with_their_holder(apt: Path) -> None:
+    (apt / "says").write_text(_LOCKED)
+    (apt / "stays").touch()
+    with pytest.raises(WaitTimeout) as caught:
+        install_packages(["docker.io"], timeout_s=0.2)
+    assert caught.value.code is Code.PACKAGES_LOCKED and "process 7 (unattended-upgr)" in str(caught.value.seen)
+
+
+def test_other_failures_are_not_waited_for(apt: Path) -> None:
+    (apt / "says").write_text("E: Unable to locate package docker.io")
+    with pytest.raises(EngineUnavailable, match=r"docker\.io could not be installed") as caught:
+        install_packages(["docker.io"])
+    assert "Unable to locate" in str(caught.value.seen)

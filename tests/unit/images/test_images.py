@@ -1,0 +1,417 @@
+"""An image's name is the hash of what goes into it, and of what came out."""
+
+from __future__ import annotations
+
+import io
+import shutil
+import subprocess
+import tarfile
+from collections.abc import Mapping
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from swarmbook import images
+from swarmbook.base.errors import WorldError
+from swarmbook.book.book import Book
+from swarmbook.components.images import delivery
+from swarmbook.components.images.delivery import ensure_images, image_of
+from swarmbook.docker.images import Image
+from swarmbook.images import Recipe, bases, carries, ensure_image
+from swarmbook.images.bases import Base
+from swarmbook.images.contents import installed_packages, pack, read_contents, unpack
+from swarmbook.images.labels import CONSUL_VERSION
+from swarmbook.images.pins import pin, pinned, recipe_of
+from swarmbook.model.transcript import Transcript
+from swarmbook.params import Params
+from swarmbook.phases.swarm.delivery import deliver
+from swarmbook.state.cluster import Cluster
+
+IMAGES = ["consul", "galera", "node"]
+CONTENT = "ab" * 32
+
+
+@pytest.mark.parametrize("name", IMAGES)
+def test_a_recipe_is_the_same_each_time(name: str) -> None:
+    recipe = Recipe(name, "debian:trixie-slim")
+    assert recipe.tag == Recipe(name, "debian:trixie-slim").tag
+    assert recipe.tag.startswith(f"localhost:1/swarmbook/{name}:"), "an engine asks the registry in a name first"
+    assert recipe.made(f"{recipe.tag}-abababababab")
+    assert not recipe.made(recipe.tag), "that names no content"
+
+
+def test_it_changes_with_base_source_content_and_names(monkeypatch: pytest.MonkeyPatch) -> None:
+    tags = {Recipe("consul", "a").tag, Recipe("consul", "b").tag, Recipe("consul", "a", "debian").tag}
+    for context in (
+        {"Dockerfile": b"1"},
+        {"Dockerfile": b"2"},
+        {"Dockerfile2": b"1"},
+        {"Dockerfile": b"1", "x": b""},
+        {"D": b"ockerfile\x001"},
+    ):
+        monkeypatch.setattr(images, "_context", lambda name, c=context: c)
+        tags.add(Recipe("consul", "a").tag)
+    assert len(tags) == 8
+
+
+def test_modes_and_times_do_not_count(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, root: Path) -> None:
+    before = Recipe("galera", "a").tag
+    shutil.copytree(root / "swarmbook" / "images", tmp_path / "images")
+    for file in (tmp_path / "images" / "galera").iterdir():
+        file.chmod(0o600)
+        file.touch()
+    shutil.copytree(root / "swarmbook" / "agent", tmp_path / "agent")
+    monkeypatch.setattr(images, "files", lambda package: tmp_path / package.rpartition(".")[2])
+    assert Recipe("galera", "a").tag == before
+
+
+@pytest.fixture(autouse=True)
+def _native_nodes(monkeypatch):
+    monkeypatch.setattr(delivery, "architecture_to_emulate", lambda *_: "")
+
+
+class FakeEngine:
+    """An engine as far as images go: their content by tag."""
+
+    def __init__(self, name: str, content: Mapping[str, str] | None = None) -> None:
+        self.name = name
+        self.content = dict(content or {})
+
+    def image_content(self, tag: str) -> str:
+        return self.content.get(tag, "")
+
+
+def test_a_tag_is_held_against_the_content_that_it_names() -> None:
+    tag = f"swarmbook/consul:0123456789ab-{CONTENT[:12]}"
+    assert carries(FakeEngine("sw1", {tag: CONTENT}), tag)  # type: ignore[arg-type]
+    assert not carries(FakeEngine("sw1", {tag: "cd" * 32}), tag), "other bytes under the same tag"  # type: ignore[arg-type]
+    assert not carries(FakeEngine("sw1"), tag)  # type: ignore[arg-type]
+    bare = "swarmbook/consul:0123456789ab"
+    assert not carries(FakeEngine("sw1", {bare: CONTENT}), bare), "of an earlier swarmbook"  # type: ignore[arg-type]
+
+
+def test_the_newest_of_a_recipe_is_taken_and_nothing_that_was_tampered_with(monkeypatch: pytest.MonkeyPatch) -> None:
+    recipe = Recipe("consul", "a")
+    new, old, wrong = (f"{recipe.tag}-{digits}" for digits in ("ab" * 6, "cd" * 6, "ef" * 6))
+    listed = [Image("3", (wrong,)), Image("2", ("other:1", new)), Image("1", (old,))]
+    monkeypatch.setattr(images, "labelled_images", lambda engine, label: listed)
+    engine: Any = FakeEngine("this computer", {new: "ab" * 32, old: "cd" * 32, wrong: "00" * 32})
+    assert ensure_image(engine, recipe) == (new, False)
+
+
+@pytest.mark.parametrize(
+    ("version", "current", "taken"), [("", "", "2.0.4"), ("", "1.22.5", "1.22.5"), ("2.0.4", "1.22.5", "2.0.4")]
+)
+def test_an_image_is_reused_only_if_it_has_the_right_consul(
+    monkeypatch: pytest.MonkeyPatch, version: str, current: str, taken: str
+) -> None:
+    recipe = Recipe("consul", "a", "auto", version, current)
+    tags = {
+        "2.1.0": f"{recipe.tag}-{'ef' * 6}",
+        "1.22.5": f"{recipe.tag}-{'ab' * 6}",
+        "2.0.4": f"{recipe.tag}-{'cd' * 6}",
+    }
+    listed = [Image(each, (tag,), labels={CONSUL_VERSION: each}) for each, tag in tags.items()]
+    monkeypatch.setattr(images, "labelled_images", lambda engine, label: listed)
+    engine: Any = FakeEngine("this computer", {tag: tag[-12:] for tag in tags.values()})
+    assert ensure_image(engine, recipe) == (tags[taken], False)
+
+
+# -- which image a cluster runs ----------------------------------------------------------------------------------------
+
+
+def test_a_cluster_keeps_its_image_until_the_recipe_changes(tmp_path: Path) -> None:
+    recipe = Recipe("consul", "a")
+    assert pinned(tmp_path, recipe) == recipe.tag
+    pin(tmp_path, {"consul": f"{recipe.tag}-{CONTENT[:12]}"})
+    pin(tmp_path, {"galera": "swarmbook/galera:1-2"})
+    assert pinned(tmp_path, recipe) == f"{recipe.tag}-{CONTENT[:12]}"
+    assert pinned(tmp_path, Recipe("consul", "b")) == Recipe("consul", "b").tag
+    (tmp_path / "images.json").write_text("[]")
+    with pytest.raises(WorldError, match="cannot be read"):
+        pinned(tmp_path, recipe)
+
+
+@pytest.fixture
+def synced(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The nodes that were asked to sync their images."""
+    nodes: list[str] = []
+    monkeypatch.setattr(delivery, "_sync", lambda _, names: nodes.extend(names))
+    return nodes
+
+
+@pytest.fixture
+def sent(monkeypatch: pytest.MonkeyPatch, synced: list[str]) -> list[tuple[str, tuple[str, ...], list[str]]]:
+    """What was sent from where to whom; it arrives there."""
+    calls: list[tuple[str, tuple[str, ...], list[str]]] = []
+
+    def send(source: Any, tags: list[str], targets: Mapping[str, Any], packed: bool) -> None:
+        calls.append((source.name, tuple(tags), sorted(targets)))
+        for engine in targets.values():
+            engine.content |= {tag: source.content[tag] for tag in tags}
+
+    monkeypatch.setattr(delivery, "send_images", send)
+    return calls
+
+
+def passed_on(book: Any, tags: list[str], giver: str, takers: list[str]) -> list[str]:
+    """A relay that reaches every node."""
+    engines = book.engines()
+    for name in takers:
+        engines[name].content |= {tag: engines[giver].content[tag] for tag in tags}
+    return []
+
+
+def test_another_computer_takes_the_image_from_a_node_and_builds_none(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any]
+) -> None:
+    """Its build would be another image, and the services would be changed to it."""
+    book = Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
+    tag = f"{image_of(book, 'consul')}-{CONTENT[:12]}"
+    pin(cluster.folder, {"consul": tag})
+    engines: Any = {"sw1": FakeEngine("sw1", {tag: CONTENT}), "sw2": FakeEngine("sw2")}
+    monkeypatch.setattr(book, "engines", lambda names=None: engines)
+    monkeypatch.setattr(delivery, "local_engine", lambda: FakeEngine("this computer"))
+    monkeypatch.setattr(delivery, "ensure_image", lambda *_: pytest.fail("nothing is to be built"))
+    monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
+    monkeypatch.setattr(delivery, "relay", lambda *_: ["sw2"])  # a firewall between them
+    ensure_images(book, {"sw1": ["consul"], "sw2": ["consul"]})
+    assert sent == [("sw1", (tag,), ["sw2"])]
+    assert image_of(book, "consul") == tag
+
+
+@pytest.mark.parametrize(("parameter", "built"), [("", "1.22.5"), ("2.0.4", "2.0.4")])
+def test_a_cluster_from_an_earlier_release_keeps_its_consul_until_the_parameter_is_set(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any], parameter: str, built: str
+) -> None:
+    book = Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1, consul_version=parameter), cluster=cluster)
+    old = f"localhost:1/swarmbook/consul:bee21f12a5dd-{CONTENT[:12]}"
+    pin(cluster.folder, {"consul": old})
+    here, node = FakeEngine("this computer"), FakeEngine("sw1", {old: CONTENT})
+    builds = []
+
+    def build(engine: Any, tag: str, context: bytes, dockerfile: str, **options: Any) -> None:
+        builds.append(options["arguments"].get("CONSUL_VERSION"))
+        here.content[tag] = "cd" * 32
+
+    monkeypatch.setattr(node, "image_labels", {old: {CONSUL_VERSION: "1.22.5"}}.get, raising=False)
+    monkeypatch.setattr(book, "engines", lambda names=None: {"sw1": node})
+    monkeypatch.setattr(delivery, "local_engine", lambda: here)
+    monkeypatch.setattr(images, "build_image", build)
+    monkeypatch.setattr(images, "find_base", lambda *_, **__: Base("base", True))
+    monkeypatch.setattr(images, "tag_image", lambda _, tag, new: here.content.update({new: here.content[tag]}))
+    for name in ("labelled_images", "read_contents", "untag_image"):
+        monkeypatch.setattr(images, name, lambda *_: "")
+    ensure_images(book, {"sw1": ["consul"]})
+    assert builds[0] == built
+    assert sent == [("this computer", (image_of(book, "consul"),), ["sw1"])] and image_of(book, "consul") != old
+
+
+def test_an_image_that_nobody_has_any_more_is_built_and_named_as_the_clusters(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any]
+) -> None:
+    """One node is sent it from here, and passes it on."""
+    book = Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
+    bare = image_of(book, "consul")
+    pin(cluster.folder, {"consul": f"{bare}-{'0' * 12}"})
+    here = FakeEngine("this computer", {f"{bare}-{CONTENT[:12]}": CONTENT})
+    engines: Any = {"sw1": FakeEngine("sw1"), "sw2": FakeEngine("sw2")}
+    monkeypatch.setattr(book, "engines", lambda names=None: engines)
+    monkeypatch.setattr(delivery, "local_engine", lambda: None)
+    monkeypatch.setattr(delivery, "ensure_engine", lambda: here)
+    monkeypatch.setattr(delivery, "ensure_image", lambda engine, recipe: (f"{recipe.tag}-{CONTENT[:12]}", True))
+    monkeypatch.setattr(delivery, "relay", passed_on)
+    monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
+    ensure_images(book, {"sw1": ["consul"], "sw2": ["consul"]})
+    assert sent == [("this computer", (f"{bare}-{CONTENT[:12]}",), ["sw1"])]
+    assert image_of(book, "consul") == f"{bare}-{CONTENT[:12]}"
+
+
+@pytest.mark.parametrize(
+    ("has_it", "lacking", "sent_to"),
+    [
+        pytest.param(True, ["sw2", "sw3"], [], id="new nodes"),
+        pytest.param(True, ["sw3"], [], id="one new node"),
+        pytest.param(False, ["sw1", "sw2", "sw3"], ["sw1"], id="a new cluster"),
+        pytest.param(False, ["sw3"], ["sw3"], id="one node alone runs it"),
+    ],
+)
+def test_an_image_leaves_this_computer_once_at_most(
+    monkeypatch: pytest.MonkeyPatch,
+    sent: list[Any],
+    synced: list[str],
+    has_it: bool,
+    lacking: list[str],
+    sent_to: list[str],
+) -> None:
+    """The manager is sw1. Steps name only the nodes that lack an image."""
+    tag = f"{Recipe('galera', 'a').tag}-{CONTENT[:12]}"
+    engines = {
+        name: FakeEngine(name, {tag: CONTENT} if has_it and name == "sw1" else {}) for name in ("sw1", "sw2", "sw3")
+    }
+    book: Any = SimpleNamespace(
+        engines=lambda: engines,
+        node=lambda _: SimpleNamespace(here=False),
+        params=Params(swarm_managers=1),
+        transcript=Transcript(),
+    )
+    monkeypatch.setattr(delivery, "_sources", lambda *_: {"galera": (tag, FakeEngine("this computer", {tag: CONTENT}))})
+    monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
+    monkeypatch.setattr(delivery, "relay", passed_on)
+    ensure_images(book, {name: ["galera"] for name in lacking})
+    assert [node for _, _, nodes in sent for node in nodes] == sent_to
+    assert synced == lacking, "those that the manager passed it on to as well"
+
+
+def test_managers_keep_the_image_of_members_that_run_elsewhere() -> None:
+    params = Params(nodes=[f"sw{at}" for at in range(1, 6)], swarm_managers=1, galera_nodes=["sw3", "sw4", "sw5"])
+    nothing: Any = None
+    wanted = deliver.assume(nothing, params, None).names
+    assert [node for node in wanted if "galera" not in wanted[node].values()] == ["sw2"]
+
+
+@pytest.mark.parametrize("taker", ["sw1", "sw3"], ids=["a manager", "a worker"])
+def test_no_node_takes_an_image_from_a_worker(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, sent: list[Any], taker: str
+) -> None:
+    book = Book("03", Params(swarm_managers=1), cluster=cluster)
+    tag = f"{image_of(book, 'galera')}-{CONTENT[:12]}"
+    pin(cluster.folder, {"galera": tag})
+    engines: Any = {"sw1": FakeEngine("sw1"), "sw2": FakeEngine("sw2", {tag: CONTENT}), "sw3": FakeEngine("sw3")}
+    monkeypatch.setattr(book, "engines", lambda names=None: engines)
+    monkeypatch.setattr(delivery, "local_engine", lambda: None)
+    ensure_images(book, {"sw2": ["galera"]})  # it may go on with its own
+    with pytest.raises(WorldError, match="only on workers") as caught:
+        ensure_images(book, {taker: ["galera"]})
+    assert (caught.value.where, sent, image_of(book, "galera")) == (taker, [], tag)
+
+
+def test_an_image_that_the_manager_lacks_does_not_hold_back_the_others(monkeypatch: pytest.MonkeyPatch) -> None:
+    common, rare = (f"{name}:a-{CONTENT[:12]}" for name in ("exporters", "prometheus"))
+    engines: Any = {"sw1": FakeEngine("sw1", {common: CONTENT}), "sw2": FakeEngine("sw2"), "sw3": FakeEngine("sw3")}
+    book: Any = SimpleNamespace(params=Params(), engines=lambda: engines)
+    here: Any = FakeEngine("this computer")
+    monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
+    monkeypatch.setattr(delivery, "relay", passed_on)
+    left = delivery._through_manager(book, here, {"sw2": (common,), "sw3": (common, rare)}, engines)
+    assert left == {"sw3": (common, rare)} and common in engines["sw2"].content
+
+
+@pytest.mark.usefixtures("synced")
+def test_a_node_that_shows_other_bytes_under_the_tag_is_named(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    book = Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
+    tag = f"{image_of(book, 'consul')}-{CONTENT[:12]}"
+    pin(cluster.folder, {"consul": tag})
+    engines: Any = {"sw1": FakeEngine("sw1", {tag: "00" * 32})}
+    monkeypatch.setattr(book, "engines", lambda names=None: engines)
+    monkeypatch.setattr(delivery, "local_engine", lambda: FakeEngine("this computer", {tag: CONTENT}))
+    monkeypatch.setattr(delivery, "send_images", lambda *_, **__: None)
+    with pytest.raises(WorldError, match="does not match its tag") as caught:
+        ensure_images(book, {"sw1": ["consul"]})
+    assert f"sw1: {tag}" in str(caught.value)
+
+
+# -- what is in an image -----------------------------------------------------------------------------------------------
+
+STATUS = """Package: base-files
+Status: install ok installed
+Architecture: amd64
+Version: 13.8+deb13u1
+Description: Debian base system
+ Package: not-one
+ .
+
+Package: gone
+Status: deinstall ok config-files
+Architecture: amd64
+Version: 1
+
+Package: libzstd1
+Status: install ok installed
+Source: libzstd (1.5.7)
+Architecture: amd64
+Version: 1:1.5.7+dfsg-1
+"""
+
+
+def test_packages_are_those_that_are_installed() -> None:
+    assert installed_packages(STATUS) == [("base-files", "13.8+deb13u1", "amd64"), ("libzstd1", "1:1.5.7+dfsg-1", "amd64")]  # fmt: skip
+
+
+def archived(path: str, text: str) -> bytes:
+    stream = io.BytesIO()
+    with tarfile.open(fileobj=stream, mode="w") as tar:
+        entry = tarfile.TarInfo(path.rpartition("/")[2])
+        entry.size = len(text.encode())
+        tar.addfile(entry, io.BytesIO(text.encode()))
+    return stream.getvalue()
+
+
+def test_contents_name_system_packages_and_what_is_of_no_package(monkeypatch: pytest.MonkeyPatch) -> None:
+    files = {
+        "/var/lib/dpkg/status": STATUS,
+        "/usr/lib/os-release": 'ID=debian\nVERSION_ID="13"\n',
+        "/usr/share/swarmbook/also": "pkg:deb/debian/consul@1.8.7+dfsg1-2\n",
+    }
+    monkeypatch.setattr(
+        "swarmbook.images.contents.read_files",
+        lambda engine, tag, paths: {path: archived(path, files[path]) for path in paths},
+    )
+    engine: Any = SimpleNamespace()
+    assert unpack(read_contents(engine, "x")) == [
+        "pkg:deb/debian/base-files@13.8%2Bdeb13u1?arch=amd64&distro=debian-13",
+        "pkg:deb/debian/libzstd1@1%3A1.5.7%2Bdfsg-1?arch=amd64&distro=debian-13",
+        "pkg:deb/debian/consul@1.8.7%2Bdfsg1-2",
+    ]
+
+
+def test_a_label_that_is_none_or_a_bomb_is_refused() -> None:
+    assert unpack(pack(["a", "b"])) == ["a", "b"]
+    assert pack(["a"]) == pack(["a"])
+    for label in ("!", "aGVsbG8=", pack("x" * 100 for _ in range(100_000))):
+        with pytest.raises(ValueError):
+            unpack(label)
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        *(f"consul/consul-{name}" for name in ("entrypoint", "health", "release")),
+        "node/lab-machine",
+    ],
+)
+def test_shell_scripts_parse(root: Path, script: str) -> None:
+    file = root / "swarmbook" / "images" / script
+    assert file.read_text().startswith("#!/bin/bash\n")
+    subprocess.run(["bash", "-n", str(file)], check=True)
+
+
+@pytest.mark.parametrize(
+    ("version", "name", "base"),
+    [
+        ("11.8", "galera", "registry.example.com/debian:trixie"),
+        ("10.11", "galera", "debian:bookworm-slim"),
+        ("10.11", "haproxy", "registry.example.com/debian:trixie"),
+    ],
+)
+def test_a_series_of_mariadb_comes_from_the_debian_that_has_it(version: Any, name: str, base: str) -> None:
+    params = Params(lab_base_image="registry.example.com/debian:trixie", mariadb_version=version)
+    assert recipe_of(params, name).base == base
+
+
+@pytest.mark.parametrize(("user", "words"), [(0, "/etc/apt/sources.list"), (1001, "apt-get install uidmap")])
+def test_a_base_that_cannot_be_made_says_what_this_user_can_do(
+    user: int, words: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Without root mmdebstrap needs another way to files of root's; the mirror has nothing to do with it."""
+    said = SimpleNamespace(returncode=1, stderr="E: unable to pick chroot mode automatically", stdout="")
+    monkeypatch.setattr(bases.shutil, "which", lambda name: f"/usr/bin/{name}")
+    monkeypatch.setattr(bases.subprocess, "run", lambda *_, **__: said)
+    monkeypatch.setattr(bases.os, "geteuid", lambda: user)
+    with pytest.raises(WorldError) as caught:
+        bases._bootstrap(SimpleNamespace(), "trixie", "swarmbook/base:trixie")  # type: ignore[arg-type]
+    assert words in str(caught.value.next) and "chroot mode" in str(caught.value.seen)

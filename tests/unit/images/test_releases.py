@@ -1,0 +1,321 @@
+"""HashiCorp's release is installed only where HashiCorp has signed it: real gpg, a key of the test's, a server on loopback."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import os
+import re
+import subprocess
+import threading
+import zipfile
+from collections.abc import Callable, Iterator
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from swarmbook.images import releases
+from swarmbook.images.releases import DEFAULT, build_of, reachable
+from swarmbook.params import Params
+
+VERSION = "1.22.5"
+SUMS = f"consul_{VERSION}_SHA256SUMS"
+BINARY = b"#!/bin/sh\necho Consul v1.22.5\n"
+Install = Callable[..., "subprocess.CompletedProcess[str]"]
+
+
+class Quiet(SimpleHTTPRequestHandler):
+    def log_message(self, format: str, *args: object) -> None:
+        pass
+
+
+@contextlib.contextmanager
+def served(folder: Path) -> Iterator[str]:
+    server = ThreadingHTTPServer(("127.0.0.1", 0), partial(Quiet, directory=str(folder)))
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    try:
+        yield f"http://127.0.0.1:{server.server_port}"
+    finally:
+        server.shutdown()
+        server.server_close()
+
+
+class Signer:
+    """A key of its own, in a keyring of its own."""
+
+    def __init__(self, home: Path, name: str) -> None:
+        home.mkdir(mode=0o700)
+        self.home, self.name = home, name
+        self.gpg("--passphrase", "", "--quick-generate-key", f"{name} <{name}@example.com>", "ed25519", "sign", "never")
+        listed = self.gpg("--with-colons", "--list-keys")
+        self.fingerprint = next(line.split(":")[9] for line in listed.splitlines() if line.startswith("fpr:"))
+
+    def gpg(self, *words: str) -> str:
+        command = ["gpg", "--homedir", str(self.home), "--batch", "--yes", "--pinentry-mode", "loopback", *words]
+        return subprocess.run(command, check=True, capture_output=True, text=True).stdout
+
+    def close(self) -> None:
+        subprocess.run(["gpgconf", "--homedir", str(self.home), "--kill", "all"], check=False, capture_output=True)
+
+
+@pytest.fixture(scope="module")
+def signers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Signer, Signer]]:
+    folder = tmp_path_factory.mktemp("gpg")
+    both = Signer(folder / "a", "hashicorp"), Signer(folder / "b", "stranger")
+    yield both
+    for signer in both:
+        signer.close()
+
+
+@pytest.fixture
+def site(tmp_path: Path, signers: tuple[Signer, Signer]) -> Path:
+    """A server's files: the release, its list of hashes, the list's signature, the key."""
+    folder = tmp_path / "site"
+    release = folder / "consul" / VERSION
+    release.mkdir(parents=True)
+    architecture = {"x86_64": "amd64", "aarch64": "arm64"}[os.uname().machine]
+    archive = release / f"consul_{VERSION}_linux_{architecture}.zip"
+    with zipfile.ZipFile(archive, "w") as made:
+        made.writestr("consul", BINARY)
+        made.writestr("LICENSE.txt", "")
+    digest = hashlib.sha256(archive.read_bytes()).hexdigest()
+    (release / SUMS).write_text(f"{'0' * 64}  consul_{VERSION}_darwin_amd64.zip\n{digest}  {archive.name}\n")
+    sign(signers[0], release)
+    (folder / "key").write_text(signers[0].gpg("--armor", "--export"))
+    return folder
+
+
+def sign(signer: Signer, release: Path) -> None:
+    signer.gpg("--detach-sign", "--output", str(release / f"{SUMS}.sig"), str(release / SUMS))
+
+
+@pytest.fixture
+def install(site: Path, root: Path, tmp_path: Path, signers: tuple[Signer, Signer]) -> Iterator[Install]:
+    script = root / "swarmbook" / "images" / "consul" / "consul-release"
+    (tmp_path / "bin").mkdir()
+    with served(site) as address:
+
+        def run(version: str = VERSION, keys: tuple[str, ...] = ("key",)) -> subprocess.CompletedProcess[str]:
+            own = {"CONSUL_RELEASES": address, "CONSUL_KEY": " ".join(f"{address}/{key}" for key in keys), "CONSUL_FINGERPRINT": signers[0].fingerprint}  # fmt: skip
+            environment = {"PATH": os.environ["PATH"], "no_proxy": "127.0.0.1", "TMPDIR": str(tmp_path), **own}
+            command = ["bash", str(script), version, str(tmp_path / "bin")]
+            return subprocess.run(command, env=environment, capture_output=True, text=True, check=False, timeout=60)
+
+        yield run
+
+
+def refused(done: subprocess.CompletedProcess[str], tmp_path: Path, *words: str) -> None:
+    assert done.returncode == 1, done.stdout
+    assert all(word in done.stderr for word in [*words, "nothing was installed"]), done.stderr
+    assert not list((tmp_path / "bin").iterdir())
+
+
+def test_what_is_signed_is_installed(install: Install, tmp_path: Path, signers: tuple[Signer, Signer]) -> None:
+    done = install()
+    assert done.returncode == 0, done.stderr
+    assert (tmp_path / "bin" / "consul").read_bytes() == BINARY
+    assert os.access(tmp_path / "bin" / "consul", os.X_OK)
+    assert signers[0].fingerprint in done.stdout
+
+
+def test_another_archive_than_the_list_names(install: Install, site: Path, tmp_path: Path) -> None:
+    (archive,) = (site / "consul" / VERSION).glob("*linux*.zip")
+    archive.write_bytes(archive.read_bytes() + b"more")
+    refused(install(), tmp_path, "is not the file that HashiCorp signed")
+
+
+def test_a_list_that_was_changed_after_it_was_signed(install: Install, site: Path, tmp_path: Path) -> None:
+    (archive,) = (site / "consul" / VERSION).glob("*linux*.zip")
+    archive.write_bytes(b"another")
+    digest = hashlib.sha256(b"another").hexdigest()
+    (site / "consul" / VERSION / SUMS).write_text(f"{digest}  {archive.name}\n")
+    refused(install(), tmp_path, f"{SUMS} is not signed by HashiCorp")
+
+
+def test_a_strangers_signature(install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]) -> None:
+    sign(signers[1], site / "consul" / VERSION)
+    refused(install(), tmp_path, f"{SUMS} is not signed by HashiCorp")
+
+
+def test_a_strangers_key_with_the_strangers_signature(
+    install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]
+) -> None:
+    """The one who holds the server can replace both."""
+    sign(signers[1], site / "consul" / VERSION)
+    (site / "key").write_text(signers[1].gpg("--armor", "--export"))
+    refused(install(), tmp_path, "is not HashiCorp's", signers[0].fingerprint, signers[1].fingerprint)
+
+
+def test_a_strangers_key_beside_the_right_one(
+    install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]
+) -> None:
+    sign(signers[1], site / "consul" / VERSION)
+    (site / "key").write_text(signers[0].gpg("--armor", "--export") + signers[1].gpg("--armor", "--export"))
+    refused(install(), tmp_path, "is not HashiCorp's", signers[1].fingerprint)
+
+
+def test_a_list_without_our_archive_and_a_release_that_is_not_there(
+    install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer]
+) -> None:
+    release = site / "consul" / VERSION
+    refused(install("9.9.9"), tmp_path, "consul_9.9.9_SHA256SUMS cannot be fetched")
+    refused(install("../1.2.3"), tmp_path, "is no version")
+    (release / SUMS).write_text(f"{'0' * 64}  consul_{VERSION}_darwin_amd64.zip\n")
+    sign(signers[0], release)
+    refused(install(), tmp_path, "does not name consul_")
+
+
+@pytest.mark.parametrize("first", ["missing", "challenge", "stranger"])
+def test_the_key_comes_from_the_second_source_if_the_first_fails(
+    install: Install, site: Path, tmp_path: Path, signers: tuple[Signer, Signer], first: str
+) -> None:
+    (site / "challenge").write_text("<html>Are you a robot?</html>")
+    (site / "stranger").write_text(signers[1].gpg("--armor", "--export"))
+    refused(install(keys=(first, "stranger")), tmp_path, f"/{first} ", signers[1].fingerprint)
+    done = install(keys=(first, "key"))
+    assert done.returncode == 0, done.stderr
+    assert (tmp_path / "bin" / "consul").read_bytes() == BINARY
+
+
+def test_the_pinned_key_is_hashicorps(root: Path) -> None:
+    text = (root / "swarmbook" / "images" / "consul" / "consul-release").read_text()
+    assert "C874011F0AB405110D02105534365D9472D7468F" in text
+
+
+# -- where it comes from -----------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("source", "version", "online", "release"),
+    [
+        ("auto", "", True, DEFAULT), ("auto", "", False, ""), ("auto", "1.22.5", None, "1.22.5"), ("auto", "1.8.7", None, ""),
+        ("hashicorp", "", None, DEFAULT), ("hashicorp", "1.22.5", None, "1.22.5"), ("hashicorp", "1.8.7", None, DEFAULT),
+        ("debian", "", None, ""),
+    ],
+)  # fmt: skip
+def test_which_consul_is_built(
+    monkeypatch: pytest.MonkeyPatch, source: str, version: str, online: bool | None, release: str
+) -> None:
+    monkeypatch.setattr(releases, "reachable", lambda _: pytest.fail("no probe needed") if online is None else online)
+    expected = ("Dockerfile", {"CONSUL_VERSION": release}) if release else ("Dockerfile.package", {})
+    assert build_of("consul", source, version) == expected
+    assert build_of("galera", "", "") == ("Dockerfile", {})
+
+
+def test_the_parameter_names_the_default_version() -> None:
+    assert DEFAULT in (Params.model_fields["consul_version"].description or "")
+
+
+def test_a_server_is_reachable_while_it_serves_releases(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    with served(site) as address:
+        assert reachable(address, patience_s=60)
+        assert not reachable(f"{address}/nowhere", patience_s=60)
+    assert not reachable(address), "nothing listens there any more"
+
+
+@pytest.mark.parametrize(
+    ("answers", "expected"),
+    [
+        ([releases.requests.ReadTimeout()], True), ([429], True), ([503], True), ([403], False),
+        ([releases.requests.ConnectionError("Name or service not known")], False),
+        (["hangs", 200], True), ([releases.requests.ConnectTimeout(), 200], True), (["hangs"] * 3, False),
+    ],
+)  # fmt: skip
+def test_one_slow_answer_does_not_select_the_fallback(
+    monkeypatch: pytest.MonkeyPatch, answers: list[object], expected: bool
+) -> None:
+    left, finished = list(answers), threading.Event()
+
+    def head(*_: object, **__: object) -> SimpleNamespace:
+        answer = left.pop(0) if left else "hangs"
+        if answer == "hangs":
+            finished.wait()
+            answer = releases.requests.ConnectionError()
+        if isinstance(answer, Exception):
+            raise answer
+        return SimpleNamespace(status_code=answer)
+
+    monkeypatch.setattr(releases.requests, "head", head)
+    try:
+        assert reachable("http://127.0.0.1", patience_s=1.5) is expected
+    finally:
+        finished.set()
+
+
+# -- Debian's package --------------------------------------------------------------------------------------------------
+
+
+def publish(folder: Path, signer: Signer) -> Path:
+    """Write a signed Debian 11 repository with a Consul package; return the package's file."""
+    tree, suite, package = folder / "tree", folder / "dists" / "bullseye", folder / "consul_1.8.7_all.deb"
+    for each in (tree / "DEBIAN", tree / "usr" / "bin", suite / "main" / "binary-all"):
+        each.mkdir(parents=True)
+    control = "Package: consul\nVersion: 1.8.7\nArchitecture: all\nMaintainer: a <a@example.com>\nDescription: test\n"
+    (tree / "DEBIAN").chmod(0o755)
+    (tree / "DEBIAN" / "control").write_text(control)
+    (tree / "usr" / "bin" / "consul").write_bytes(BINARY)
+    subprocess.run(["dpkg-deb", "--build", str(tree), str(package)], check=True, capture_output=True)
+    content = package.read_bytes()
+    index = f"{control}Filename: {package.name}\nSize: {len(content)}\nSHA256: {hashlib.sha256(content).hexdigest()}\n"
+    (suite / "main" / "binary-all" / "Packages").write_text(index)
+    (suite / "Release").write_text(
+        "Codename: bullseye\nComponents: main\nDate: Sat, 01 Jan 2022 00:00:00 UTC\nValid-Until: Sat, 08 Jan 2022 00:00:00 UTC\n"
+        f"SHA256:\n {hashlib.sha256(index.encode()).hexdigest()} {len(index)} main/binary-all/Packages\n"
+    )
+    signer.gpg("--clearsign", "--output", str(suite / "InRelease"), str(suite / "Release"))
+    return package
+
+
+@pytest.mark.parametrize(("mirror", "archive"), [("gone", "signed"), ("emptied", "signed"), ("gone", "forged")])
+def test_the_package_comes_from_the_archive_once_it_has_left_the_mirror(
+    root: Path, tmp_path: Path, signers: tuple[Signer, Signer], mirror: str, archive: str
+) -> None:
+    publish(tmp_path / "emptied", signers[0]).unlink()
+    publish(tmp_path / archive, signers[archive == "forged"])
+    (tmp_path / "key.asc").write_text(signers[0].gpg("--armor", "--export"))
+    (tmp_path / "apt.conf").write_text('APT::Sandbox::User "root";\nDir::Etc::parts "/nonexistent";\n')
+    script = root / "swarmbook" / "images" / "consul" / "consul-package"
+    with served(tmp_path) as address:
+        environment = {
+            "PATH": os.environ["PATH"],
+            "APT_CONFIG": str(tmp_path / "apt.conf"),
+            "CONSUL_MIRRORS": f"{address}/{mirror} {address}/{archive}",
+            "CONSUL_KEYRING": str(tmp_path / "key.asc"),
+        }
+        command = ["bash", str(script), str(tmp_path)]
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    if archive == "signed":
+        assert (done.returncode, done.stdout) == (0, "1.8.7\n"), done.stderr
+        assert (tmp_path / "consul").read_bytes() == BINARY
+    else:
+        assert done.returncode == 1 and "set consul_source: hashicorp" in done.stderr
+        assert not (tmp_path / "consul").exists()
+
+
+# -- starting ----------------------------------------------------------------------------------------------------------
+
+
+def test_a_server_starts_with_its_data_after_weeks_off(root: Path, tmp_path: Path) -> None:
+    """Run the entrypoint below a temporary folder, without the commands that need the image's user."""
+    files = {
+        "etc/swarmbook/consul/node.json": "{}",
+        "run/consul/tokens.json": "{}",
+        "run/consul/keys.json": "{}",
+        "consul/data/node-id": "the-id",
+        "consul/data/raft/raft.db": "the-data",
+        "consul/data/server_metadata.json": '{"last_seen_unix":1}',
+    }
+    for name, content in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(content)
+    script = (root / "swarmbook" / "images" / "consul" / "consul-entrypoint").read_text()
+    script = re.sub(r" /(etc|run|consul)/", r" ./\1/", script).replace("exec setpriv", "echo")
+    command = ["bash", "-c", f"install() {{ :; }}; chown() {{ :; }}\n{script}"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert "consul agent" in done.stdout
+    left = {file.name: file.read_text() for file in (tmp_path / "consul").rglob("*") if file.is_file()}
+    assert left == {"node-id": "the-id", "raft.db": "the-data"}

@@ -1,0 +1,64 @@
+"""What takes the room in an image."""
+
+from __future__ import annotations
+
+import io
+import tarfile
+import tempfile
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import SwarmbookError
+from swarmbook.docker.api import Engine
+from swarmbook.docker.images import export_files
+from swarmbook.images import remove_images
+from swarmbook.images.sizes import read_sizes, sizes_in
+
+MIB = 1 << 20
+READER = "0123456789ab"
+
+
+def test_files_that_are_there_count_for_their_package_and_every_byte_counts_once() -> None:
+    files = {
+        "usr/lib/libc.so": bytes(MIB),
+        "usr/lib/libm.so": bytes(MIB),
+        "usr/local/bin/consul": bytes(3 * MIB),
+        "var/lib/dpkg/info/libc6:amd64.list": b"/lib/libc.so\n/usr/lib/libm.so\n/usr/share/doc/left-out\n",
+    }
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        for name, content in files.items():
+            entry = tarfile.TarInfo(name)
+            entry.size = len(content)
+            tar.addfile(entry, io.BytesIO(content))
+    archive.seek(0)
+    found = read_sizes(archive)
+    assert found[:-1] == [("/usr/local/bin/consul", 3 * MIB), ("libc6", 2 * MIB)]
+    assert sum(size for _, size in found) == sum(map(len, files.values()))
+
+
+def test_a_full_temporary_folder_is_named_and_no_container_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
+    client = Mock()
+    client.api.create_container.return_value = {"Id": READER}
+    client.api.export.return_value = [bytes(MIB)] * 2
+    monkeypatch.setattr(tempfile, "TemporaryFile", lambda: Path("/dev/full").open("wb"))  # noqa: SIM115
+    with pytest.raises(SwarmbookError) as raised:
+        sizes_in(Engine(client, "here"), "image")
+    assert (raised.value.code, raised.value.where) == (Code.NO_ROOM_HERE, tempfile.gettempdir())
+    client.api.remove_container.assert_called_once_with(READER, v=True, force=True)
+
+
+def test_prune_removes_the_container_of_a_reader_that_never_finished() -> None:
+    client = Mock()
+    client.api.create_container.return_value = {"Id": READER}
+    client.api.export.return_value, client.api.images.return_value = [b"begun"], []
+    client.containers.list.return_value = [Mock(attrs={"Id": READER, "State": {"Status": "created"}, "Config": {}, "NetworkSettings": {}})]  # fmt: skip
+    engine = Engine(client, "here")
+    unfinished = export_files(engine, "image")
+    next(unfinished)
+    assert remove_images(engine) == [f"container {READER}"]
+    assert client.containers.list.call_args.kwargs["filters"] == {"label": client.api.create_container.call_args.kwargs["labels"]}  # fmt: skip
+    client.api.remove_container.assert_called_once_with(READER, v=True, force=True)

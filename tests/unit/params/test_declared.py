@@ -1,0 +1,85 @@
+"""A notebook declares every parameter that its steps can read, also on a path that no quick test takes.
+
+The walk follows names from the notebook's cells through ``swarmbook.phases``. It does not see what the book reads for a step.
+"""
+
+from __future__ import annotations
+
+import ast
+import functools
+import json
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+import pytest
+
+from swarmbook.params.schema import Params
+
+ROOT = Path(__file__).parents[3]
+FILES = {
+    ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__"): path
+    for path in (ROOT / "swarmbook" / "phases").rglob("*.py")
+}
+#: The first two read another cluster's parameters, the last reads the port only where its caller asks for that.
+EXCUSED = {
+    "Source": {"mariadb_port"},
+    "source_of": {"mariadb_binlog_days", "mariadb_port", "with_endpoint"},
+    "found_on": {"mariadb_port"},
+}
+
+#: For each name of a module: its definition, or the full name of what was imported under it.
+Scope = Mapping[str, ast.AST | str]
+
+
+def scope_of(tree: ast.Module) -> Scope:
+    scope: dict[str, ast.AST | str] = {}
+    for node in ast.walk(tree):
+        if isinstance(node, ast.ImportFrom):
+            scope |= {each.asname or each.name: f"{node.module}.{each.name}" for each in node.names}
+    for node in tree.body:
+        if isinstance(node, (ast.FunctionDef, ast.ClassDef)):
+            scope[node.name] = node
+        elif isinstance(node, (ast.Assign, ast.AnnAssign)):
+            scope[ast.unparse(node.targets[0] if isinstance(node, ast.Assign) else node.target)] = node
+    return scope
+
+
+@functools.cache
+def module(name: str) -> Scope:
+    return scope_of(ast.parse(FILES[name].read_text())) if name in FILES else {}
+
+
+def reads(code: ast.AST | str | None, scope: Scope, seen: set[ast.AST | str]) -> Iterator[str]:
+    """Yield what this code, and all that it names, takes from something called ``params``."""
+    if code is None or code in seen:
+        return
+    seen.add(code)
+    if isinstance(code, str):
+        home, _, name = code.rpartition(".")
+        yield from reads(module(home).get(name), module(home), seen)
+        return
+    for node in ast.walk(code):
+        if isinstance(node, ast.Name):
+            yield from reads(scope.get(node.id), scope, seen)
+        elif isinstance(node, ast.Attribute):
+            owner = ast.unparse(node.value)
+            if isinstance(imported := scope.get(owner), str):
+                yield from reads(f"{imported}.{node.attr}", scope, seen)
+            elif owner.endswith("params") and node.attr not in EXCUSED.get(getattr(code, "name", ""), ()):
+                yield node.attr
+
+
+def read_by(notebook: Path) -> set[str]:
+    cells = json.loads(notebook.read_text())["cells"]
+    tree = ast.parse("\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "code"))
+    return set(reads(tree, scope_of(tree), set()))
+
+
+@pytest.mark.parametrize("notebook", sorted((ROOT / "notebooks").glob("*.ipynb")), ids=lambda path: path.stem)
+def test_a_notebook_declares_what_its_steps_read(notebook: Path) -> None:
+    view = Params().view(notebook.name[:2])
+    assert {name for name in read_by(notebook) if not hasattr(view, name)} == set()
+
+
+def test_the_walk_finds_what_only_one_fault_of_a_drill_reads() -> None:
+    assert "consul_management_token" in read_by(ROOT / "notebooks" / "30_drill.ipynb")

@@ -1,0 +1,46 @@
+"""Commands in an executed notebook are those of its cluster."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from swarmbook.params import Params
+from swarmbook.params.names import FILE, for_cluster
+
+NOTEBOOKS = sorted((Path(__file__).parents[3] / "notebooks").glob("*.ipynb"))
+SHOP = {"cluster": "shop", "nodes": ["db-a", "db-b"], "mariadb_cluster_name": "orders"}
+
+
+@pytest.mark.parametrize(
+    ("written", "said"),
+    [
+        ("`swarmbook status params/lab.yaml`", "`swarmbook status params/prod.yaml`"),
+        ("`docker kill swarmbook-lab-sw3`", "`docker kill swarmbook-shop-db-b`"),
+        ("`for node in sw1 sw2 sw3; do`", "`for node in db-a db-b; do`"),
+        ("`-f name=galera_sw1`", "`-f name=orders_db-a`"),
+        ("`/volumes/galera-data/_data`", "`/volumes/orders-data/_data`"),
+        ("`/dev/disk/by-id/lab-second-disk`", "`/dev/disk/by-id/lab-second-disk`"),
+        ("`galera_network` of a lab with sw1", "`galera_network` of a lab with sw1"),
+        (
+            "```sh\nmkdir -p clusters/lab && ssh-keygen -C swarmbook-lab\n```",
+            "```sh\nmkdir -p clusters/shop && ssh-keygen -C swarmbook-shop\n```",
+        ),
+    ],
+)
+def test_names_in_commands_and_no_others(written: str, said: str) -> None:
+    assert for_cluster(written, SHOP, "params/prod.yaml") == said
+
+
+@pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem[:2])
+def test_no_command_of_a_notebook_names_the_lab_then(path: Path) -> None:
+    for cell in json.loads(path.read_text("utf-8"))["cells"]:
+        if cell["cell_type"] == "markdown":
+            text = "".join(cell["source"])
+            assert for_cluster(text, Params().model_dump(), FILE) == text
+            for box in re.findall(r"```sh\n(.*?)```", for_cluster(text, SHOP, "params/prod.yaml"), re.DOTALL):
+                left = re.findall(r"\S*(?:\bsw[123]\b|(?<![\w-])lab\b|galera_sw)\S*", box)
+                assert not [each for each in left if "lab-second-disk" not in each], box

@@ -1,0 +1,72 @@
+"""Engines that missed what another said of its anchor: whose is started again."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from swarmbook.phases.overlay import discovery
+from swarmbook.phases.overlay.discovery import introduce, to_start_again
+from swarmbook.phases.overlay.endpoints import Place
+from swarmbook.phases.overlay.pings import Carried
+from tests.unit.doubles import Fleet, Host
+
+SMALL, NOTHING = Carried(small=True), Carried()
+
+
+@pytest.mark.parametrize(
+    ("silent", "done", "chosen"),
+    [
+        ({("sw1", "sw3"), ("sw3", "sw1"), ("sw3", "sw2")}, (), "sw3"),
+        ({("sw1", "sw2"), ("sw2", "sw1")}, ("sw1",), "sw2"),
+        ({("sw1", "sw2")}, ("sw1", "sw2"), ""),
+    ],
+)
+def test_who_is_started_again(silent: Collection[tuple[str, str]], done: tuple[str, ...], chosen: str) -> None:
+    assert to_start_again(silent, done) == chosen
+
+
+def test_a_node_that_was_started_again_is_looked_for_anew(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Also by those that knew it before: it has another address now."""
+    hosts = {
+        "sw1": Host("sw1", {"sw2": NOTHING, "sw3": SMALL}, {"sw2": SMALL, "sw3": SMALL}),
+        "sw2": Host("sw2", {"sw1": NOTHING, "sw3": SMALL}, {"sw1": SMALL}),
+        "sw3": Host("sw3", {"sw1": SMALL, "sw2": SMALL}, {"sw1": SMALL}),
+    }
+    looked: list[list[str]] = []
+
+    def standing(book: Any, network: str, manager: Any, gone: Collection[str] = ()) -> dict[str, Place]:
+        looked.append(list(gone))
+        return {name: Place("10.200.0.9", f"{name}-{len(looked)}", 42) for name in hosts}
+
+    monkeypatch.setattr(discovery, "standing", standing)
+    monkeypatch.setattr(discovery, "_HEARD_S", -1)
+    book: Any = SimpleNamespace(ready=lambda: list(hosts), fleet=Fleet(hosts), params=SimpleNamespace(wait_timeout=60))
+    manager: Any = None
+    introduce(book, "backend", manager)
+    assert [host.ran for host in hosts.values()] == [["docker stop --time 2 sw1-2"], [], []]
+    assert looked == [[], [], ["sw1-2"]]
+    assert [len(host.asked) for host in hosts.values()] == [2, 2, 2]
+
+
+def test_where_nothing_passes_few_are_started_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A firewall is no missed announcement: the proof says what does not pass."""
+    names = [f"sw{n}" for n in range(1, 8)]
+    hosts = {name: Host(name, {other: NOTHING for other in names if other != name}) for name in names}
+    places = {name: Place("10.200.0.9", name, 42) for name in names}
+    monkeypatch.setattr(discovery, "standing", lambda *_: places)
+    monkeypatch.setattr(discovery, "_HEARD_S", -1)
+    book: Any = SimpleNamespace(ready=lambda: names, fleet=Fleet(hosts), params=SimpleNamespace(wait_timeout=60))
+    manager: Any = None
+    introduce(book, "backend", manager)
+    assert sum(len(host.ran) for host in hosts.values()) == 3
+
+
+def test_one_node_has_no_one_to_hear_of(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(discovery, "standing", lambda *_: {})
+    book: Any = SimpleNamespace(ready=lambda: ["sw1"], fleet=Fleet(), params=SimpleNamespace(wait_timeout=60))
+    manager: Any = None
+    introduce(book, "backend", manager)

@@ -1,0 +1,193 @@
+"""The endpoint's settings, names, and what is refused; who the writer is, of what agents say."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import replace
+from importlib.resources import files
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any, cast
+from unittest.mock import MagicMock
+
+import pytest
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import WaitTimeout, WorldError
+from swarmbook.cli.run import _numbers
+from swarmbook.components.endpoint import switch
+from swarmbook.components.endpoint.haproxy import haproxy_cfg
+from swarmbook.components.firewall.ports import Users, wanted_ports
+from swarmbook.components.galera.agents import Says, read_says, writer_among
+from swarmbook.diagnosis.endpoint import role_of
+from swarmbook.model.phases import PHASES
+from swarmbook.params import Params, load_params
+from swarmbook.phases.endpoint.election import elect
+from swarmbook.phases.endpoint.step import wanted_endpoint
+from swarmbook.testing.errors import raises
+from tests.unit.doubles import Fleet, Host
+
+if TYPE_CHECKING:
+    from swarmbook.book.book import Book
+
+SHOP = Params(nodes=["n1", "n2", "n3"], mariadb_cluster_name="shop", galera_nodes=["n1", "n3"])
+
+
+def test_the_settings_stay_when_members_come_and_go() -> None:
+    """Another text would be another config of the swarm: HAProxy would be replaced on every node, and each session cut."""
+
+    def settings(members: int) -> str:
+        return haproxy_cfg(
+            SHOP.model_copy(update={"nodes": [f"n{i}" for i in range(members)], "galera_nodes": []}), "writer"
+        )
+
+    assert settings(1) == settings(3) == settings(8) != settings(9)
+    for members in (1, 8, 9, 50):
+        (places,) = re.findall(r"server-template member (\d+) shop:3306", settings(members))
+        assert int(places) >= 3 * members, "one that starts again takes another place"
+
+
+def test_the_settings_find_every_member_and_ask_its_agent() -> None:
+    writer, reader = haproxy_cfg(SHOP, "writer"), haproxy_cfg(SHOP, "reader")
+    for text, role in ((writer, "writer"), (reader, "reader")):
+        assert f"http-check send meth GET uri /{role} hdr X-Galera-Cluster shop" in text
+        assert "check port 9200" in text
+        assert text.isascii()
+        assert all(32 <= ord(each) < 127 for each in text.replace("\n", "")), "one line a setting"
+    assert "lua.hold members one" in writer
+    assert "lua.hold members any" in reader
+
+
+def test_sessions_are_cut_when_no_connection_can_be_on_its_way_any_more() -> None:
+    """HAProxy's own setting cuts at once, and forgets a client whose connection is just being made."""
+    text = haproxy_cfg(SHOP, "writer")
+    assert "on-marked-down" not in text and "lua-load /usr/local/share/swarmbook/cut.lua" in text
+    (connecting_ms,) = re.findall(r"timeout connect (\d+)ms", text)
+    lua = (files("swarmbook.images") / "haproxy" / "cut.lua").read_text()
+    (wait_ms,) = re.findall(r"wait_ms, alive_ms, silent_ms, step_ms = (\d+)", lua)
+    assert int(wait_ms) > 2 * int(connecting_ms), "an attempt, and the pause before the next one"
+
+
+def test_without_an_election_only_a_synced_member_may_be_called_fenced() -> None:
+    assert role_of(None) == "" and role_of(Says("", reader=False, read_only=True)) == "", "one that waits is just that"
+    assert (
+        role_of(Says("", reader=True, read_only=True)) == "fenced"
+        and role_of(Says("", reader=True, read_only=False)) == ""
+    )
+    assert role_of(Says("", term=3, read_only=True)) == "fenced" and role_of(Says("", term=3, writer=True)) == "writer"
+
+
+def test_the_services_are_known_by_two_names() -> None:
+    made = wanted_endpoint(SHOP, "lab", "swarmbook/haproxy:x")
+    services = made.document["services"]
+    aliases = {role: service["networks"]["overlay"]["aliases"] for role, service in services.items()}
+    assert aliases == {"writer": ["shop-writer"], "reader": ["shop-reader"]}
+    assert all("ports" not in service for service in services.values())
+    assert all(service["deploy"]["endpoint_mode"] == "dnsrr" for service in services.values())
+    assert all(service["deploy"]["labels"]["swarmbook.cluster"] == "lab" for service in services.values())
+    ports = SHOP.model_copy(update={"endpoint_writer_port": 3307})
+    again = wanted_endpoint(ports, "lab", "swarmbook/haproxy:x")
+    assert again.document["services"]["writer"]["ports"] == [
+        {"target": 3306, "published": 3307, "protocol": "tcp", "mode": "host"}
+    ]
+    assert again.specs["writer"] != made.specs["writer"]
+    assert again.specs["reader"] == made.specs["reader"], "a service that is the same is left alone"
+
+
+def test_the_wall_lets_clients_in_where_a_port_is_published() -> None:
+    ports = SHOP.model_copy(update={"endpoint_writer_port": 3307, "endpoint_reader_port": 3308})
+    found = {port.number: port for port in wanted_ports(ports)}
+    assert Users.CLIENTS in found[3307].users
+    assert Users.CLIENTS in found[3308].users
+    assert {3307, 3308}.isdisjoint(port.number for port in wanted_ports(SHOP))
+
+
+def test_who_the_writer_is() -> None:
+    old = Says("c", reader=True, term=3, writer_is="shop-n1")
+    new = Says("c", reader=True, term=4, writer_is="shop-n3")
+    assert writer_among(SHOP, {"n1": old, "n3": new}) == "n3", "the newest that anyone knows"
+    assert writer_among(SHOP, {"n1": Says("c", reader=True), "n3": Says("c", reader=True)}) == ""
+    assert writer_among(SHOP, {"n1": Says("c", term=5)}) == "", "the place is free"
+
+
+def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
+    wanted = Params(with_endpoint=True)
+    assert _numbers(Params(), None, None, None)[-1] == "08"
+    assert _numbers(wanted, None, None, None)[-2:] == ["08", "20"]
+    assert _numbers(wanted, "07", None, None) == ["07", "08", "20"]
+    assert _numbers(wanted, None, "08", None)[-1] == "08"
+    assert _numbers(Params(), None, None, "20") == ["20"]
+    assert "20" in PHASES["90"].takes_away
+
+
+@pytest.mark.parametrize(
+    ("line", "said"),
+    [
+        ("nodes: [writer, sw2, sw3]", "galera-writer"),
+        ("mariadb_cluster_name: shop-reader", "endpoint or monitoring services of another database"),
+        ("mariadb_database: swarmbook", "MariaDB or swarmbook reserves"),
+        ("mariadb_port: 3307\nendpoint_writer_port: 3307", "3307 is already used by mariadb_port"),
+        ("overlay_subnet: 10.200.0.0/28\nwith_endpoint: true", "four for each node"),
+    ],
+)
+def test_what_is_refused(line: str, said: str, tmp_path: object) -> None:
+    path = f"{tmp_path}/lab.yaml"
+    with open(path, "w") as file:
+        file.write(line + "\n")
+    with raises(Code.PARAMETERS_WRONG, said):
+        load_params(path)
+
+
+def test_a_switch_that_went_elsewhere_is_not_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The member became the writer and lost it again between two looks: the term says so."""
+
+    def says(writer: str, term: int) -> dict[str, Says]:
+        return {
+            node: Says(node, node == writer, True, node != writer, "Synced", term, f"galera-{writer}")
+            for node in ("sw1", "sw2", "sw3")
+        }
+
+    looks = iter([says("sw1", 4), says("sw1", 4), says("sw3", 6)])
+    monkeypatch.setattr(switch, "ask_agents", lambda *_, **__: next(looks))
+    book = SimpleNamespace(params=Params(), cluster=SimpleNamespace(name="lab"), fleet=MagicMock())
+    with pytest.raises(WorldError, match="the member on sw3 is the writer by now") as caught:
+        switch.switch_writer(cast("Book", book), "sw2")
+    assert "term 6" in str(caught.value) and not isinstance(caught.value, WaitTimeout)
+
+
+def test_a_wish_that_the_writer_dropped_is_not_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Seen in CI: one question that found no answer, the wish was gone, and the command waited 300 s for nothing."""
+
+    def says(asked: str | None) -> dict[str, Says]:
+        return {
+            node: Says(node, node == "sw1", True, node != "sw1", "Synced", 4, "galera-sw1", asked if node == "sw1" else "")
+            for node in ("sw1", "sw2", "sw3")
+        }  # fmt: skip
+
+    looks = iter([says(""), says("galera-sw2"), says("")])
+    monkeypatch.setattr(switch, "ask_agents", lambda *_, **__: next(looks))
+    monkeypatch.setattr(switch, "_KNOWN_S", -1.0)
+    book = SimpleNamespace(params=Params(), cluster=SimpleNamespace(name="lab"), fleet=MagicMock())
+    with raises(Code.WRITER_NOT_SYNCED, "the writer did not hand over"):
+        switch.switch_writer(cast("Book", book), "sw2")
+
+
+def test_an_agent_of_an_older_image_says_nothing_of_a_wish() -> None:
+    said = {"writer": True, "reader": True, "read_only": False, "state": "Synced", "term": 4, "writer_is": "galera-sw1"}
+    facts = {"container": ["c" * 64], "says": [json.dumps(said)]}
+    older = read_says(facts)
+    newer = read_says({**facts, "says": [json.dumps({**said, "asked": "galera-sw2"})]})
+    assert older is not None and older.asked is None
+    assert newer is not None and newer.asked == "galera-sw2"
+
+
+def test_members_that_elect_another_writer_are_asked_again() -> None:
+    """As after a restore: what was elected is in the data, and holds for no member that is there."""
+    writer = Says("c1", writer=True, reader=True, read_only=False, state="Synced", term=4, writer_is="galera-sw1")
+    before = replace(writer, writer=False, reader=False, term=3)
+    host = Host("sw1", before, before, writer)
+    params = Params(nodes=["sw1"], swarm_managers=1)
+    book: Any = SimpleNamespace(fleet=Fleet(sw1=host), params=params, ready=lambda names: list(names))
+    assert elect.observe(book) == {"sw1": writer} and elect.plan(params, {"sw1": writer}) == []
+    assert len(host.asked) == 3
+    assert elect.observe(book) == {"sw1": writer} and len(host.asked) == 4, "once, where they agree"

@@ -1,0 +1,157 @@
+"""Machine images with other images on board, on an engine that is made up."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from swarmbook.base.errors import WorldError
+from swarmbook.book.book import Book
+from swarmbook.docker.api import Engine
+from swarmbook.images.pins import pin, pinned, recipe_of
+from swarmbook.model.change import Action, Change
+from swarmbook.params import Params
+from swarmbook.providers.lab import provider
+from swarmbook.providers.lab.machines import Machines
+from swarmbook.providers.lab.preload import with_images
+from swarmbook.state.cluster import Cluster
+
+IMAGES = ["swarmbook/consul:1-a", "swarmbook/galera:2-b"]
+
+
+class Api:
+    """The SDK's own client, as far as packing needs it; keeps what it was asked."""
+
+    def __init__(self, exit: int = 0) -> None:
+        self.exit = exit
+        self.images: dict[str, dict[str, Any]] = {
+            "node": {"Config": {"Cmd": ["/sbin/init"], "Labels": {"swarmbook.image": "node", "vendor": "x"}}}
+        }
+        self.calls: list[str] = []
+        #: The container and the volume of a run that was killed.
+        self.left: list[str] = []
+        self.put: list[bytes] = []
+        self.specs: list[dict[str, Any]] = []
+
+    def volumes(self, filters: dict[str, list[str]]) -> dict[str, Any]:
+        return {"Volumes": [{"Name": name} for name in self.left[1:] if filters["label"] == ["swarmbook.packs=lab"]]}
+
+    def list(self, filters: dict[str, list[str]], **_: Any) -> list[Any]:
+        """The containers, as the SDK's upper half lists them."""
+        found = {"Id": "0" * 64, "State": {"Status": "running"}, "Config": {}, "NetworkSettings": {}}
+        return [SimpleNamespace(attrs=found) for _ in self.left[:1] if filters["label"] == ["swarmbook.packs=lab"]]
+
+    def __getattr__(self, name: str) -> Any:
+        def call(*_: Any, **given: Any) -> Any:
+            self.calls.append(name)
+            return {"Id": "helper", "StatusCode": self.exit, **given}
+
+        return call
+
+    def _get(self, *_: Any, **__: Any) -> Any:
+        return SimpleNamespace(iter_content=lambda _: iter([b"one", b"two"]), close=lambda: None)
+
+    def put_archive(self, name: str, folder: str, archive: Any) -> None:
+        self.put += [folder.encode(), *archive]
+
+    def create_container(self, image: str, command: list[str], **given: Any) -> dict[str, str]:
+        self.specs.append({"image": image, "command": command, **given})
+        return {"Id": "helper"}
+
+    def logs(self, *_: Any, **__: Any) -> bytes:
+        return b"overlay2: not supported"
+
+    def commit(self, container: str, repository: str, tag: str, conf: dict[str, Any]) -> None:
+        self.images[f"{repository}:{tag}"] = {"Config": conf}
+
+    def inspect_image(self, name: str) -> dict[str, Any]:
+        return self.images[name]
+
+
+def machines(api: Api, folder: Path) -> Machines:
+    engine = Engine(SimpleNamespace(api=api, containers=api), "this computer")
+    engine.has_image = lambda tag: tag in api.images  # type: ignore[method-assign]
+    return Machines(engine, "lab", folder)
+
+
+def test_it_is_made_once_and_starts_as_the_machine_image_does(tmp_path: Path) -> None:
+    api = Api()
+    made = with_images(machines(api, tmp_path), "node", IMAGES)
+    assert api.put == [b"/srv", b"one", b"two"] and api.specs[0]["command"] == ["lab-machine", "pack"]
+    assert api.images[made]["Config"]["Cmd"] == ["/sbin/init"]
+    labels = api.images[made]["Config"]["Labels"]
+    assert labels["swarmbook.image"] == "node-with-images" and labels["vendor"] == "x"
+    assert labels["swarmbook.cluster"] == labels["swarmbook.folder"] == "", (
+        "it is no part of the lab that needed it first"
+    )
+    assert {"remove_container", "remove_volume"} <= {*api.calls}
+    api.calls.clear()
+    assert with_images(machines(api, tmp_path), "node", IMAGES[::-1]) == made and api.calls == []
+    assert with_images(machines(api, tmp_path), "node", IMAGES[:1]) != made
+
+
+def test_what_a_killed_run_has_left_goes_first(tmp_path: Path) -> None:
+    api = Api()
+    made = with_images(machines(api, tmp_path), "node", IMAGES)
+    api.calls.clear()
+    api.left = ["helper", "swarmbook-lab-images"]
+    assert with_images(machines(api, tmp_path), "node", IMAGES) == made
+    assert api.calls == ["remove_container", "remove_volume"]
+
+
+def test_where_it_cannot_be_made_nothing_is_left(tmp_path: Path) -> None:
+    api = Api(exit=1)
+    with pytest.raises(WorldError, match="cannot be preloaded") as caught:
+        with_images(machines(api, tmp_path), "node", IMAGES)
+    assert caught.value.seen == "overlay2: not supported" and [*api.images] == ["node"]
+    assert {"remove_container", "remove_volume"} <= {*api.calls}
+
+
+@pytest.mark.parametrize(
+    ("action", "runs", "fails", "image"),
+    [
+        (Action.CREATE, "", False, "node with consul galera"),
+        (Action.CREATE, "here", False, "node with consul galera"),
+        # Another computer built what the cluster runs: its nodes pass that on.
+        (Action.CREATE, "elsewhere", False, "node"),
+        (Action.CREATE, "", True, "node"),
+        (Action.START_MACHINE, "", False, "node"),
+    ],
+)
+def test_the_lab_takes_the_images_that_the_cluster_runs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, action: Action, runs: str, fails: bool, image: str
+) -> None:
+    def packed(_: object, machine: str, tags: list[str]) -> str:
+        if fails:
+            raise WorldError("the images cannot be preloaded", seen="mount: bad option")
+        return f"{machine} with {' '.join(tag.rpartition(':')[0].rpartition('/')[2] for tag in tags)}"
+
+    monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: ("node" if recipe.name == "node" else f"{recipe.tag}-new", False))  # fmt: skip
+    monkeypatch.setattr(provider, "carries", lambda _, tag: tag.endswith("-here"))
+    monkeypatch.setattr(provider, "with_images", packed)
+    monkeypatch.setattr(provider, "ensure_engine", lambda: SimpleNamespace(about=lambda: SimpleNamespace(id="x", labels=())))  # fmt: skip
+    params, cluster = Params(), Cluster("lab", tmp_path)
+    recipe = recipe_of(params, "galera")
+    if runs:
+        pin(cluster.folder, {"galera": f"{recipe.tag}-{runs}"})
+    with closing(Book("01", params, cluster=cluster)) as book:
+        assert provider.LabProvider(book)._image([Change("sw1", action)]) == image
+        assert ["mount: bad option" in each.tail for each in book.transcript.since(0)] == [True] * fails
+        wanted = "" if image == "node" and not fails else "-new"
+        assert pinned(cluster.folder, recipe) == recipe.tag + (f"-{runs}" if runs else wanted)
+
+
+@pytest.mark.parametrize(("built", "count", "image"), [(True, 3, "node"), (True, 7, "packed"), (False, 3, "packed")])
+def test_a_small_first_lab_does_not_wait_for_packing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, built: bool, count: int, image: str
+) -> None:
+    engine = SimpleNamespace(about=lambda: SimpleNamespace(id="x", labels=()))
+    monkeypatch.setattr(provider, "ensure_engine", lambda: engine)
+    monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: (recipe.name, built))
+    monkeypatch.setattr(provider, "with_images", lambda *_: "packed")
+    with closing(Book("01", Params(), cluster=Cluster("lab", tmp_path))) as book:
+        assert provider.LabProvider(book)._image([Change(f"sw{at}", Action.CREATE) for at in range(count)]) == image

@@ -1,0 +1,589 @@
+"""The ec2 provider on moto's server, by way of the real client: ordering once, host keys, disks, and whatever goes wrong."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import socket
+import sys
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+import requests
+from libcloud.http import LibcloudConnection
+from moto.core import DEFAULT_ACCOUNT_ID
+from moto.core.exceptions import ServiceException
+from moto.ec2.models import EC2Backend, ec2_backends
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import (
+    ConfirmationMissing,
+    ForeignData,
+    HostKeyMismatch,
+    OrderUncertain,
+    ProviderError,
+    UsageError,
+    WaitTimeout,
+)
+from swarmbook.cli.session import Session
+from swarmbook.model.change import Action, Change
+from swarmbook.model.plan import read_plan
+from swarmbook.params.reading import mistakes_in
+from swarmbook.phases.planner import make_plan
+from swarmbook.providers import costs_money
+from swarmbook.providers.ec2.api import Ec2Api
+from swarmbook.providers.ec2.credentials import credentials
+from swarmbook.providers.ec2.provider import Ec2Provider
+from swarmbook.render.changes import plan_text
+from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
+from tests.unit.ec2 import IMAGE, REGION, Account
+
+ORDER = [Change("n1", Action.ORDER)]
+
+
+@pytest.fixture
+def no_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("swarmbook.providers.ec2.api._PAUSES_S", (0.01, 0.01))
+
+
+class Line:
+    """The line to the service: keeps the tokens of the orders that pass, and may break before or after them."""
+
+    def __init__(self, patch: pytest.MonkeyPatch) -> None:
+        self.tokens: list[str] = []
+        self.breaks = ""
+        passes = LibcloudConnection.request
+
+        def request(connection: Any, method: str, url: str, **more: Any) -> None:
+            if "Action=RunInstances" not in url:
+                return passes(connection, method, url, **more)
+            self.tokens += [each[12:] for each in url.split("&") if each.startswith("ClientToken=")]
+            if self.breaks != "before":
+                passes(connection, method, url, **more)
+            if self.breaks:
+                raise requests.ReadTimeout("read timed out")
+
+        patch.setattr(LibcloudConnection, "request", request)
+
+
+@pytest.fixture
+def line(monkeypatch: pytest.MonkeyPatch) -> Line:
+    return Line(monkeypatch)
+
+
+@pytest.fixture
+def refuses(monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
+    """Has the service answer every order with an error of this code."""
+
+    def make(code: str, words: str, status: int = 400) -> None:
+        def refuse(*_: Any, **__: Any) -> None:
+            raise ServiceException(code, words)
+
+        def answer(connection: Any) -> Any:
+            if code in connection.response.text:
+                connection.response.status_code = status  # moto says 400 whatever it is
+            return connection.response
+
+        monkeypatch.setattr(EC2Backend, "run_instances", refuse)
+        monkeypatch.setattr(LibcloudConnection, "getresponse", answer)
+
+    return make
+
+
+# -- orders ------------------------------------------------------------------------------------------------------------
+
+
+def test_an_order_whose_answer_is_lost_is_found(account: Account, line: Line) -> None:
+    line.breaks = "after"
+    provider = account.provider()
+    provider.provision(ORDER)
+    assert [node.name for node in provider.wait(["n1"])] == ["n1"]
+    assert len(account.instances()) == len(line.tokens) == 1
+
+
+def test_an_order_that_no_one_saw_arrive_is_sent_again_as_the_same_one(account: Account, line: Line) -> None:
+    """EC2 takes a token once, so whatever became of the first order, there is one instance."""
+    line.breaks = "before"
+    with pytest.raises(OrderUncertain, match="its outcome is unknown") as caught:
+        account.provider().provision(ORDER)
+    assert "safe to run again" in (caught.value.next or "") and account.instances() == []
+    line.breaks = ""
+    account.provider().provision(ORDER)  # another process, soon after
+    first, second = line.tokens
+    assert first == second and len(account.instances()) == 1
+
+
+def test_each_machine_has_an_order_of_its_own(account: Account, line: Line) -> None:
+    provider = account.provider()
+    provider.provision([Change(name, Action.ORDER) for name in ("n1", "n2")])
+    provider.wait(["n1", "n2"])
+    provider.remove(["n1"])
+    provider.provision(ORDER)  # 23 replaces it a moment later
+    assert len(set(line.tokens)) == len(line.tokens) == 3
+    account.ec2.terminate_instances(InstanceIds=[account.id_of("n1")])  # by someone else
+    account.provider().provision(ORDER)
+    assert len(set(line.tokens)) == 4
+    file = Cluster("one", account.root).folder / "orders" / "n1"
+    account.ec2.terminate_instances(InstanceIds=[account.id_of("n1")])
+    file.write_text("of-long-ago\n")
+    os.utime(file, (time.time() - 3600,) * 2)
+    account.provider().provision(ORDER)
+    assert "of-long-ago" not in line.tokens
+
+
+def test_what_an_order_says(account: Account) -> None:
+    provider = account.provider()
+    provider.provision(ORDER)
+    (instance,) = account.instances()
+    tags = {tag["Key"]: tag["Value"] for tag in instance["Tags"]}
+    assert tags == {"Name": "one-n1", "swarmbook-cluster": "one", "swarmbook-node": "n1"}
+    volumes = account.ec2.describe_volumes()["Volumes"]
+    assert {(v["Attachments"][0]["Device"], v["Size"], v["VolumeType"]) for v in volumes} == {
+        ("/dev/sda1", 20, "gp3"),
+        ("/dev/sdf", 100, "gp3"),
+    }
+    assert all(disk["Ebs"]["DeleteOnTermination"] for disk in instance["BlockDeviceMappings"])
+    (command,) = [each for each in provider._book.transcript.since(0) if "run-instances" in each.text]
+    words = shlex.split(command.text)
+    assert (
+        words[words.index("--client-token") + 1] == instance["ClientToken"]
+        and "DeviceName=/dev/sdf,Ebs={VolumeSize=100,VolumeType=gp3,DeleteOnTermination=true,Encrypted=true}" in words
+    )
+
+
+def test_network_and_groups_are_used_as_they_are(account: Account) -> None:
+    subnet = account.ec2.describe_subnets()["Subnets"][0]
+    group = account.ec2.create_security_group(GroupName="db", Description="db", VpcId=subnet["VpcId"])["GroupId"]
+    before = account.ec2.describe_security_groups()["SecurityGroups"]
+    provider = account.provider(ec2_subnet=subnet["SubnetId"], ec2_security_groups=[group])
+    provider.provision(ORDER)
+    (node,) = provider.wait(["n1"])
+    (instance,) = account.instances()
+    (interface,) = instance["NetworkInterfaces"]
+    assert [each["GroupId"] for each in interface["Groups"]] == [group]
+    assert (instance["SubnetId"], node.public_address) == (subnet["SubnetId"], instance["PublicIpAddress"])
+    assert account.ec2.describe_security_groups()["SecurityGroups"] == before
+
+
+@pytest.mark.parametrize(("options", "encrypted"), [({}, True), ({"ec2_encrypted": False}, False)])
+def test_volumes_are_encrypted_by_default(account: Account, options: dict[str, Any], encrypted: bool) -> None:
+    account.provider(**options).provision(ORDER)
+    assert [volume["Encrypted"] for volume in account.ec2.describe_volumes()["Volumes"]] == [encrypted] * 2
+
+
+# -- zones and architectures -------------------------------------------------------------------------------------------
+
+
+def grow(account: Account, *names: str, **options: Any) -> str:
+    """Order the missing nodes; return the last letter of each node's zone."""
+    provider = account.provider(**options)
+    provider.provision(provider.plan(names, provider.machines()))
+    zones = {each["InstanceId"]: each["Placement"]["AvailabilityZone"] for each in account.instances()}
+    return "".join(zones[account.id_of(name)][-1] for name in names)
+
+
+def subnets_in(account: Account, letters: str) -> list[str]:
+    """Create a VPC with one subnet for each zone letter."""
+    vpc = account.ec2.create_vpc(CidrBlock="10.1.0.0/16")["Vpc"]["VpcId"]
+    made = (
+        account.ec2.create_subnet(VpcId=vpc, CidrBlock=f"10.1.{place}.0/24", AvailabilityZone=f"{REGION}{letter}")
+        for place, letter in enumerate(letters)
+    )
+    return [each["Subnet"]["SubnetId"] for each in made]
+
+
+def test_nodes_are_spread_and_a_replacement_goes_to_the_least_used_zone(account: Account) -> None:
+    subnets_in(account, "a")  # not a default subnet, so it is not used
+    assert grow(account, "n1", "n2", "n3") == "abc"
+    default = {each["SubnetId"] for each in account.ec2.describe_subnets()["Subnets"] if each["DefaultForAz"]}
+    assert {each["SubnetId"] for each in account.instances()} == default
+    account.provider().remove(["n2"])
+    assert grow(account, "n1", "n2", "n3") == "abc"
+
+
+def test_a_list_of_subnets_is_balanced_by_zone(account: Account) -> None:
+    subnets = subnets_in(account, "cbb")
+    assert grow(account, "n1", "n2", "n3", "n4", ec2_subnets=subnets) == "bcbc"
+    assert {each["SubnetId"] for each in account.instances()} <= set(subnets)
+
+
+def test_a_cluster_in_one_zone_stays_there_and_grows_into_others(account: Account) -> None:
+    subnets = subnets_in(account, "ab")
+    assert grow(account, "n1", "n2", ec2_subnet=subnets[0], ec2_encrypted=False) == "aa"
+    provider = account.provider(ec2_subnets=subnets)
+    assert provider.plan(["n1", "n2"], provider.machines()) == []
+    assert grow(account, "n1", "n2", "n3", ec2_subnets=subnets) == "aab" and len(account.instances()) == 3
+
+
+def test_a_zone_without_the_instance_type_is_skipped_or_refused(
+    account: Account, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    offered = EC2Backend.describe_instance_type_offerings
+    monkeypatch.setattr(
+        EC2Backend,
+        "describe_instance_type_offerings",
+        lambda *given: [each for each in offered(*given) if each["Location"] != f"{REGION}a"],
+    )
+    with pytest.raises(UsageError, match=r"zones that offer t3\.medium"):
+        account.provider(ec2_subnets=subnets_in(account, "ab")).offers(["n1"])
+    assert grow(account, "n1", "n2", "n3") == "bcb"
+
+
+def test_unusable_subnets_are_refused_before_ordering(account: Account) -> None:
+    with pytest.raises(UsageError, match="one VPC"):
+        grow(account, "n1", ec2_subnets=[*subnets_in(account, "a"), *subnets_in(account, "b")])
+    with raises(Code.PROVIDER_SAYS_NO, "subnet-00000000"):
+        grow(account, "n1", ec2_subnets=["subnet-00000000"])
+    assert account.instances() == [] and account.ec2.describe_key_pairs()["KeyPairs"] == []
+    both = {"ec2_subnet": "subnet-00000000", "ec2_subnets": ["subnet-11111111"]}
+    assert [each.key for each in mistakes_in({**account.params().model_dump(), **both})] == ["ec2_subnets"]
+
+
+def test_credentials_that_cannot_list_subnets_still_order(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*_: Any, **__: Any) -> None:
+        raise ServiceException("UnauthorizedOperation", "You are not authorized to perform this operation.")
+
+    assert account.provider().offers(["n1"])[0].what.endswith("(3 zones)")
+    monkeypatch.setattr("moto.ec2.responses.subnets.Subnets.describe_subnets", refuse)
+    monkeypatch.setattr(EC2Backend, "describe_instance_type_offerings", refuse)
+    assert account.provider().offers(["n1"])[0].what.endswith("(not spread over zones)")
+    assert len(grow(account, "n1")) == 1
+
+
+def test_the_architecture_is_the_images_and_must_suit_the_type(
+    account: Account, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert account.provider().architecture() == "amd64"
+    graviton = account.provider(ec2_type="t4g.medium")
+    for call in (graviton.architecture, lambda: graviton.offers(["n1"]), lambda: graviton.provision(ORDER)):
+        with pytest.raises(UsageError, match=r"t4g\.medium cannot run the image"):
+            call()
+    monkeypatch.setattr(ec2_backends[DEFAULT_ACCOUNT_ID][REGION].amis[IMAGE], "architecture", "arm64")
+    assert account.provider(ec2_type="t4g.medium").architecture() == "arm64"
+    assert account.instances() == [] and account.ec2.describe_key_pairs()["KeyPairs"] == []
+
+
+# -- refusals ----------------------------------------------------------------------------------------------------------
+
+REFUSALS = {
+    "VcpuLimitExceeded": (
+        400,
+        "You have requested more vCPU capacity than your current vCPU limit of 0 allows.",
+        "quota",
+    ),
+    "InsufficientInstanceCapacity": (
+        500,
+        "We currently do not have sufficient t3.medium capacity.",
+        "another ec2_type",
+    ),
+    "InvalidSubnetID.NotFound": (400, "The subnet ID 'subnet-0' does not exist", "ec2_subnet"),
+    "UnauthorizedOperation": (
+        403,
+        "You are not authorized to perform this operation.",
+        "permissions listed in docs/rented-machines.md",
+    ),
+    "Unheard.Of": (400, "No.", "fix the error shown above"),
+}
+
+
+@pytest.mark.parametrize("code", REFUSALS)
+def test_an_order_that_is_refused(account: Account, refuses: Callable[..., None], line: Line, code: str) -> None:
+    status, words, wanted = REFUSALS[code]
+    refuses(code, words, status)
+    with raises(Code.PROVIDER_SAYS_NO) as caught:
+        account.provider().provision(ORDER)
+    assert words in (caught.value.seen or "") and wanted in (caught.value.next or "")
+    with pytest.raises(ProviderError):
+        account.provider().provision(ORDER)
+    assert len(set(line.tokens)) == 2, "a refused order is over"
+
+
+def test_an_order_that_comes_too_soon_is_sent_again(
+    account: Account, refuses: Callable[..., None], line: Line, no_pauses: None
+) -> None:
+    """EC2 takes five orders at once, and then two a second."""
+    refuses("RequestLimitExceeded", "Request limit exceeded.", 503)
+    with raises(Code.RATE_LIMITED):
+        account.provider().provision(ORDER)
+    assert len(line.tokens) == 3 and len(set(line.tokens)) == 1
+
+
+@pytest.mark.parametrize(
+    ("other", "wanted"),
+    [({"ec2_image": "ami-00000000"}, "correct ec2_image"), ({"ec2_type": "t3.enormous"}, "correct ec2_type")],
+)
+def test_what_the_region_does_not_have_is_said_before_anything_is_ordered(
+    account: Account, other: dict[str, str], wanted: str
+) -> None:
+    with raises(Code.PROVIDER_SAYS_NO) as caught:
+        account.provider(**other).offers(["n1"])
+    assert wanted in (caught.value.next or "")
+
+
+def test_a_region_that_there_is_not(account: Account, monkeypatch: pytest.MonkeyPatch, no_pauses: None) -> None:
+    def unknown(host: str, *_: Any, **__: Any) -> None:
+        assert host == "ec2.mars-1.amazonaws.com"
+        raise socket.gaierror(-2, "Name or service not known")
+
+    provider = account.provider(ec2_endpoint="", ec2_region="mars-1")
+    monkeypatch.setattr(socket, "getaddrinfo", unknown)
+    with pytest.raises(ProviderError, match="EC2 does not respond") as caught:
+        provider.machines()
+    assert "check ec2_region (mars-1)" in (caught.value.next or "")
+
+
+# -- what is whose -----------------------------------------------------------------------------------------------------
+
+
+def test_a_cluster_of_the_same_name_is_someone_elses(account: Account, tmp_path: Path) -> None:
+    """Two people have a cluster `one` in one account, each with a key of his own."""
+    account.provider().provision(ORDER)
+    here = Account(account.url, tmp_path / "another")
+    for ask in (lambda p: p.machines(), lambda p: p.doomed(), lambda p: p.destroy()):
+        with pytest.raises(ForeignData, match="created with another SSH key") as caught:
+            ask(here.provider())
+        assert "choose another name for `cluster`" in (caught.value.next or "")
+    assert here.provider().states() == {} and here.provider().parts(["n1"]) == []
+    here.provider().remove(["n1"])
+    assert len(account.instances("running")) == 1
+
+
+def test_a_copy_of_a_node_and_an_attached_volume_are_never_removed(account: Account) -> None:
+    """The run stopped right after the order, so there is no inventory."""
+    provider = account.provider()
+    provider.provision(ORDER)
+    (ours,) = account.instances()
+    volume = account.ec2.create_volume(Size=1, AvailabilityZone=ours["Placement"]["AvailabilityZone"])["VolumeId"]
+    account.ec2.attach_volume(VolumeId=volume, InstanceId=ours["InstanceId"], Device="/dev/sdg")
+    tags = [{"ResourceType": "instance", "Tags": ours["Tags"]}]
+    made = account.ec2.run_instances(
+        ImageId=IMAGE, MinCount=1, MaxCount=1, KeyName=ours["KeyName"], TagSpecifications=tags
+    )
+    copy = made["Instances"][0]["InstanceId"]
+    with pytest.raises(ForeignData, match=f"delete-tags --tags Key=swarmbook-cluster --resources {copy}"):
+        provider.destroy()
+    provider.remove(["n1"])
+    account.ec2.delete_tags(Resources=[copy], Tags=[{"Key": "swarmbook-cluster"}])
+    provider.destroy()
+    assert [each["InstanceId"] for each in account.instances("running")] == [copy]
+    assert volume in [each["VolumeId"] for each in account.ec2.describe_volumes()["Volumes"]]
+
+
+def test_two_instances_of_one_name(account: Account) -> None:
+    provider = account.provider()
+    provider.provision(ORDER)
+    provider._api.order(provider._spec("n1", ""), "0" * 32)
+    with raises(Code.INSTANCE_TWICE):
+        provider.machines()
+    assert len(provider.doomed()) == 3 and len(provider.destroy()) == 3 and provider.doomed() == []
+
+
+def test_an_instance_that_ends_at_once(account: Account) -> None:
+    """As EC2 does where a disk cannot be had."""
+    provider = account.provider(wait_timeout=0.1)
+    provider.provision(ORDER)
+    id = account.id_of("n1")
+    account.ec2.terminate_instances(InstanceIds=[id])
+    with pytest.raises(WaitTimeout, match=f"{id} was terminated"):
+        provider.wait(["n1"])
+
+
+def test_an_instance_that_is_protected(account: Account) -> None:
+    provider = account.provider()
+    provider.provision(ORDER)
+    account.ec2.modify_instance_attribute(InstanceId=account.id_of("n1"), DisableApiTermination={"Value": True})
+    with raises(Code.PROVIDER_SAYS_NO) as caught:
+        provider.destroy()
+    assert "termination protection" in (caught.value.next or "")
+
+
+# -- what the phases hear ------------------------------------------------------------------------------------------
+
+
+def test_a_public_address_that_changes_changes_no_identity(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+    provider = account.provider()
+    provider.provision(ORDER)
+    (before,) = provider.wait(["n1"])
+    provider._book.cluster.save_nodes([before], "ec2")
+    address = account.ec2.allocate_address(Domain="vpc")  # what a new start does without one
+    account.ec2.associate_address(InstanceId=before.id, AllocationId=address["AllocationId"])
+    (after,) = account.provider(scan=lambda end: pytest.fail("the host key was pinned")).wait(["n1"])
+    assert after.ssh.host == after.public_address == address["PublicIp"] != before.public_address
+    assert (after.id, after.host_key, after.private_address) == (before.id, before.host_key, before.private_address)
+
+
+@pytest.mark.parametrize(
+    ("kind", "disk"), [("t3.medium", "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_vol"), ("t2.medium", "/dev/xvdf")]
+)
+def test_the_second_disk_by_the_name_that_it_has_within(account: Account, kind: str, disk: str) -> None:
+    provider = account.provider(ec2_type=kind, ec2_ssh_interface="private", ec2_user="ubuntu")
+    provider.provision(ORDER)
+    (node,) = provider.wait(["n1"])
+    (volume,) = [
+        v["VolumeId"] for v in account.ec2.describe_volumes()["Volumes"] if v["Attachments"][0]["Device"] == "/dev/sdf"
+    ]
+    assert node.disk == (disk + volume.removeprefix("vol-") if "by-id" in disk else disk)
+    assert (node.ssh.host, node.user, node.tunnel) == (node.private_address, "ubuntu", True)
+
+
+def _console(patch: pytest.MonkeyPatch, *keys: str) -> None:
+    lines = [
+        "cloud-init: done",
+        "-----BEGIN SSH HOST KEY KEYS-----",
+        *keys,
+        "-----END SSH HOST KEY KEYS-----",
+        "ip-10-0-0-1 login:",
+    ]
+    patch.setattr("moto.ec2.responses.general.SAMPLE_CONSOLE_OUTPUT", "\r\n".join(lines))
+
+
+def test_a_host_key_is_held_against_the_console(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+    provider = account.provider(console_s=5, scan=lambda _: "ssh-ed25519 AAAATHEONE")
+    provider.provision(ORDER)
+    _console(monkeypatch, "ssh-rsa AAAAANOTHER root@ip", "ssh-ed25519 AAAATHEONE root@ip")
+    assert provider.wait(["n1"])[0].host_key == "ssh-ed25519 AAAATHEONE"
+    assert "the console confirms the host key" in provider._book.transcript.since(0)[-1].text
+    _console(monkeypatch, "ssh-ed25519 AAAAOFTHEMACHINE root@ip")
+    with pytest.raises(HostKeyMismatch, match="address of n1 presented a host key"):
+        provider.wait(["n1"])
+
+
+@pytest.mark.parametrize("older", [False, True])
+def test_a_console_without_host_keys_leaves_the_first_contact(
+    account: Account, monkeypatch: pytest.MonkeyPatch, older: bool
+) -> None:
+    def refuse(*_: object) -> None:
+        raise ServiceException(
+            "UnsupportedOperation", "This instance type does not support retrieving the latest console logs."
+        )
+
+    if older:
+        monkeypatch.setattr("moto.ec2.responses.general.General.get_console_output", refuse)
+    provider = account.provider(console_s=0.1)
+    provider.provision(ORDER)
+    assert provider.wait(["n1"])[0].host_key.startswith("ssh-ed25519 ")
+    assert "the key from the first connection is trusted" in provider._book.transcript.since(0)[-1].text
+
+
+def test_an_instance_without_a_public_address(account: Account) -> None:
+    subnet = account.ec2.describe_subnets()["Subnets"][0]["SubnetId"]
+    account.ec2.modify_subnet_attribute(SubnetId=subnet, MapPublicIpOnLaunch={"Value": False})
+    account.provider(ec2_subnet=subnet, ec2_ssh_interface="private").provision(ORDER)
+    provider = account.provider(wait_timeout=0.1)
+    assert [machine.state for machine in provider.machines()] == ["coming up"]
+    with pytest.raises(WaitTimeout, match="has no public address"):
+        provider.wait(["n1"])
+
+
+def test_no_price_is_made_up(account: Account) -> None:
+    (offer,) = account.provider().offers(["n1"])
+    assert offer.price == "price not known" and costs_money(account.params())
+    assert offer.what.startswith("t3.medium: 2 cores, 4096 MB, 20 + 100 GB gp3, ubuntu/")
+
+
+def test_order_is_asked_for_without_a_price(
+    account: Account, home: Path, root: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (home / "notebooks").symlink_to(root / "notebooks")
+    cluster = Cluster("one", home)
+    plan = make_plan(account.params(), ["01"], cluster)
+    text = plan_text(plan)
+    assert text.count("not known") == 1 + 3 + 2 and "0.000" not in text, "of the order, of each machine, and of all"
+    assert len(plan.words()["ORDER"]) == 3
+    plan.save(home / "plan.json")
+    assert read_plan(home / "plan.json") == plan
+    with pytest.raises(ConfirmationMissing):
+        Session(account.params(), ["01"], "run").approved(cluster)
+    assert "3 machines, price not known" in capsys.readouterr().out
+    assert account.instances() == [] and not cluster.folder.exists()
+
+
+def test_answers_in_amazons_own_form(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Amazon names the XML's namespace with a slash at its end, and none where it refuses; moto does neither."""
+
+    def answer(connection: Any) -> Any:
+        response, namespace = connection.response, ' xmlns="http://ec2.amazonaws.com/doc/2016-11-15'
+        amazons = response.text.replace(f'{namespace}"', f'{namespace}/"' if response.ok else "")
+        response._content = amazons.encode()
+        return response
+
+    monkeypatch.setattr(LibcloudConnection, "getresponse", answer)
+    provider = account.provider()
+    provider.provision(ORDER)
+    assert provider.wait(["n1"])[0].id == account.id_of("n1")
+    with raises(Code.PROVIDER_SAYS_NO, "InvalidAMIID.NotFound"):
+        account.provider(ec2_image="ami-00000000").offers(["n1"])
+
+
+# -- who asks ----------------------------------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def stranger(account: Account, monkeypatch: pytest.MonkeyPatch) -> Iterator[Account]:
+    for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
+        monkeypatch.delenv(name)
+    yield account
+
+
+def _rows(provider: Ec2Provider) -> dict[str, tuple[bool, str]]:
+    return {check.name: (check.ok, str(check.seen)) for check in provider.prerequisites()}
+
+
+def test_credentials_that_are_missing(stranger: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+    provider = stranger.provider()
+    ok, seen = _rows(provider)["credentials"]
+    assert not ok and "no credentials for EC2" in seen and "aws configure" in seen
+    with raises(Code.CREDENTIALS_MISSING):
+        provider.machines()
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "AKIAHALF")
+    with raises(Code.CREDENTIALS_MISSING) as caught:
+        credentials()
+    assert caught.value.seen == "the secret key is missing"
+
+
+def test_credentials_of_a_profile(stranger: Account, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    file = tmp_path / "no-credentials"
+    file.write_text(
+        "[default]\naws_access_key_id = A\naws_secret_access_key = 50%-of-a-secret\n[work]\naws_access_key_id = B\naws_secret_access_key = b\naws_session_token = t\n"
+    )
+    assert (credentials().key, credentials().secret, credentials().token) == ("A", "50%-of-a-secret", "")
+    assert "50%" not in repr(credentials())
+    monkeypatch.setenv("AWS_PROFILE", "work")
+    assert (credentials().key, credentials().token) == ("B", "t")
+    assert stranger.provider().machines() == [], "with a session's token"
+    monkeypatch.setenv("AWS_PROFILE", "another")
+    with raises(Code.CREDENTIALS_MISSING):
+        credentials()
+    file.write_text("a-secret-that-lies-in-the-wrong-place\n")
+    with raises(Code.CREDENTIALS_MISSING) as caught:
+        credentials()
+    assert "a-secret" not in str(caught.value)
+
+
+def test_credentials_that_are_refused(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*_: Any, **__: Any) -> None:
+        raise ServiceException("AuthFailure", "AWS was not able to validate the provided access credentials")
+
+    monkeypatch.setattr(EC2Backend, "describe_instances", refuse)
+    with raises(Code.CREDENTIALS_REFUSED) as caught:
+        account.provider().machines()
+    assert "from the environment" in (caught.value.wanted or "")
+
+
+def test_without_its_package(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "libcloud", None)
+    provider = account.provider()
+    ok, seen = _rows(provider)["apache-libcloud"]
+    assert not ok and "pip install 'swarmbook[ec2]'" in seen
+    with pytest.raises(UsageError, match="not installed"):
+        provider.machines()
+
+
+def test_an_endpoint_that_anyone_can_listen_to(account: Account) -> None:
+    with raises(Code.CLEARTEXT_REFUSED):
+        Ec2Api("eu-central-1", "http://ec2.example")
+    assert Ec2Api("cn-north-1").endpoint == "https://ec2.cn-north-1.amazonaws.com.cn"

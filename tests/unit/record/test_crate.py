@@ -1,0 +1,99 @@
+"""A run as a crate, and the page for someone who was handed one: every command of it is typed here."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from swarmbook.model.deployed import Kind, Material
+from swarmbook.model.record import Record
+from swarmbook.record import crate
+from swarmbook.record.signing import Signing
+from swarmbook.state.cluster import Cluster
+
+Recorded = Callable[..., Path]
+
+
+def entities(folder: Path) -> dict[str, dict[str, Any]]:
+    return {entity["@id"]: entity for entity in json.loads((folder / crate.FILE).read_text())["@graph"]}
+
+
+def test_what_it_says_of_a_run(cluster: Cluster, recorded: Recorded) -> None:
+    folder = recorded(cluster, status="failed")
+    known = entities(folder)
+    run, notebook = known["#run"], known["#notebook-02"]
+    assert run["actionStatus"] == notebook["actionStatus"] == "http://schema.org/FailedActionStatus"
+    assert "one of two" in notebook["error"]
+    assert notebook["result"] == {"@id": "02_post_provision.ipynb"} and "#notebook-05" not in known  # not reached
+    assert notebook["startTime"] >= run["startTime"] and run["description"].startswith("1 step, 1 change, ")
+    assert known["#parameter-nodes"]["value"] == '["sw1", "sw2"]'
+    assert known["#parameter-mariadb_password"]["value"] == "generate"
+
+
+def test_its_files_are_those_of_the_folder_and_the_manifest_covers_it(cluster: Cluster, recorded: Recorded) -> None:
+    folder = recorded(cluster)
+    parts = {part["@id"] for part in entities(folder)["./"]["hasPart"]}
+    covered = {entry["path"] for entry in json.loads((folder / "manifest.json").read_text())["files"]}
+    assert crate.FILE in covered and parts == covered - {crate.FILE} | {"manifest.json"}
+
+
+def test_what_was_deployed_is_named_once_with_its_hosts() -> None:
+    materials = tuple(Material(host, Kind.SERVER, "consul", "1.22.5") for host in ("sw2", "sw1"))
+    made = crate.crate(Record(Path("run"), "run", "lab", materials=materials), {})
+    (consul,) = (entity for entity in made["@graph"] if entity["@id"] == "pkg:generic/consul@1.22.5")
+    assert consul["softwareVersion"] == "1.22.5" and consul["description"] == "deployed on sw1, sw2"
+
+
+# -- the page ------------------------------------------------------------------------------------------------------------
+
+
+def command_blocks(root: Path) -> list[str]:
+    """The shell blocks of docs/verifying.md."""
+    blocks = re.findall(r"^```sh\n(.*?)^```", (root / "docs" / "verifying.md").read_text(), re.MULTILINE | re.DOTALL)
+    assert len(blocks) == 5
+    return blocks
+
+
+def typed(root: Path, folder: Path) -> list[subprocess.CompletedProcess[str]]:
+    """Run the page's blocks in a run's folder. `make check-crate` runs the one that needs the validator."""
+    path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+    return [
+        subprocess.run(
+            ["bash", "-c", block.replace("/tmp/allowed_signers", str(folder.parent / "allowed"))],
+            cwd=folder,
+            env={**os.environ, "PATH": path},
+            capture_output=True,
+            text=True,
+            timeout=300,
+        )
+        for block in command_blocks(root)
+        if "rocrate-validator" not in block
+    ]
+
+
+def test_a_stranger_verifies_a_run_by_the_page(cluster: Cluster, recorded: Recorded, root: Path) -> None:
+    folder = recorded(cluster, signing=Signing(cluster))
+    key, signature, files, statement = typed(root, folder)
+    for done in (key, signature, files, statement):
+        assert done.returncode == 0, done.args[-1] + done.stdout + done.stderr
+    assert Signing(cluster).fingerprint() in key.stdout and "Good" in signature.stdout
+    assert files.stdout == statement.stdout == ""
+
+
+def test_and_notices_what_was_changed(cluster: Cluster, recorded: Recorded, root: Path) -> None:
+    folder = recorded(cluster, signing=Signing(cluster))
+    (folder / "summary.json").write_text("{}")
+    _, signature, files, statement = typed(root, folder)
+    assert signature.returncode == 0
+    assert files.returncode and statement.returncode and "summary.json: FAILED" in files.stdout
+    (folder / "manifest.json").write_text((folder / "manifest.json").read_text().replace('"lab"', '"shop"'))
+    envelope = folder / "manifest.intoto.jsonl"
+    envelope.write_text(envelope.read_text().replace('"payload": "', '"payload": "AAAA'))
+    _, signature, _, statement = typed(root, folder)
+    assert signature.returncode and "InvalidSignature" in statement.stderr and statement.returncode

@@ -1,0 +1,43 @@
+"""Several files by one command, run by a real shell."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from swarmbook.ssh.upload import put_all
+
+
+class Shell:
+    """Runs what a node would, here; of what streams through it, at most so many bytes arrive."""
+
+    def __init__(self, most: int = 1 << 20) -> None:
+        self._most = most
+
+    def run(self, script: str, *, flow: Any) -> None:
+        subprocess.run(["sh", "-c", script], input=b"".join(flow.sent)[: self._most], check=True, capture_output=True)
+
+
+def test_files_arrive_with_their_contents_and_modes(tmp_path: Path) -> None:
+    files = {
+        f"{tmp_path}/a folder/key.pem": (b"no newline at its end", 0o600),
+        f"{tmp_path}/a folder/empty": (b"", 0o644),
+        f"{tmp_path}/binary": (bytes(range(256)) * 300, 0o644),
+    }
+    put_all(Shell(), files)  # type: ignore[arg-type]
+    for path, (content, mode) in files.items():
+        assert Path(path).read_bytes() == content
+        assert Path(path).stat().st_mode & 0o777 == mode
+
+
+def test_nothing_is_replaced_where_one_does_not_arrive_whole(tmp_path: Path) -> None:
+    (tmp_path / "first").write_text("as it was")
+    files = {f"{tmp_path}/first": (b"new", 0o644), f"{tmp_path}/second": (b"longer than what arrives", 0o644)}
+    with pytest.raises(subprocess.CalledProcessError) as failure:
+        put_all(Shell(most=10), files)  # type: ignore[arg-type]
+    assert b"truncated in transit" in failure.value.stderr
+    assert (tmp_path / "first").read_text() == "as it was"
+    assert not (tmp_path / "second").exists()

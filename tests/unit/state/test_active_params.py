@@ -1,0 +1,92 @@
+"""Notebooks that a person runs follow one parameter file; what their own cell changes still counts."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from swarmbook import notebook
+from swarmbook.base.errors import ParameterError, UsageError
+from swarmbook.params import Params, phase_params
+from swarmbook.state.active_params import VARIABLE, follow, followed
+
+
+@pytest.fixture
+def root(home: Path) -> Path:
+    (home / "notebooks").mkdir()
+    (home / "params").mkdir()
+    (home / "params" / "lab.yaml").write_text("cluster: lab\nmariadb_port: 3306\n")
+    (home / "params" / "two.yaml").write_text("cluster: two\nnodes: [db1, db2]\nswarm_managers: 1\n")
+    return home
+
+
+@pytest.fixture
+def cell(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
+    """The variables of 08's parameters cell, in a kernel that a notebook server has started."""
+    monkeypatch.setenv("JPY_SESSION_NAME", "notebooks/08_verify_galera.ipynb")
+    monkeypatch.setattr("swarmbook.diagnosis.board.watch", lambda *_: None)
+    shipped = Params()
+    return {name: getattr(shipped, name) for name in phase_params("08")}
+
+
+def test_which_file(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    lab, two = (root / "params" / f"{name}.yaml" for name in ("lab", "two"))
+    assert followed(root, "lab", "lab") == lab
+    follow(root, two)
+    assert followed(root, "lab", "lab") == two, "the one that was saved last"
+    monkeypatch.setenv(VARIABLE, "params/lab.yaml")
+    assert followed(root, "lab", "lab") == lab
+    assert followed(root, "two", "lab") == two, "another cluster in the cell is another file"
+    assert followed(root, "new", "lab") is None
+    monkeypatch.delenv(VARIABLE)
+    two.unlink()
+    assert followed(root, "lab", "lab") == lab, "it is gone"
+
+
+def test_a_notebook_by_hand(
+    root: Path, cell: dict[str, Any], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    shown: list[str] = []
+    monkeypatch.setattr(notebook, "display", lambda what, **_: shown.append(what["text/plain"]))
+    assert notebook.open_book("08", cell).params.mariadb_port == 3306
+    assert shown.pop() == "Parameters: params/lab.yaml (cluster lab)"
+    text = "## Look\n\n```sh\nswarmbook ssh sw1 'docker ps --filter name=galera_sw1'\n```\n\n```sh\nls\n```\n\n```sh\ncat clusters/lab/nodes\n```"
+    (root / "notebooks" / "08_verify_galera.ipynb").write_text(
+        json.dumps({"cells": [{"cell_type": "markdown", "source": [text]}]})
+    )
+    follow(root, root / "params" / "two.yaml")
+    book = notebook.open_book("08", {**cell, "wait_timeout": 77})
+    assert (book.params.cluster, book.params.nodes, book.params.wait_timeout) == ("two", ["db1", "db2"], 77)
+    assert shown.pop().splitlines() == [
+        "Parameters: params/two.yaml (cluster two); changed in this notebook: wait_timeout = 77",
+        "The commands on this page, for the cluster two:",
+        "swarmbook ssh db1 'docker ps --filter name=galera_db1'",
+        "cat clusters/two/nodes",
+    ]
+    monkeypatch.setenv(VARIABLE, "params/none.yaml")
+    with pytest.raises(ParameterError, match="cannot be read"):
+        notebook.open_book("08", cell)
+
+
+def test_a_word_counts_for_the_cluster_that_its_cell_names(
+    root: Path, cell: dict[str, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Else DESTROY, typed for the lab, would destroy what the notebooks follow by now."""
+    monkeypatch.setattr(notebook, "display", lambda *_, **__: None)
+    follow(root, root / "params" / "two.yaml")
+    shipped = Params()
+    word = {name: getattr(shipped, name) for name in phase_params("90")} | {"confirm": "DESTROY"}
+    with pytest.raises(UsageError, match="for cluster lab, but"):
+        notebook.open_book("90", word)
+    assert notebook.open_book("90", {**word, "cluster": "two"}).params.confirm == "DESTROY"
+    assert notebook.open_book("90", {**word, "confirm": ""}).params.cluster == "two", "it will ask"
+
+
+def test_papermill_and_a_run_give_all_parameters_themselves(
+    root: Path, cell: dict[str, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("JPY_SESSION_NAME")
+    assert notebook.open_book("08", cell).params.mariadb_port == 0

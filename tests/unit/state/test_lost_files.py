@@ -1,0 +1,63 @@
+"""A generated key, CA or secret that disappears is reported, not replaced; and `cancel` warns about files that others use."""
+
+from __future__ import annotations
+
+import shutil
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from swarmbook.base.codes import Code
+from swarmbook.book.book import Book
+from swarmbook.cli.session import _preflight
+from swarmbook.params import Params
+from swarmbook.phases import provision
+from swarmbook.state.cluster import Cluster
+from swarmbook.state.pki import Authority, Use
+from swarmbook.testing.errors import raises
+
+PARAMS = Params(nodes=["sw1", "sw2"], swarm_managers=1)
+
+
+@pytest.mark.parametrize(("folder", "name"), [("secrets", "galera-password"), ("pki", "database/authority.json")])
+def test_a_lost_secret_is_not_replaced(cluster: Cluster, folder: str, name: str) -> None:
+    cluster.secret("galera-password")
+    Authority(cluster.pki_folder / "database", "CA")
+    cluster.note_generated()
+    _preflight(PARAMS, cluster, ["07"])
+    shutil.rmtree(cluster.folder / folder)
+    with raises(Code.SECRET_LOST, f"{folder}/{name}", "swarmbook explain secret-lost"):
+        _preflight(PARAMS, cluster, ["07"])
+    _preflight(PARAMS, cluster, ["91"])
+    record = cluster.folder / "generated"
+    record.write_text(record.read_text().replace(f"{folder}/{name}\n", ""))
+    _preflight(PARAMS, cluster, ["07"])
+
+
+@pytest.mark.parametrize("lost", ["ca-1.key", "ca-1.pem", "authority.json"])
+def test_a_ca_that_has_issued_certificates_is_not_replaced(tmp_path: Path, lost: str) -> None:
+    folder = tmp_path / "database"
+    Authority(folder, "CA").leaf("sw1", ["sw1"], Use.CLIENT, life=timedelta(days=2), renew=timedelta(0))
+    (folder / lost).unlink()
+    before = {file: file.read_bytes() for file in folder.iterdir()}
+    with raises(Code.SECRET_LOST, "pki/database"):
+        Authority(folder, "CA")
+    assert {file: file.read_bytes() for file in folder.iterdir()} == before
+
+
+def test_no_new_ssh_key_is_generated_for_existing_nodes(cluster: Cluster) -> None:
+    with raises(Code.KEY_GONE, str(cluster.key_file)):
+        provision.key(Book("01", PARAMS, cluster=cluster))
+    assert not cluster.key_file.exists()
+
+
+def test_cancel_names_the_parameter_files_that_use_its_secrets(
+    cluster: Cluster, capsys: pytest.CaptureFixture[str]
+) -> None:
+    folder = cluster.root / "params"
+    folder.mkdir(exist_ok=True)
+    (folder / "far.yaml").write_text("mariadb_password: file:clusters/lab/secrets/galera-password\n")
+    (folder / "other.yaml").write_text("mariadb_password: file:clusters/lab2/secrets/a  # file:clusters/lab/a\n")
+    _preflight(PARAMS, cluster, ["91"])
+    assert "used by params/far.yaml. " in capsys.readouterr().err

@@ -1,0 +1,63 @@
+"""Every value that the schema offers, with every value of every other parameter: each row is planned, from nothing to 08."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from swarmbook.model.plan import Plan
+from swarmbook.params import params_from_namespace
+from swarmbook.params.schema import Params, phase_params
+from tests.matrix import rows, values
+
+
+@pytest.fixture(scope="module")
+def all_rows():
+    return list(rows())
+
+
+@pytest.mark.long
+def test_every_two_values_stand_together_in_a_row(all_rows) -> None:
+    assert 20 < len(all_rows) < 250
+    every = values()
+    assert len(every) > 30
+    plain = {name: choices for name, choices in every.items() if name in Params.model_fields}
+    seen = {
+        (one, repr(row[one]), other, repr(row[other]))
+        for row in all_rows
+        for one, other in itertools.combinations(plain, 2)
+    }
+    wanted = {
+        (one, repr(first), other, repr(second))
+        for one, other in itertools.combinations(plain, 2)
+        for first in plain[one]
+        for second in plain[other]
+    }
+    assert wanted <= seen
+
+
+def test_the_first_rows_are_planned(from_nothing):
+    for row in itertools.islice(rows(), 8):
+        assert_planned(row, from_nothing)
+
+
+@pytest.mark.long
+def test_every_row_is_planned(all_rows, from_nothing):
+    for row in all_rows:
+        assert_planned(row, from_nothing)
+
+
+def assert_planned(row: dict[str, Any], from_nothing: Callable[..., Plan]) -> None:
+    plan = from_nothing(**row)
+    assert not [step.unknown for step in plan.steps if step.unknown]
+    acted = {(step.phase, step.step) for step in plan.steps if step.changes}
+    assert {("01", "machines"), ("03", "swarm"), ("04", "Consul"), ("06", "overlay network"), ("07", "Galera")} <= acted
+    made = Params(**row)
+    joined = [change for step in plan.steps for change in step.changes if change.action == "join-swarm"]
+    assert sum(change.things == ("manager",) for change in joined) + 1 == made.swarm_managers
+    # Each notebook takes what it is given.
+    for number in ("00", "01", "02", "03", "04", "05", "06", "07", "08"):
+        params_from_namespace(number, {name: getattr(made, name) for name in phase_params(number)})

@@ -1,0 +1,113 @@
+"""What the documentation's site is made of, before Sphinx sees it, and what is held against it afterwards."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from swarmbook.base.errors import UsageError
+from tools.site.executed import WALK, held, newest
+from tools.site.links import faults
+from tools.site.pages import notebook, stage
+from tools.site.run_page import copy, run_page
+
+KEPT = "tests/unit/kept/run-format-2"
+
+
+@pytest.fixture
+def run(root: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A sealed run in a home that knows who signed it."""
+    monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
+    monkeypatch.setenv("SWARMBOOK_ALLOWED_SIGNERS", str(root / f"{KEPT}.allowed_signers"))
+    folder = tmp_path / "runs/lab/2026-11-25T09-00-00Z"
+    shutil.copytree(root / KEPT, folder)
+    return folder
+
+
+def test_a_run_that_holds_is_shown_and_a_changed_one_is_refused(run: Path) -> None:
+    assert held([run]) == (run,)
+    with (run / "summary.json").open("a") as file:
+        file.write(" ")
+    with pytest.raises(UsageError, match="fails its audit") as refused:
+        held([run])
+    assert "summary.json" in str(refused.value)
+
+
+def test_by_itself_it_takes_no_part_of_the_book(run: Path, tmp_path: Path) -> None:
+    """That run has two of the notebooks, and failed."""
+    assert newest(tmp_path / "runs") == ()
+    assert newest(tmp_path / "nothing") == ()
+
+
+def test_a_notebook_as_it_was_executed_and_as_it_is(root: Path, run: Path) -> None:
+    there, missing = (root / "notebooks" / name for name in ("03_build_swarm.ipynb", "04_deploy_consul.ipynb"))
+    page = notebook(there, [run])
+    assert f"../runs/lab/{run.name}/report.html" in page and "{raw} html" in page and "FAILED" in page
+    assert "without results" in notebook(missing, [run]) and "{raw} html" not in notebook(missing, [run])
+    assert "```{note}" not in notebook(missing, [])
+
+
+def test_what_it_says_of_a_run_and_gives_along(run: Path, tmp_path: Path) -> None:
+    page = run_page([run])
+    assert "[02](notebooks/02_post_provision.ipynb)" in page and "failed in" in page and "SHA256:" in page
+    assert "make run" in run_page([])
+    copy([run], tmp_path / "site")
+    for link in re.findall('href="([^"]+)"', page):
+        assert (tmp_path / "site" / link).is_file(), link
+    shutil.unpack_archive(tmp_path / f"site/runs/lab/{run.name}.zip", tmp_path / "taken")
+    assert held([tmp_path / "taken" / run.name])
+
+
+def test_the_whole_book_and_what_came_after(run: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Three runs: the whole book, a check of it, and a notebook of its own."""
+    ran = {"2026-11-25T09-00-00Z": WALK, "2026-11-25T10-00-00Z": {"05", "08"}, "2026-11-25T11-00-00Z": {"09"}}
+    for name in sorted(ran)[1:]:
+        shutil.copytree(run, run.parent / name)
+    monkeypatch.setattr("tools.site.executed._reached", lambda record: set(ran[record.folder.name]))
+    monkeypatch.setattr("tools.site.executed._holds", lambda folder: True)
+    assert [each.name for each in newest(run.parents[1])] == ["2026-11-25T09-00-00Z", "2026-11-25T11-00-00Z"]
+
+
+def test_pages_that_stay_the_same_are_not_written_again(tmp_path: Path) -> None:
+    stage(tmp_path, [])
+    first = {path: path.stat().st_mtime_ns for path in tmp_path.rglob("*") if path.is_file()}
+    (tmp_path / "docs/gone.md").write_text("of an earlier version")
+    stage(tmp_path, [])
+    assert {path: path.stat().st_mtime_ns for path in tmp_path.rglob("*") if path.is_file()} == first
+    assert {tmp_path / "index.md", tmp_path / "docs/limits.md", tmp_path / "notebooks/08_verify_galera.ipynb"} <= set(
+        first
+    )
+    assert "## swarmbook.testing.provider" in (tmp_path / "reference/api.md").read_text()
+
+
+@pytest.mark.parametrize(
+    ("link", "wrong"),
+    [
+        ('<a href="b.html#here">', ""),
+        ('<a href="folder/">', ""),
+        ('<a href="https://example.org/">', ""),
+        ('<img src="data:image/png;base64,">', ""),
+        ('<a href="b.html#there">', "b.html#there leads nowhere"),
+        ('<a href="c.html">', "c.html leads nowhere"),
+        ('<script src="https://example.org/x.js">', "<script> loads https://example.org/x.js"),
+    ],
+)
+def test_links_of_the_built_site(tmp_path: Path, link: str, wrong: str) -> None:
+    (tmp_path / "a.html").write_text(link)
+    (tmp_path / "b.html").write_text('<p id="here">')
+    (tmp_path / "folder").mkdir()
+    (tmp_path / "folder/index.html").write_text("")
+    found = faults(tmp_path)
+    assert len(found) == bool(wrong) and all(wrong in line for line in found)
+
+
+def test_a_report_may_link_to_a_run_that_is_not_shown(tmp_path: Path) -> None:
+    run, site = tmp_path / "runs" / "lab" / "2026-12-25T00-05-22Z", tmp_path / "site"
+    shutil.copytree(Path(__file__).parents[3] / KEPT, run)
+    (run / "report.html").write_text('<a href="../2026-12-25T00-04-47Z/report.html">before</a>')
+    copy([run], site)
+    (site / "run.html").touch()
+    assert faults(site) == []
