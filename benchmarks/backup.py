@@ -24,7 +24,7 @@ from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import of_service, service_name
-from swarmbook.docker.containers import Done
+from swarmbook.docker.containers import ExecResult
 from swarmbook.phases.backup.step import BACKUP
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.ssh.commands import Script, sh
@@ -34,7 +34,7 @@ from tools.lab import Failed, Lab, a_lab, columns, interrupt, machine
 _ROWS, _BYTES = 100_000, 1024
 
 
-def _run(machines: Machines, node: str, script: Script) -> Done:
+def _run(machines: Machines, node: str, script: Script) -> ExecResult:
     done = machines.run(node, ["sh", "-c", script])
     if not done.ok:
         raise Failed(f"{node}: {script[:80]}", 1, done.output)

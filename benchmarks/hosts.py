@@ -35,10 +35,9 @@ from swarmbook.base.files import write_atomic
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.ssh.fleet import Fleet
-from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.hosts import Host, transport
 from swarmbook.ssh.keys import generate_key
 from swarmbook.ssh.probe import Probe
-from swarmbook.ssh.transport import transport
 from swarmbook.state.cluster import Cluster
 from tests.unit.ssh.test_probe_answers import ANSWERS, probe_of
 from tools.lab import Lab, a_lab, columns, interrupt, machine

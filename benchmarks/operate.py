@@ -39,12 +39,12 @@ from swarmbook.components.endpoint.addresses import writer_now
 from swarmbook.components.galera.members import member_name, of_service, service_name
 from swarmbook.components.workload.connections import login_of
 from swarmbook.components.workload.folder import claimed
+from swarmbook.components.workload.run import clean, held, run_it
 from swarmbook.model.node import Endpoint
 from swarmbook.params import load_params
-from swarmbook.phases.workload.step import clean, held, run_it
 from swarmbook.ssh.commands import sh
 from swarmbook.state.pki import Purpose, operator
-from swarmbook.workload.tally import Seen
+from swarmbook.workload.tally import Counters
 from tools.lab import Failed, Lab, a_lab, columns, interrupt, machine
 from tools.loaded import busy
 
@@ -110,7 +110,7 @@ def under_load(lab: Lab, what: str, act: Callable[[], float], most_s: float = _M
 
     acting = threading.Thread(target=change)
 
-    def heard(seen: Seen) -> None:
+    def heard(seen: Counters) -> None:
         if seen.seconds >= _BEFORE_S and acting.ident is None:
             began.append(seen.seconds)
             acting.start()

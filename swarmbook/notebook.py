@@ -30,14 +30,14 @@ from swarmbook.state.active_params import followed
 from swarmbook.state.cluster import home
 
 if TYPE_CHECKING:
-    from swarmbook.runner.interactive import ByHand
+    from swarmbook.runner.interactive import InteractiveRecord
 
 __all__ = ["open_book", "warm"]
 
 #: What a notebook gives to type.
 _BOX = re.compile(r"^```sh\n(.*?)^```", re.DOTALL | re.MULTILINE)
 #: The record of this notebook, where a person runs it: one at most.
-_records: list[ByHand] = []
+_records: list[InteractiveRecord] = []
 
 
 def open_book(phase: str, namespace: MutableMapping[str, Any]) -> Book:
@@ -140,13 +140,13 @@ def _record(phase: str, book: Book, params: Params) -> None:
     """Record what is run from now on as a run of this notebook; the one before is sealed."""
     from IPython import get_ipython
 
-    from swarmbook.runner.interactive import ByHand
+    from swarmbook.runner.interactive import InteractiveRecord
 
     if _records:
         _records.pop().close()
     path = home() / "notebooks" / PHASES[phase].file
     if path.is_file() and (shell := get_ipython()) is not None:
-        _records.append(ByHand(path, (phase, PHASES[phase].name), params, book.cluster, book.transcript))
+        _records.append(InteractiveRecord(path, (phase, PHASES[phase].name), params, book.cluster, book.transcript))
         _records[-1].listen(shell)
 
 

@@ -19,10 +19,10 @@ from swarmbook.components.endpoint.addresses import writer_now
 from swarmbook.components.endpoint.switch import switch_writer
 from swarmbook.components.galera.members import member_name, of_service, service_name
 from swarmbook.components.workload.folder import claimed
+from swarmbook.components.workload.run import clean, figures_table, held, picture, run_it
 from swarmbook.params import load_params
-from swarmbook.phases.workload.step import clean, figures_table, held, picture, run_it
 from swarmbook.ssh.commands import sh
-from swarmbook.workload.tally import Seen
+from swarmbook.workload.tally import Counters
 
 FILE = Path(__file__).resolve().parents[1] / "docs" / "use.svg"
 #: When the writer is killed, when the next one hands over, and when it ends; seconds.
@@ -58,7 +58,7 @@ def main(path: str) -> int:
         except SwarmbookError as error:
             failed.append(error)
 
-    def heard(seen: Seen) -> None:
+    def heard(seen: Counters) -> None:
         if todo and seen.seconds >= todo[-1][0]:
             _, what, act = todo.pop()
             broken.append((seen.seconds, what))

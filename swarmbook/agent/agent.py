@@ -29,19 +29,19 @@ from dataclasses import replace
 from datetime import datetime, timezone
 
 from swarmbook.agent import commit_index, durability
-from swarmbook.agent.client import ANSWER_S, LOCK_S, Client, NoServer, Trouble
-from swarmbook.agent.election import Action, Decision, Memory, Place, Row, Seen, decide
+from swarmbook.agent.client import ANSWER_S, LOCK_S, Client, NoServer, ServerError
+from swarmbook.agent.election import Action, Decision, MemberId, Memory, Observation, Row, decide
 from swarmbook.agent.events import Events
-from swarmbook.agent.eviction import Outcast, end
-from swarmbook.agent.evs_timeouts import LARGE, PATIENT, Patience, as_options, statements
-from swarmbook.agent.http_server import Heard, Server
+from swarmbook.agent.eviction import Eviction, end
+from swarmbook.agent.evs_timeouts import LARGE, PATIENT, TimeoutPolicy, as_options, statements
+from swarmbook.agent.http_server import Pollers, Server
 from swarmbook.agent.links import Links
 from swarmbook.agent.paths import SAVED_VIEW
 from swarmbook.agent.peers import PORT, own_report
-from swarmbook.agent.polling import CALM_S, EVERY_S, FRESH_S, Pace
+from swarmbook.agent.polling import CALM_S, EVERY_S, FRESH_S, PollInterval
 from swarmbook.agent.replica import QUERY as _FOLLOWING
-from swarmbook.agent.replica import Follower, read_following
-from swarmbook.agent.status import Word, metrics
+from swarmbook.agent.replica import ReplicaControl, read_following
+from swarmbook.agent.status import Status, metrics
 
 #: Seconds at most between the word that no new client is to come, and the fence: HAProxy asks every 100 ms, and on a busy machine later.
 #: Who is there goes on meanwhile. One that came after the fence would be refused, and again at its second try.
@@ -87,11 +87,11 @@ class Agent:
         self._cluster, self._name = cluster, name
         self._server = Client()
         self._memory = Memory()
-        self._follower = Follower(self._server.ask, log)
+        self._follower = ReplicaControl(self._server.ask, log)
         self._network = os.environ.get("GALERA_NETWORK", "lan")
-        self._patience = Patience(self._network)
+        self._patience = TimeoutPolicy(self._network)
         self._links = Links()
-        self._outcast = Outcast()
+        self._outcast = Eviction()
         self._view = ""  # the view in which the row was read behind everything else
         self._seen_view = ""
         self._leaving = False
@@ -102,19 +102,19 @@ class Agent:
         self._others_read = False  # while it is the writer: another member can take the readers
         self._addresses: dict[str, str] = {}
         self._peers: list[str] = []
-        self._word = Word()
+        self._word = Status()
         self._stirred = time.monotonic()  # when something last changed
-        self.heard = Heard()
+        self.heard = Pollers()
         self.http = Server(self.answer, self.heard, self._may_hold)
         self.stop = threading.Event()
 
     @property
-    def word(self) -> Word:
+    def word(self) -> Status:
         """What the agent reports. Setting a different report sends the answers that were being delayed."""
         return self._word
 
     @word.setter
-    def word(self, word: Word) -> None:
+    def word(self, word: Status) -> None:
         before, self._word = self._word, word
         if replace(before, at=word.at, replica=word.replica) != word:
             self._stirred = time.monotonic()
@@ -130,7 +130,7 @@ class Agent:
 
     def run(self) -> None:
         """Look and act until asked to stop, and then until nothing is left to hand over."""
-        until, pace = 0.0, Pace()
+        until, pace = 0.0, PollInterval()
         while True:
             begun, answered, listens, view = time.monotonic(), True, True, _view_version()
             if self.stop.is_set() and not self._memory.stopping:
@@ -138,9 +138,9 @@ class Agent:
                 until = begun + 10
             try:
                 done = self._once()
-            except Trouble as error:
+            except ServerError as error:
                 self._note(f"the server does not answer: {error}")
-                self.word = replace(Word(), why=str(error))
+                self.word = replace(Status(), why=str(error))
                 self._view = self._status = ""
                 done, answered, listens = True, False, not isinstance(error, NoServer)
             if (how := self._outcast.due(self._status, time.monotonic())) is not None:
@@ -166,7 +166,7 @@ class Agent:
 
     def _still_the_writer(self) -> bool:
         """Tell whether the election's row is unchanged. Without dirty reads, the query fails as soon as the quorum is lost."""
-        with contextlib.suppress(Trouble):
+        with contextlib.suppress(ServerError):
             rows = self._server.ask("SET SESSION wsrep_dirty_reads = OFF;", _ROW, "SET SESSION wsrep_dirty_reads = ON;")
             return [[*row[:2], *row[3:]] for row in rows] == [["row", str(self.word.term), self._name, ""]]
         return False
@@ -204,7 +204,7 @@ class Agent:
 
     # -- what it sees ----------------------------------------------------------------------------------------------
 
-    def _look(self, *, causal: bool) -> Seen:
+    def _look(self, *, causal: bool) -> Observation:
         # Behind everything that was committed: the server waits until that is applied here, or gives up.
         # With dirty reads, the server ignores wsrep_sync_wait.
         session = "SET SESSION wsrep_sync_wait = {}, wsrep_dirty_reads = {};".format
@@ -231,14 +231,14 @@ class Agent:
             self._view = view
         members = [each for each in rows if each[0] == "member" and len(each) == 4]
         self._addresses = {each[2]: each[3].partition(":")[0] for each in members}
-        seen = Seen(
-            Place(status["wsrep_gcomm_uuid"], self._name),
+        seen = Observation(
+            MemberId(status["wsrep_gcomm_uuid"], self._name),
             primary=known and status["wsrep_cluster_status"] == "Primary" and status["wsrep_ready"] == "ON",
             synced=state == "Synced",
             donor=state == "Donor/Desynced",
             read_only=facts.get("read_only") not in ("0", "OFF"),
-            view=tuple(Place(each[1], each[2]) for each in members),
-            row=Row(int(found[0][1]), Place(found[0][2], found[0][3]), found[0][4]) if found else None,
+            view=tuple(MemberId(each[1], each[2]) for each in members),
+            row=Row(int(found[0][1]), MemberId(found[0][2], found[0][3]), found[0][4]) if found else None,
             current=self._view == view,
             following=read_following(followed[0]) if followed else None,
         )
@@ -259,7 +259,7 @@ class Agent:
             self._server.ask("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS;")
         log(f"{durability.VARIABLE} is {wanted} now")
 
-    def _able(self, seen: Seen) -> Iterator[str]:
+    def _able(self, seen: Observation) -> Iterator[str]:
         """Give the names of the other members that say that they are Synced; while only a wish is open, of no one but its member."""
         assert seen.row is not None
         only = "" if self._memory.stopping or not seen.synced else seen.row.asked
@@ -268,7 +268,7 @@ class Agent:
 
     # -- what it does ----------------------------------------------------------------------------------------------
 
-    def _act(self, decision: Decision, seen: Seen) -> bool:
+    def _act(self, decision: Decision, seen: Observation) -> bool:
         action, row = decision.action, seen.row
         if self._status == "Disconnected":  # it cannot commit again before it restarts, and a fence would hang it
             return False
@@ -304,13 +304,13 @@ class Agent:
             if not failed:
                 return
             log(f"not fenced yet ({attempt + 1}): {failed[0]}")
-        raise Trouble(failed[0])
+        raise ServerError(failed[0])
 
-    def _others(self, seen: Seen) -> list[str]:
+    def _others(self, seen: Observation) -> list[str]:
         """Return the addresses of the other members."""
         return [self._addresses.get(place.name, "") for place in seen.view if place.uuid != seen.me.uuid]
 
-    def _be_patient(self, seen: Seen) -> None:
+    def _be_patient(self, seen: Observation) -> None:
         """Set how long the others may be silent, where that is to change."""
         now, was_quick, others = time.monotonic(), self._patience.quick, self._others(seen)
         self._peers = others
@@ -341,7 +341,7 @@ class Agent:
                 events.keep()
                 if not self._scheduler and os.environ.get("GALERA_EVENTS") != "OFF":
                     events.start_scheduler()
-            except Trouble as error:
+            except ServerError as error:
                 if logged != str(error):
                     logged = str(error)
                     log(f"scheduled events: {error}")
@@ -360,11 +360,11 @@ class Agent:
             self._follower.stop()
             self._fence(kill=True)
             self.word = replace(self.word, writer=503, at=time.monotonic())
-            self._change(row, decision.to or Place("", ""), decision.why)
+            self._change(row, decision.to or MemberId("", ""), decision.why)
         finally:
             self._leaving = False
 
-    def _change(self, row: Row, to: Place, why: str, only: str = "") -> None:
+    def _change(self, row: Row, to: MemberId, why: str, only: str = "") -> None:
         text = why.replace("\\", "").replace("'", "")[:120]
         rows = self._server.ask(
             # A member's name has no quote, and an id neither.
@@ -377,11 +377,11 @@ class Agent:
 
     # -- what it says ----------------------------------------------------------------------------------------------
 
-    def _speak(self, seen: Seen) -> None:
+    def _speak(self, seen: Observation) -> None:
         mine = seen.row is not None and seen.row.writer.uuid == seen.me.uuid
         open_ = seen.serves and not seen.read_only and seen.current
         (self._elected.set if mine and open_ else self._elected.clear)()
-        self.word = Word(
+        self.word = Status(
             writer=200 if mine and open_ else 503,
             reader=200 if seen.primary and seen.synced else 503,
             reads=503 if not seen.primary or (mine and open_ and self._others_read) else 200 if seen.synced else 404,
@@ -455,7 +455,7 @@ def _unknotted() -> Iterator[None]:
     stands, beside = threading.Event(), Client()
 
     def watch() -> None:
-        with contextlib.suppress(Trouble):
+        with contextlib.suppress(ServerError):
             while not stands.wait(HELD_UP_S):
                 _send_away(beside, _STOPPED)
         beside.close()

@@ -9,7 +9,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-__all__ = ["ANSWER_S", "LOCK_S", "Client", "NoServer", "Trouble"]
+__all__ = ["ANSWER_S", "LOCK_S", "Client", "NoServer", "ServerError"]
 
 #: Seconds that an answer of the server's may take.
 ANSWER_S = 5.0
@@ -21,11 +21,11 @@ _ACCEPTS = 0x10000  # __SO_ACCEPTCON of the kernel: someone listens
 LOCK_S = 2
 
 
-class Trouble(Exception):
+class ServerError(Exception):
     """The server does not answer, or not as it should."""
 
 
-class NoServer(Trouble):
+class NoServer(ServerError):
     """No server listens yet. To have found that out cost next to nothing."""
 
 
@@ -67,9 +67,9 @@ class Client:
             client.stdin.write("\n".join([*statements, f"SELECT '{end}';", ""]).encode())
             client.stdin.flush()
             return list(self._rows(client.stdout.fileno(), end, time.monotonic() + timeout_s))
-        except (OSError, Trouble) as error:
+        except (OSError, ServerError) as error:
             self.close()
-            raise Trouble(str(error)) from None
+            raise ServerError(str(error)) from None
 
     @staticmethod
     def _rows(pipe: int, end: str, until: float) -> Iterator[list[str]]:
@@ -77,17 +77,17 @@ class Client:
         while True:
             ready, _, _ = select.select([pipe], [], [], max(0.0, until - time.monotonic()))
             if not ready:
-                raise Trouble("no answer in time")
+                raise ServerError("no answer in time")
             read = os.read(pipe, 65536)
             if not read:
-                raise Trouble((left or b"the client has ended").decode(errors="replace").strip()[:200])
+                raise ServerError((left or b"the client has ended").decode(errors="replace").strip()[:200])
             *lines, left = (left + read).split(b"\n")
             for line in lines:
                 text = line.decode(errors="replace")
                 if text == end:
                     return
                 if text.startswith(("ERROR 20", "ERROR 1045", "ERROR 1040")):
-                    raise Trouble(text[:200])
+                    raise ServerError(text[:200])
                 yield text.split("\t")
 
     def close(self) -> None:

@@ -22,7 +22,7 @@ import threading
 import time
 from pathlib import Path
 
-from swarmbook.agent.client import Client, Trouble
+from swarmbook.agent.client import Client, ServerError
 
 __all__ = ["FOLDER", "UNLOGGED", "Index", "sample", "start"]
 
@@ -102,7 +102,7 @@ def _record(folder: Path) -> None:
     while True:
         time.sleep((_AT_S - time.time()) % 1)
         # A server that does not answer, or a full disk, leaves this second to the other members.
-        with contextlib.suppress(Trouble, OSError):
+        with contextlib.suppress(ServerError, OSError):
             if not sample(server, index):
                 server.close()
                 time.sleep(_UNLOGGED_S)

@@ -29,7 +29,7 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
-__all__ = ["Announcer", "Check", "Consul", "checks"]
+__all__ = ["Check", "Consul", "Registration", "checks"]
 
 #: Read for each connection, so that a member need not start again when Consul's authority is replaced.
 _AUTHORITY, _TOKEN = Path("/etc/swarmbook/consul-ca/consul-ca.pem"), Path("/run/secrets/consul_token")
@@ -144,7 +144,7 @@ class Consul:
             self._connection = None
 
 
-class Announcer:
+class Registration:
     """Remembers what it has sent to Consul, and when.
 
     Args:
@@ -247,7 +247,7 @@ def main() -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stop.set())
     consul = Consul(os.environ["CONSUL_ADDR"])
-    announcer = Announcer(consul.put, os.environ)
+    announcer = Registration(consul.put, os.environ)
     before, at = dict[str, Any](), float("-inf")
     while not stop.wait(_EVERY_S):
         said, now = _word(os.environ["GALERA_CLUSTER"]), time.monotonic()

@@ -11,9 +11,21 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from enum import Enum
 
-from swarmbook.agent.replica import Following
+from swarmbook.agent.replica import ReplicationSource
 
-__all__ = ["CLAIM_S", "DONOR_S", "GRACE_S", "WISH_S", "Action", "Decision", "Memory", "Place", "Row", "Seen", "decide"]
+__all__ = [
+    "CLAIM_S",
+    "DONOR_S",
+    "GRACE_S",
+    "WISH_S",
+    "Action",
+    "Decision",
+    "MemberId",
+    "Memory",
+    "Observation",
+    "Row",
+    "decide",
+]
 
 #: Seconds that a writer which is gone from the view may take to learn that itself, before another one claims its place.
 GRACE_S = 0.3
@@ -26,7 +38,7 @@ WISH_S = 10.0
 
 
 @dataclass(frozen=True)
-class Place:
+class MemberId:
     """A member as the others know it: its id in the group, of this one start; and its name."""
 
     uuid: str
@@ -44,12 +56,12 @@ class Row:
     """
 
     term: int
-    writer: Place
+    writer: MemberId
     asked: str = ""
 
 
 @dataclass(frozen=True)
-class Seen:
+class Observation:
     """What an agent sees of its own member.
 
     Args:
@@ -64,15 +76,15 @@ class Seen:
         following: Which other cluster is followed: the writer's place is held, and no one writes but the replica.
     """
 
-    me: Place
+    me: MemberId
     primary: bool
     synced: bool = False
     donor: bool = False
     read_only: bool = True
-    view: tuple[Place, ...] = ()
+    view: tuple[MemberId, ...] = ()
     row: Row | None = None
     current: bool = False
-    following: Following | None = None
+    following: ReplicationSource | None = None
 
     @property
     def serves(self) -> bool:
@@ -115,12 +127,12 @@ class Decision:
     """What to do, and to whom the place goes when it is handed over; to no one in particular where that is None."""
 
     action: Action
-    to: Place | None = None
+    to: MemberId | None = None
     why: str = ""
     memory: Memory = field(default_factory=Memory)
 
 
-def decide(seen: Seen, memory: Memory, now: float) -> Decision:
+def decide(seen: Observation, memory: Memory, now: float) -> Decision:
     """Decide what the member's agent does next.
 
     Args:
@@ -145,7 +157,7 @@ def decide(seen: Seen, memory: Memory, now: float) -> Decision:
     return _as_another(seen, seen.row, memory, now)
 
 
-def _as_writer(seen: Seen, row: Row, memory: Memory, now: float) -> Decision:
+def _as_writer(seen: Observation, row: Row, memory: Memory, now: float) -> Decision:
     behind = None if seen.synced else memory.behind if memory.behind is not None else now
     memory = replace(memory, behind=behind)
     if not seen.current:
@@ -173,7 +185,7 @@ def _as_writer(seen: Seen, row: Row, memory: Memory, now: float) -> Decision:
     )
 
 
-def _as_another(seen: Seen, row: Row, memory: Memory, now: float) -> Decision:
+def _as_another(seen: Observation, row: Row, memory: Memory, now: float) -> Decision:
     """Claim the place of a writer that is not in the view: in the order of names, each a while after the one before."""
     ids = {place.uuid for place in seen.view}
     if (

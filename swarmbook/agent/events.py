@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from swarmbook.agent.client import Client, Trouble
+from swarmbook.agent.client import Client, ServerError
 
 __all__ = ["Event", "Events", "to_record", "to_restore"]
 
@@ -104,13 +104,13 @@ class Events:
     def _ask(self, *statements: str) -> list[list[str]]:
         rows = self._server.ask(*statements)
         if errors := [row[0] for row in rows if row[0].startswith("ERROR")]:
-            raise Trouble(errors[0])
+            raise ServerError(errors[0])
         return rows
 
     def _recorded(self) -> Statuses:
         try:
             return _statuses(self._ask(_RECORDED))
-        except Trouble as error:
+        except ServerError as error:
             if not str(error).startswith("ERROR 1146"):
                 raise
         self._ask(_CREATE)

@@ -13,7 +13,7 @@ from signal import Signals
 
 from swarmbook.agent.links import PID
 
-__all__ = ["AGAIN_S", "OUT_S", "Outcast", "end"]
+__all__ = ["AGAIN_S", "OUT_S", "Eviction", "end"]
 
 #: Seconds for which it has to be out, one look after the other.
 OUT_S = 5.0
@@ -21,7 +21,7 @@ OUT_S = 5.0
 AGAIN_S = 30.0
 
 
-class Outcast:
+class Eviction:
     """Remembers since when the server has been out, and what was done about it."""
 
     def __init__(self) -> None:

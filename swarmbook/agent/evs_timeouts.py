@@ -20,7 +20,7 @@ __all__ = [
     "PATIENT",
     "QUICK",
     "SETTLED_S",
-    "Patience",
+    "TimeoutPolicy",
     "Timeouts",
     "as_options",
     "statements",
@@ -62,7 +62,7 @@ LARGE = Timeouts(10.0, 30.0, 3.0, 1.0)
 SETTLED_S = 10.0
 
 
-class Patience:
+class TimeoutPolicy:
     """What one member is to be set to, look after look.
 
     Args:

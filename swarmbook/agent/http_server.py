@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
-__all__ = ["ASKS_S", "HOLD_S", "Heard", "Server", "cluster_of"]
+__all__ = ["ASKS_S", "HOLD_S", "Pollers", "Server", "cluster_of"]
 
 #: Seconds in which everyone who goes by the answer asks again, on a busy machine too; who has not asked for longer does not.
 ASKS_S = 5.0
@@ -30,7 +30,7 @@ class _Request:
     due: float
 
 
-class Heard:
+class Pollers:
     """Who asks for the writer, and when each did so last, and before that.
 
     One that asks again has done what follows from the answer before: HAProxy asks one question after the other.
@@ -95,7 +95,7 @@ class Server:
     """
 
     def __init__(
-        self, answer: Callable[[str, str], tuple[int, str]], heard: Heard, may_hold: Callable[[str], bool]
+        self, answer: Callable[[str, str], tuple[int, str]], heard: Pollers, may_hold: Callable[[str], bool]
     ) -> None:
         self._answer, self._heard, self._may_hold = answer, heard, may_hold
         self._held: deque[_Request] = deque()

@@ -6,7 +6,7 @@ an agent that looked again at once would make it busier still.
 
 from __future__ import annotations
 
-__all__ = ["BUSY_S", "CALM_S", "EASY_S", "EVERY_S", "FRESH_S", "SILENT_S", "SOON_S", "Pace"]
+__all__ = ["BUSY_S", "CALM_S", "EASY_S", "EVERY_S", "FRESH_S", "SILENT_S", "SOON_S", "PollInterval"]
 
 #: Seconds from one look to the next.
 EVERY_S = 0.1
@@ -24,7 +24,7 @@ SOON_S = 0.2
 BUSY_S = 0.3
 
 
-class Pace:
+class PollInterval:
     """Remembers for how long the server has been silent."""
 
     def __init__(self) -> None:

@@ -20,9 +20,9 @@ __all__ = [
     "QUERY",
     "RETRY_S",
     "UUID",
-    "Follower",
-    "Following",
     "Replica",
+    "ReplicaControl",
+    "ReplicationSource",
     "highest",
     "read_following",
     "read_replica",
@@ -45,7 +45,7 @@ _GTID = re.compile(r"([0-9]{1,10})-([0-9]{1,10})-([0-9]{1,19})")
 
 
 @dataclass(frozen=True)
-class Following:
+class ReplicationSource:
     """What the row says.
 
     Args:
@@ -93,14 +93,14 @@ class Replica:
         return "connects" if self.applies and not self.error else "stopped" if not self.applies else "no source"
 
 
-def read_following(row: list[str]) -> Following | None:
+def read_following(row: list[str]) -> ReplicationSource | None:
     """Read the row of :data:`QUERY`; None where no one is followed."""
     if len(row) != 6 or row[5] != "1":
         return None
     places = (_PLACE.fullmatch(each) for each in row[2].split())
     hosts = tuple((each[1].strip("[]"), int(each[2])) for each in places if each)
     start = row[4] if all(_GTID.fullmatch(each) for each in row[4].split(",")) else ""
-    return Following(re.sub(r"[^A-Za-z0-9._/-]", "", row[1]), hosts, re.sub(r"[^a-z0-9_]", "", row[3]), start)
+    return ReplicationSource(re.sub(r"[^A-Za-z0-9._/-]", "", row[1]), hosts, re.sub(r"[^a-z0-9_]", "", row[3]), start)
 
 
 def read_replica(said: str) -> Replica | None:
@@ -136,7 +136,7 @@ def highest(*positions: str) -> str:
     return ",".join(f"{domain}-{server}-{number}" for domain, (number, server) in sorted(highest.items()))
 
 
-class Follower:
+class ReplicaControl:
     """Starts the replica where it has to run, and stops it elsewhere.
 
     Args:
@@ -161,7 +161,7 @@ class Follower:
         self.replica: Replica | None = None
         self._running = self._connected = False
 
-    def look(self, following: Following | None, serves: bool, holds: bool, now: float) -> None:
+    def look(self, following: ReplicationSource | None, serves: bool, holds: bool, now: float) -> None:
         """Look at the replica, and do what is due.
 
         Args:
@@ -199,7 +199,7 @@ class Follower:
             self._running, self._connected, self._tried = True, False, now
             self._attempts += 1
 
-    def _admits(self, following: Following, place: tuple[str, int], answer: str) -> bool:
+    def _admits(self, following: ReplicationSource, place: tuple[str, int], answer: str) -> bool:
         """Tell whether a source member serves the history that this cluster has followed so far; note the reason if not."""
         found = UUID.search(answer)
         if found is None or "wsrep_ready\tON" not in answer:
@@ -228,7 +228,7 @@ class Follower:
             rows = self._ask(ADD_HISTORY, record, read, timeout_s=20.0)
         return next((row[1] for row in rows if row[0] == "history"), "")
 
-    def _start(self, following: Following, place: tuple[str, int]) -> None:
+    def _start(self, following: ReplicationSource, place: tuple[str, int]) -> None:
         host, port = place
         rows = self._ask(
             "SELECT 'pos', @@gtid_binlog_pos, @@gtid_slave_pos;",

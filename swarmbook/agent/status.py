@@ -9,14 +9,14 @@ from dataclasses import dataclass
 from swarmbook.agent.paths import ROOT
 from swarmbook.agent.replica import Replica
 
-__all__ = ["CERTIFICATES", "Word", "metrics"]
+__all__ = ["CERTIFICATES", "Status", "metrics"]
 
 #: When the member's certificates end: they do not change while its container lives, so its entrypoint has written it down.
 CERTIFICATES = "/run/galera/certificates"
 
 
 @dataclass(frozen=True)
-class Word:
+class Status:
     """What the agent says, and of when it is."""
 
     writer: int = 503
@@ -46,7 +46,7 @@ class Word:
         return {"of": self.follows, "state": found.state, "seconds": found.seconds, "received": found.received, "error": found.error}  # fmt: skip
 
 
-def metrics(word: Word, writer: bool, reader: bool, fresh: bool, waits_for: Sequence[str] = ()) -> str:
+def metrics(word: Status, writer: bool, reader: bool, fresh: bool, waits_for: Sequence[str] = ()) -> str:
     """Say it as Prometheus reads it; of a look that is too old, that the member is neither, and in no primary component."""
     found = {
         "writer": writer, "synced": reader, "primary": fresh and word.primary, "open": fresh and not word.read_only, "term": word.term, "fresh": fresh,

@@ -11,13 +11,13 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 
-__all__ = ["Known", "find", "known", "recognise"]
+__all__ = ["CatalogEntry", "find", "known", "recognise"]
 
 _FILE = Path(__file__).with_name("failures.yaml")
 
 
 @dataclass(frozen=True)
-class Known:
+class CatalogEntry:
     """One known failure.
 
     Args:
@@ -40,21 +40,23 @@ class Known:
 
 
 @functools.cache
-def known() -> tuple[Known, ...]:
+def known() -> tuple[CatalogEntry, ...]:
     """List every known failure, in the order in which a run would meet them; the file is read at the first call."""
     import yaml
 
     return tuple(_entries(yaml.safe_load(_FILE.read_text(encoding="utf-8"))))
 
 
-def _entries(data: dict[str, dict[str, Any]]) -> Iterator[Known]:
+def _entries(data: dict[str, dict[str, Any]]) -> Iterator[CatalogEntry]:
     for name, entry in data.items():
         codes = tuple(map(Code, entry.pop("codes")))
         foreign = tuple(entry.pop("foreign", ()))
-        yield Known(name, codes=codes, foreign=foreign, **{key: str(value).strip() for key, value in entry.items()})
+        yield CatalogEntry(
+            name, codes=codes, foreign=foreign, **{key: str(value).strip() for key, value in entry.items()}
+        )
 
 
-def find(code: Code, seen: str | None = None) -> Known | None:
+def find(code: Code, seen: str | None = None) -> CatalogEntry | None:
     """Find the known failure that explains an error.
 
     Args:

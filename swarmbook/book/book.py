@@ -23,7 +23,7 @@ from swarmbook.render.widgets import confirm_box, somebody_watches
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, Fleet, fan_out
 from swarmbook.ssh.hosts import PATIENCE_S, Host
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.pki import Authority, Leaf, Purpose, Use, operator
+from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, operator
 
 __all__ = ["Book"]
 
@@ -116,7 +116,7 @@ class Book:
         """The hosts that can be asked, if any of them was; else none."""
         return list(self._fleet) if self._fleet is not None else []
 
-    def authority(self, purpose: Purpose) -> Authority:
+    def authority(self, purpose: Purpose) -> CertificateAuthority:
         """Return the cluster's authority for a purpose.
 
         A cluster that was made with one authority for everything goes on trusting that one until all have the new one;
@@ -125,9 +125,11 @@ class Book:
         folder = self.cluster.pki_folder
         before = None if purpose is Purpose.ENGINE else folder
         with self._certifying:  # steps ask all nodes at once
-            return Authority(folder / purpose.value, f"swarmbook {self.cluster.name} {purpose.value} CA", before)
+            return CertificateAuthority(
+                folder / purpose.value, f"swarmbook {self.cluster.name} {purpose.value} CA", before
+            )
 
-    def leaf(self, purpose: Purpose, name: str, names: list[str], use: Use) -> Leaf:
+    def leaf(self, purpose: Purpose, name: str, names: list[str], use: KeyUsage) -> Leaf:
         """Return a certificate for a purpose; the parameters say how long it lives, and when it is renewed."""
         params = self.params
         life, renew = timedelta(days=params.certificate_days), timedelta(days=params.certificate_renew_days)
@@ -136,7 +138,7 @@ class Book:
     def engine(self, name: str) -> Engine:
         """Return the Docker SDK's client for a node's engine, over mutual TLS; it is kept open."""
         if name not in self._engines:
-            if not Authority.there(self.cluster.pki_folder / Purpose.ENGINE.value):
+            if not CertificateAuthority.there(self.cluster.pki_folder / Purpose.ENGINE.value):
                 raise EngineUnavailable(
                     f"the Docker API on {name} is not set up yet",
                     where=name,

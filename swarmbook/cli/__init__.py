@@ -15,7 +15,7 @@ import click
 
 from swarmbook import __version__
 from swarmbook.base.hints import use_file
-from swarmbook.base.signals import handled
+from swarmbook.base.process import handled
 from swarmbook.base.translate import ours
 from swarmbook.cli.terminal import say
 from swarmbook.runner.forks import start_ahead

@@ -20,9 +20,8 @@ from swarmbook.base.hints import with_file
 from swarmbook.base.text import cut, many
 from swarmbook.cli.approval import approve
 from swarmbook.cli.common import example, given_option, known_secrets, say, screen, with_json
-from swarmbook.cli.planning import planned
 from swarmbook.cli.run import whole_run
-from swarmbook.cli.session import wants_approval
+from swarmbook.cli.session import planned, wants_approval
 from swarmbook.model import states
 from swarmbook.model.plan import DIGEST, Plan
 from swarmbook.params import Params, load_params

@@ -94,14 +94,14 @@ def _reached(node: Node, port: int) -> bool:
 def _certificates(cluster: Cluster) -> str:
     """Write the files that the docker command looks for, by its names."""
     from swarmbook.base.files import write_atomic, write_private
-    from swarmbook.state.pki import Authority, Purpose, operator
+    from swarmbook.state.pki import CertificateAuthority, Purpose, operator
 
     folder = cluster.folder / "pki" / Purpose.ENGINE.value
-    if not Authority.there(folder):
+    if not CertificateAuthority.there(folder):
         raise OutOfOrder(
             "run 03 first: the Docker API is not set up", where=str(folder), next="swarmbook run PARAMS --from 03"
         )
-    engines = Authority(folder, "")
+    engines = CertificateAuthority(folder, "")
     ours = operator(engines)
     files = cluster.folder / "docker"
     write_atomic(files / "ca.pem", engines.bundle)

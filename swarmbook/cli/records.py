@@ -17,7 +17,7 @@ from swarmbook.state.cluster import home
 
 if TYPE_CHECKING:
     from swarmbook.record.audit import Report
-    from swarmbook.record.audit_all import Succession
+    from swarmbook.record.audit_all import HistoryAudit
 
 __all__ = ["audit", "diff", "report"]
 
@@ -125,7 +125,7 @@ def audit(
     from swarmbook.record.runs import runs_in
     from swarmbook.record.trust import remember_signer
 
-    report: Report | Succession
+    report: Report | HistoryAudit
     if not (folder / FILE).exists() and runs_in(folder):
         if run or remember:
             raise UsageError(

@@ -26,8 +26,7 @@ from swarmbook.cli.common import (
     with_parameters,
     without_option,
 )
-from swarmbook.cli.planning import planned
-from swarmbook.cli.session import Session
+from swarmbook.cli.session import Session, planned
 from swarmbook.model.phases import PHASES, ROTATIONS, Kind, numbers_of, rotation_chapters
 from swarmbook.model.plan import Plan, read_plan
 from swarmbook.params import Params, differing, params_from_record

@@ -12,7 +12,7 @@ import click
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.cli.common import example, read_params, require_machines, say
-from swarmbook.render.schedule import COMMANDS, EVERY, Watch, cron_line, units
+from swarmbook.render.schedule import COMMANDS, EVERY, Schedule, cron_line, units
 from swarmbook.state.cluster import home
 from swarmbook.state.ssh_config import ENVIRONMENT
 
@@ -83,7 +83,7 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
             next=f"save the variables in a file with mode 0600; then: swarmbook schedule PARAMS --what {what} --env-file FILE",
         )
     restic = os.path.dirname(os.path.abspath(shutil.which("restic") or "/usr/bin/restic"))
-    watch = Watch(
+    watch = Schedule(
         params.cluster,
         Path(path).absolute(),
         home().absolute(),

@@ -7,6 +7,8 @@ import json
 import os
 import re
 import sys
+import threading
+import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timezone
@@ -14,11 +16,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from swarmbook.base.codes import Code
-from swarmbook.base.limits import allow_open_files
+from swarmbook.base.process import allow_open_files
 from swarmbook.base.text import many
 from swarmbook.cli.approval import approve
 from swarmbook.cli.common import known_secrets, open_book, say, typed_file
-from swarmbook.cli.planning import planned
 from swarmbook.model.change import typed
 from swarmbook.model.checks import CheckTable
 from swarmbook.model.phases import PHASES, Kind
@@ -34,7 +35,10 @@ if TYPE_CHECKING:
     from swarmbook.runner.console import Console
     from swarmbook.runner.failure import OnFailure
 
-__all__ = ["Session", "wants_approval"]
+__all__ = ["Session", "planned", "wants_approval"]
+
+#: Seconds between two signs of life.
+_SIGN_S = 15.0
 
 _REHEARSAL = "REHEARSAL: cloud machines are simulated on this computer; nothing is ordered or charged"
 #: Errors after which no log of a node would say more.
@@ -151,8 +155,8 @@ class Session:
     ) -> RunResult:
         from swarmbook.providers import rehearsed
         from swarmbook.record.evidence import Evidence
+        from swarmbook.record.runs import new_folder
         from swarmbook.record.signing import Signing
-        from swarmbook.record.stamp import new_folder
         from swarmbook.runner.console import Console
         from swarmbook.runner.run import run_chapters
 
@@ -268,3 +272,31 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
     shrinks = any(PHASES[number].shrinks for number in numbers)
     if cluster.exists() and PHASES[numbers[-1]].kind is not Kind.TAKE_AWAY and not shrinks:
         cluster.refuse_removal([*params.nodes, *params.without])
+
+
+def planned(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
+    """Make a plan; a line on standard error says now and then what it is still at.
+
+    Args:
+        params: The parameters.
+        numbers: Of the notebooks, in order.
+        cluster: The cluster.
+
+    Raises:
+        SwarmbookError: What the run itself would stop at.
+    """
+    from swarmbook.phases.planner import make_plan
+    from swarmbook.render.progress import line
+
+    made = threading.Event()
+    began = time.monotonic()
+
+    def tell() -> None:
+        while not made.wait(_SIGN_S):
+            say(f"still planning: {line(time.monotonic() - began)}", err=True)
+
+    threading.Thread(target=tell, daemon=True).start()
+    try:
+        return make_plan(params, numbers, cluster)
+    finally:
+        made.set()

@@ -82,7 +82,7 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
     Exits with code 3 if a node is unreachable.
     """
     from swarmbook.diagnosis.logs import collect, parse_since
-    from swarmbook.record.stamp import new_folder
+    from swarmbook.record.runs import new_folder
 
     moment = parse_since(since) if since else None
     require_machines(params, "logs")

@@ -24,7 +24,7 @@ from swarmbook.cli.common import (
 from swarmbook.params import Params
 
 if TYPE_CHECKING:
-    from swarmbook.workload.tally import Seen
+    from swarmbook.workload.tally import Counters
 
 __all__ = ["use"]
 
@@ -53,7 +53,7 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
     use/CLUSTER in the project directory.
     """
     from swarmbook.components.workload.folder import claimed
-    from swarmbook.phases.workload.step import clean, figures_table, held, run_it
+    from swarmbook.components.workload.run import clean, figures_table, held, run_it
 
     require_machines(params, "use")
     known_secrets(params)
@@ -79,7 +79,7 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
 
 
 @contextlib.contextmanager
-def _line() -> Iterator[Callable[[Seen], None]]:
+def _line() -> Iterator[Callable[[Counters], None]]:
     """Give what says how far the application is: one line that changes on a terminal, else a line now and then."""
     if sys.stderr.isatty():
         from tqdm import tqdm
@@ -89,7 +89,7 @@ def _line() -> Iterator[Callable[[Seen], None]]:
         return
     latest = [-_EVERY_S]
 
-    def heard(seen: Seen) -> None:
+    def heard(seen: Counters) -> None:
         if seen.seconds - latest[0] >= _EVERY_S:
             latest[0] = seen.seconds
             say(words(seen), err=True)
@@ -97,7 +97,7 @@ def _line() -> Iterator[Callable[[Seen], None]]:
     yield heard
 
 
-def words(seen: Seen) -> str:
+def words(seen: Counters) -> str:
     """Say in one line how the application is doing.
 
     Args:

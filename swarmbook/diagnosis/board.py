@@ -16,7 +16,7 @@ from typing import Any
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
-from swarmbook.diagnosis.shared_poll import Page, SharedLook
+from swarmbook.diagnosis.shared_poll import Page, SharedPoll
 from swarmbook.diagnosis.status import Row, status
 from swarmbook.model.checks import Table
 from swarmbook.model.health import Agent, ContainerState, EngineState, GaleraState, Role, SwarmState
@@ -113,12 +113,12 @@ class Board:
         ask: Callable[[], Sequence[Row]] | None = None,
         first_s: float = _FIRST_S,
         slowest_s: float = _SLOWEST_S,
-        shared: SharedLook | None = None,
+        shared: SharedPoll | None = None,
     ) -> None:
         self._params, self._cluster, self._show = params, cluster, show
         self._ask = ask or self._look
         self._first_s, self._slowest_s = first_s, slowest_s
-        self._shared = shared or SharedLook(_key(params, cluster))
+        self._shared = shared or SharedPoll(_key(params, cluster))
         self._over = threading.Event()
         self._book: Book | None = None
         self._inventory = ""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from swarmbook.base.text import typed
-from swarmbook.components.endpoint.addresses import Way
-from swarmbook.components.galera.agents import Says
+from swarmbook.components.endpoint.addresses import Address
+from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.components.galera.members import endpoint_stack
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
@@ -24,7 +24,7 @@ def deployed(cluster: Cluster, params: Params) -> bool:
     return (cluster.folder / "stacks" / f"{endpoint_stack(params)}.yaml").exists()
 
 
-def role_of(says: Says | None) -> str:
+def role_of(says: AgentStatus | None) -> str:
     """Return what a member is in the election, in a word.
 
     Without an election a Synced member is ``fenced`` until its agent has opened it, a moment later; and nothing else.
@@ -38,7 +38,7 @@ def role_of(says: Says | None) -> str:
     return "writer" if says.writer else "fenced" if says.read_only else "open"
 
 
-def endpoint_lines(writer: str, found: Mapping[str, Way]) -> list[str]:
+def endpoint_lines(writer: str, found: Mapping[str, Address]) -> list[str]:
     """Say for a person how to reach the endpoint.
 
     Args:

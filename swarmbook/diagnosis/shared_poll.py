@@ -18,7 +18,7 @@ from pathlib import Path
 
 from swarmbook.base.files import is_private, runtime_folder, write_atomic
 
-__all__ = ["Page", "SharedLook"]
+__all__ = ["Page", "SharedPoll"]
 
 #: Seconds for which the one that looks is waited for: its process may stand still, and would keep all others from looking.
 _STUCK_S = 60.0
@@ -51,7 +51,7 @@ class Page:
         return max(0.0, self.rest_s - gone) if gone >= 0 else 0.0
 
 
-class SharedLook:
+class SharedPoll:
     """What the boards of one cluster have seen last.
 
     Args:

@@ -16,7 +16,7 @@ from swarmbook.docker.types import labels as read_labels
 from swarmbook.model.health import ContainerState
 from swarmbook.ssh.probe import address, container_id, number, understood
 
-__all__ = ["Container", "ContainerSpec", "Containers", "Done", "Network", "Privileges", "run_in"]
+__all__ = ["Container", "ContainerSpec", "Containers", "ExecResult", "Network", "Privileges", "run_in"]
 
 _LOOPBACK = "127.0.0.1"
 #: Seconds in which an engine notes that a command has ended which says nothing more.
@@ -107,7 +107,7 @@ class Network:
 
 
 @dataclass(frozen=True)
-class Done:
+class ExecResult:
     """What became of a command in a container."""
 
     exit: int
@@ -222,11 +222,11 @@ class Containers:
         with self._engine.asked(f"docker cp - {name}:{folder}"):
             self._api.put_archive(name, folder, archive)
 
-    def run(self, name: str, command: Sequence[str]) -> Done:
+    def run(self, name: str, command: Sequence[str]) -> ExecResult:
         """Run a command in a container that runs."""
         with self._engine.asked(f"docker exec {name}"):
             code, said = run_in(self._api, name, command)
-        return Done(code, said.decode(errors="replace"))
+        return ExecResult(code, said.decode(errors="replace"))
 
     def said(self, name: str) -> str:
         """Return the last lines that a container has said."""

@@ -19,8 +19,8 @@ from typing import Any
 from swarmbook.base.errors import WorldError
 from swarmbook.base.files import is_private, runtime_folder
 from swarmbook.base.text import typed
-from swarmbook.net.server import Quiet, serving
-from swarmbook.ssh.framing import Marked
+from swarmbook.net.server import QuietServer, serving
+from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
 
 __all__ = ["serve", "socket_path"]
@@ -62,7 +62,7 @@ def serve(path: Path, host: Host) -> Iterator[None]:
     host.connection()
     _prepare(path)
     opened = host.connection  # a transport that died has been replaced
-    marked = Marked()
+    marked = Frame()
     command = marked.command(host.node.user, "docker", "system", "dial-stdio")
 
     class Relay(socketserver.BaseRequestHandler):
@@ -78,7 +78,7 @@ def serve(path: Path, host: Host) -> Iterator[None]:
                     channel.shutdown_write()  # the end of `docker exec -i < file`, say
                 back.join()
 
-    class Server(Quiet, socketserver.UnixStreamServer):
+    class Server(QuietServer, socketserver.UnixStreamServer):
         pass
 
     before = os.umask(0o177)

@@ -14,7 +14,7 @@ from typing import Any
 
 import yaml
 
-from swarmbook.inventory.host import Listed, Problem, Reading
+from swarmbook.inventory.host import InventoryHost, Problem, Reading
 
 __all__ = ["read_ini", "read_yaml"]
 
@@ -89,7 +89,7 @@ class _Inventory:
         above = [name for name, known in self.groups.items() if group in known.children and name not in seen]
         return 0 if group == "all" else 1 + max((self._depth(name, seen | {group}) for name in above), default=0)
 
-    def _listed(self, name: str, line: int, said: Variables, groups: tuple[str, ...]) -> Listed:
+    def _listed(self, name: str, line: int, said: Variables, groups: tuple[str, ...]) -> InventoryHost:
         values = {ours: next((said[v] for v in theirs if v in said), ("", line)) for ours, theirs in _VARIABLES.items()}
         connection, at = said.get("ansible_connection", ("ssh", line))
         if connection not in ("ssh", "smart", "paramiko", "paramiko_ssh", "ansible.builtin.ssh"):
@@ -111,7 +111,7 @@ class _Inventory:
                 )  # fmt: skip
         # A name with a dot is an address; one without is only what the inventory calls it.
         address = values["address"][0] or (name if re.search(r"[.:]", name) else "")
-        return Listed(
+        return InventoryHost(
             name, line, address, values["user"][0], values["port"][0], values["key"][0], jump=jump, groups=groups
         )
 

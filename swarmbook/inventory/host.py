@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-__all__ = ["Listed", "Problem", "Reading"]
+__all__ = ["InventoryHost", "Problem", "Reading"]
 
 
 @dataclass(frozen=True)
-class Listed:
+class InventoryHost:
     """One host.
 
     Args:
@@ -44,4 +44,4 @@ class Problem:
 
 
 #: What a reader makes of a text: all that it understood, and all that it did not.
-Reading = tuple[list[Listed], list[Problem]]
+Reading = tuple[list[InventoryHost], list[Problem]]

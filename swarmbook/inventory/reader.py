@@ -14,7 +14,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.text import many
 from swarmbook.base.translate import words
 from swarmbook.inventory.ansible import read_ini, read_yaml
-from swarmbook.inventory.host import Listed, Problem, Reading
+from swarmbook.inventory.host import InventoryHost, Problem, Reading
 from swarmbook.inventory.table import read_table
 from swarmbook.inventory.terraform import read_outputs
 from swarmbook.params import mistakes_in
@@ -94,12 +94,12 @@ def _read_ssh(path: Path, text: str) -> Reading:
     names = list(dict.fromkeys(look_up(path.absolute(), "-").names))
     ways = [look_up(path.absolute(), name).first("proxyjump") for name in names]
     jumps = {re.sub(r"^.*@|:\d+$", "", hop) for way in ways if way for hop in way.value.split(",")}
-    return [Listed(name, line_of(name), name) for name in names if name not in jumps], []
+    return [InventoryHost(name, line_of(name), name) for name in names if name not in jumps], []
 
 
-def _parameters(found: Iterable[Listed], problems: list[Problem], *, by_name: bool) -> dict[str, Any]:
+def _parameters(found: Iterable[InventoryHost], problems: list[Problem], *, by_name: bool) -> dict[str, Any]:
     """Return hosts as parameters; note what is wrong with them."""
-    hosts: dict[str, Listed] = {}
+    hosts: dict[str, InventoryHost] = {}
     addresses: dict[tuple[str, str], str] = {}
     for host in found:
         if not host.name:
@@ -142,10 +142,10 @@ def _parameters(found: Iterable[Listed], problems: list[Problem], *, by_name: bo
     return values
 
 
-def _entry(name: str, host: Listed) -> str:
+def _entry(name: str, host: InventoryHost) -> str:
     address = f"[{host.address}]" if ":" in host.address else host.address
     return f"{name}={host.user + '@' if host.user else ''}{address}{':' + host.port if host.port not in ('', '22') else ''}"
 
 
-def _private(name: str, host: Listed) -> list[str]:
+def _private(name: str, host: InventoryHost) -> list[str]:
     return [f"{name}={host.private}"] if host.private and host.private != host.address else []

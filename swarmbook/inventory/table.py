@@ -6,7 +6,7 @@ import csv
 import io
 from typing import Any
 
-from swarmbook.inventory.host import Listed, Problem, Reading
+from swarmbook.inventory.host import InventoryHost, Problem, Reading
 
 __all__ = ["read_table"]
 
@@ -40,5 +40,5 @@ def read_table(text: str) -> Reading:
             ours: row[index].strip() for ours, index in at.items() if index is not None and index < len(row)
         }
         if any(cells.values()):
-            found.append(Listed(line=rows.line_num, **{"name": "", **cells}))
+            found.append(InventoryHost(line=rows.line_num, **{"name": "", **cells}))
     return found, []

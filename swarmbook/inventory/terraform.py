@@ -7,7 +7,7 @@ from typing import Any
 
 import yaml
 
-from swarmbook.inventory.host import Listed, Problem, Reading
+from swarmbook.inventory.host import InventoryHost, Problem, Reading
 
 __all__ = ["read_outputs"]
 
@@ -59,7 +59,7 @@ def _could_be(node: Any) -> bool:
 
 def _hosts(node: Any) -> Reading:
     """Read hosts by name, each an address or an object with one; or a list of objects that have a name."""
-    found: list[Listed] = []
+    found: list[InventoryHost] = []
     problems: list[Problem] = []
     if isinstance(node, yaml.MappingNode):
         named = [(key.value, value, key.start_mark.line + 1) for key, value in node.value]
@@ -81,7 +81,7 @@ def _hosts(node: Any) -> Reading:
         name = name or said.pop("name", "")
         said.pop("name", None)
         if name:
-            found.append(Listed(name, line, **said))
+            found.append(InventoryHost(name, line, **said))
         else:
             problems.append(Problem(line, "a host has no name", "use a map as the output: { sw1 = ADDRESS }"))
     return found, problems

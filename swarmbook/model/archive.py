@@ -16,10 +16,7 @@ from typing import Any
 
 from swarmbook.model.snapshots import Snapshot, tagged
 
-__all__ = [
-    "MARK", "Index", "Piece", "Span", "index_text", "lacking", "number_at", "number_of", "read_index", "read_pieces",
-    "span_in_words", "superseded", "tags_of",
-]  # fmt: skip
+__all__ = ['MARK', 'Index', 'Segment', 'Span', 'index_text', 'lacking', 'number_at', 'number_of', 'read_index', 'read_pieces', 'span_in_words', 'superseded', 'tags_of']  # fmt: skip
 
 #: The tag of every segment.
 MARK = "swarmbook-binlog"
@@ -33,7 +30,7 @@ _ENTRY = re.compile(rb"^([0-9]{1,10}) ([0-9]{1,10}) ([0-9]{1,19}) *$", re.MULTIL
 
 
 @dataclass(frozen=True)
-class Piece:
+class Segment:
     """One segment of the archive: a part of the commit index, and consecutive binary logs of one member.
 
     Args:
@@ -79,7 +76,7 @@ class Piece:
         return f"{self.cluster}/{self.database}"
 
 
-def tags_of(piece: Piece) -> list[str]:
+def tags_of(piece: Segment) -> list[str]:
     """Return the tags that describe a segment.
 
     Example:
@@ -104,7 +101,7 @@ def tags_of(piece: Piece) -> list[str]:
     return [MARK, *(f"{key}={value}" for key, value in values.items() if value)]
 
 
-def read_pieces(rows: Any) -> list[Piece]:
+def read_pieces(rows: Any) -> list[Segment]:
     """Read the segments from restic's list of snapshots, oldest first.
 
     Args:
@@ -117,7 +114,7 @@ def read_pieces(rows: Any) -> list[Piece]:
     return sorted(found, key=lambda one: (one.time, one.id))
 
 
-def _piece(name: str, time: datetime, tags: Mapping[str, str]) -> Piece:
+def _piece(name: str, time: datetime, tags: Mapping[str, str]) -> Segment:
     source = tags.get("source", "")
     if source and not _SOURCE.fullmatch(source):
         raise ValueError(f"invalid domain and server: {source[:80]!r}")
@@ -126,7 +123,7 @@ def _piece(name: str, time: datetime, tags: Mapping[str, str]) -> Piece:
     until, since = (
         datetime.fromtimestamp(int(tags[key]), timezone.utc) if key in tags else None for key in ("until", "since")
     )
-    return Piece(
+    return Segment(
         name,
         time,
         tags.get("cluster", ""),
@@ -151,7 +148,7 @@ def _span(text: str) -> Span:
     return int(found[1]), int(found[2])
 
 
-def lacking(pieces: Iterable[Piece], after: int, through: int) -> list[Span]:
+def lacking(pieces: Iterable[Segment], after: int, through: int) -> list[Span]:
     """List the ranges of numbers that no segment covers.
 
     Args:
@@ -167,7 +164,7 @@ def lacking(pieces: Iterable[Piece], after: int, through: int) -> list[Span]:
     return found
 
 
-def superseded(pieces: Sequence[Piece]) -> list[Piece]:
+def superseded(pieces: Sequence[Segment]) -> list[Segment]:
     """List the segments whose logs and index are repeated in a merged segment.
 
     Args:
@@ -176,7 +173,7 @@ def superseded(pieces: Sequence[Piece]) -> list[Piece]:
     merged = [piece for piece in pieces if piece.merged]
     times = [piece.time for piece in merged]
 
-    def repeats(whole: Piece, part: Piece) -> bool:
+    def repeats(whole: Segment, part: Segment) -> bool:
         if not (whole.since and whole.until and part.since and part.until) or whole.history != part.history:
             return False
         logs = part.span is None or not lacking([whole], part.span[0] - 1, part.span[1])

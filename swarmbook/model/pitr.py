@@ -10,13 +10,11 @@ from datetime import datetime, timedelta, timezone
 from enum import Enum
 from functools import cached_property
 
-from swarmbook.model.archive import Piece, Span, lacking, number_at, number_of, read_index, span_in_words
+from swarmbook.model.archive import Segment, Span, lacking, number_at, number_of, read_index, span_in_words
 from swarmbook.model.gtids import ahead_of
 from swarmbook.model.snapshots import Snapshot, kept_by
 
-__all__ = [
-    "PATTERN", "Moment", "Part", "Reach", "Refusal", "Way", "Why", "expired", "reaches_of", "read_moment", "shown", "way_to",
-]  # fmt: skip
+__all__ = ['PATTERN', 'Coverage', 'Obstacle', 'Part', 'RecoveryTarget', 'Refusal', 'RestorePlan', 'expired', 'reaches_of', 'read_moment', 'shown', 'way_to']  # fmt: skip
 
 _TIME = (
     "([0-9]{4})-?([0-9]{2})-?([0-9]{2})[ T]([0-9]{2}):?([0-9]{2})(?::?([0-9]{2})(?:[.,][0-9]{1,9})?)?"
@@ -28,7 +26,7 @@ PATTERN = f"(?:{_TIME}|(?:{_TIME}, )?{_GTID})"
 
 
 @dataclass(frozen=True)
-class Moment:
+class RecoveryTarget:
     """The target of a restore: a time or a transaction.
 
     Args:
@@ -57,7 +55,7 @@ def shown(when: datetime) -> str:
     return when.astimezone(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
-def read_moment(text: str) -> Moment:
+def read_moment(text: str) -> RecoveryTarget:
     """Parse a target.
 
     Example:
@@ -74,14 +72,14 @@ def read_moment(text: str) -> Moment:
         raise ValueError("a date needs a time of day")
     if found := re.fullmatch(f"(?:{_TIME}, )?{_GTID}", text):
         source, number, history = found.groups("")[-3:]
-        return Moment(None, source, int(number), history)
+        return RecoveryTarget(None, source, int(number), history)
     if not (found := re.fullmatch(_TIME, text)):
         raise ValueError(f"neither a time nor a GTID: {text[:80]!r}")
     *parts, sign, hours, minutes = found.groups("0")
     year, month, day, hour, minute, second = map(int, parts)
     zone = timezone(timedelta(hours=int(hours), minutes=int(minutes)) * (-1 if sign == "-" else 1))
     try:
-        return Moment(datetime(year, month, day, hour, minute, second, tzinfo=zone).astimezone(timezone.utc))
+        return RecoveryTarget(datetime(year, month, day, hour, minute, second, tzinfo=zone).astimezone(timezone.utc))
     except OverflowError:
         raise ValueError("the year is out of range") from None
 
@@ -96,13 +94,13 @@ class Part:
         through: The number of the last transaction.
     """
 
-    piece: Piece
+    piece: Segment
     after: int
     through: int
 
 
 @dataclass(frozen=True)
-class Way:
+class RestorePlan:
     """How a target is reached.
 
     Args:
@@ -124,7 +122,7 @@ class Way:
         return sum(part.piece.size for part in self.parts)
 
 
-class Why(str, Enum):
+class Obstacle(str, Enum):
     """Why a target cannot be restored."""
 
     NO_BACKUP = "it is earlier than every backup"
@@ -149,13 +147,13 @@ class Refusal:
         gap: The missing GTIDs.
     """
 
-    why: Why
+    why: Obstacle
     nearest: str = ""
     gap: str = ""
 
 
 @dataclass(frozen=True)
-class Reach:
+class Coverage:
     """How far the archive leads from one backup.
 
     Args:
@@ -168,7 +166,7 @@ class Reach:
     base: Snapshot
     number: int
     source: str
-    pieces: tuple[Piece, ...]
+    pieces: tuple[Segment, ...]
 
     @cached_property
     def end(self) -> int:
@@ -205,7 +203,7 @@ class Reach:
         """Tell whether the backup lacks some of these GTIDs, which the cluster received as a standby."""
         return bool(followed and ahead_of(followed, self.base.known))
 
-    def to(self, number: int) -> Way | Refusal:
+    def to(self, number: int) -> RestorePlan | Refusal:
         """Choose the fewest segments that lead to a number."""
         if number > self.last:
             return self.refused()
@@ -218,16 +216,16 @@ class Reach:
             (_, last), piece = max(able, key=lambda each: (each[0][1], each[1].time))
             parts.append(Part(piece, at, min(last, number)))
             at = last
-        return Way(self.base, self.source, tuple(parts))
+        return RestorePlan(self.base, self.source, tuple(parts))
 
     def refused(self) -> Refusal:
         """Refuse a target beyond :attr:`last`."""
         if self.gap:
-            return Refusal(Why.GAP, self.latest, span_in_words(self.source, self.gap))
-        return Refusal(Why.AFTER_THE_END, self.latest)
+            return Refusal(Obstacle.GAP, self.latest, span_in_words(self.source, self.gap))
+        return Refusal(Obstacle.AFTER_THE_END, self.latest)
 
 
-def reaches_of(snapshots: Sequence[Snapshot], pieces: Sequence[Piece], owner: str) -> list[Reach]:
+def reaches_of(snapshots: Sequence[Snapshot], pieces: Sequence[Segment], owner: str) -> list[Coverage]:
     """Return the reach of each complete backup that has a GTID, oldest first.
 
     Args:
@@ -243,17 +241,17 @@ def reaches_of(snapshots: Sequence[Snapshot], pieces: Sequence[Piece], owner: st
         if base.complete and base.owner == owner and base.history and number is not None:
             # An older segment can hold higher numbers only if version 0.1.0 gave those transactions up and reused the numbers.
             later = tuple(piece for piece in own if piece.source == source and piece.time >= base.time)
-            found.append(Reach(base, number, source, later))
+            found.append(Coverage(base, number, source, later))
     return found
 
 
 def way_to(
-    moment: Moment,
+    moment: RecoveryTarget,
     snapshots: Sequence[Snapshot],
-    pieces: Sequence[Piece],
+    pieces: Sequence[Segment],
     owner: str,
-    index_of: Callable[[Piece], bytes],
-) -> Way | Refusal:
+    index_of: Callable[[Segment], bytes],
+) -> RestorePlan | Refusal:
     """Find the last backup before a target, and the segments to replay on it.
 
     Args:
@@ -273,54 +271,54 @@ def way_to(
     before = [base for base in snapshots if base.complete and base.owner == owner and base.ended <= at]
     reach = next((each for each in reaches if before and each.base is before[-1]), None)
     if reach is None:
-        return Refusal(Why.NO_GTID if before else Why.NO_BACKUP, reaches[0].earliest if reaches else "")
+        return Refusal(Obstacle.NO_GTID if before else Obstacle.NO_BACKUP, reaches[0].earliest if reaches else "")
     ends = [piece.position for piece in reach.pieces if piece.until and piece.until >= at]
     if not ends:
         return reach.refused()
     if any(piece.since and piece.since <= at and piece.history == reach.base.history for piece in held):
-        return Refusal(Why.UNRECORDED, replace(reach, pieces=tuple(p for p in reach.pieces if p.until and p.until < at)).latest)  # fmt: skip
+        return Refusal(Obstacle.UNRECORDED, replace(reach, pieces=tuple(p for p in reach.pieces if p.until and p.until < at)).latest)  # fmt: skip
     way = reach.to(min(ends))
-    return replace(way, before=at) if isinstance(way, Way) else way
+    return replace(way, before=at) if isinstance(way, RestorePlan) else way
 
 
 def _to_indexed_time(
-    at: datetime, reaches: Sequence[Reach], covering: Sequence[Piece], index_of: Callable[[Piece], bytes]
-) -> Way | Refusal:
+    at: datetime, reaches: Sequence[Coverage], covering: Sequence[Segment], index_of: Callable[[Segment], bytes]
+) -> RestorePlan | Refusal:
     second, history = int(at.timestamp()), covering[-1].history
     covering = [piece for piece in covering if piece.history == history]
     index = read_index(b"".join(map(index_of, covering)))
     number = number_at(index, second)
     if number is None:
         earlier = max((last for _, last in index.values() if last < second), default=None)
-        return Refusal(Why.UNRECORDED, shown(datetime.fromtimestamp(earlier, timezone.utc)) if earlier else "")
+        return Refusal(Obstacle.UNRECORDED, shown(datetime.fromtimestamp(earlier, timezone.utc)) if earlier else "")
     own = [reach for reach in reaches if reach.base.history == history]
     able = [reach for reach in own if reach.number <= number and reach.base.ended <= at]
     # A backup that ended later is usable if it holds no later commit, which its number does not show on a standby.
     able = able or [reach for reach in own if reach.number <= number and not reach.base.followed][:1]
     if not able:
-        return Refusal(Why.NO_BACKUP, own[0].earliest if own else "")
+        return Refusal(Obstacle.NO_BACKUP, own[0].earliest if own else "")
     if all(able[-1].lacks_replicated(piece.followed) for piece in covering):
-        return Refusal(Why.STANDBY, able[-1].latest)
+        return Refusal(Obstacle.STANDBY, able[-1].latest)
     return able[-1].to(number)
 
 
-def _to_number(moment: Moment, reaches: Sequence[Reach]) -> Way | Refusal:
+def _to_number(moment: RecoveryTarget, reaches: Sequence[Coverage]) -> RestorePlan | Refusal:
     own = [each for each in reaches if each.source == moment.source and each.base.history.startswith(moment.history)]
     if not own:
-        return Refusal(Why.UNKNOWN, reaches[-1].latest if reaches else "")
+        return Refusal(Obstacle.UNKNOWN, reaches[-1].latest if reaches else "")
     able = [reach for reach in own if reach.number <= moment.number]
     if not able:
-        return Refusal(Why.NO_BACKUP, own[0].earliest)
+        return Refusal(Obstacle.NO_BACKUP, own[0].earliest)
     way = able[-1].to(moment.number)
     others = [each for each in able if each.base.history != able[-1].base.history and moment.number <= each.last]
     if isinstance(way, Refusal) and others:
-        return Refusal(Why.AMBIGUOUS, str(replace(moment, history=others[-1].base.history[:8])))
+        return Refusal(Obstacle.AMBIGUOUS, str(replace(moment, history=others[-1].base.history[:8])))
     return way
 
 
 def expired(
-    snapshots: Sequence[Snapshot], pieces: Sequence[Piece], owner: str, policy: str, start: datetime
-) -> tuple[list[Snapshot], list[Piece]]:
+    snapshots: Sequence[Snapshot], pieces: Sequence[Segment], owner: str, policy: str, start: datetime
+) -> tuple[list[Snapshot], list[Segment]]:
     """List the backups and segments that retention removes. Every target since ``start`` remains restorable.
 
     Args:
@@ -332,7 +330,7 @@ def expired(
     """
     own = [one for one in snapshots if one.complete and one.owner == owner]
     reaches = [each for each in reaches_of(own, pieces, owner) if any(piece.time >= start for piece in each.pieces)]
-    needed: list[Reach] = []
+    needed: list[Coverage] = []
     for reach in reaches:
         last = needed[-1] if needed and needed[-1].base.history == reach.base.history else None
         if last and reach.base.ended <= start:

@@ -9,10 +9,10 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-__all__ = ["Quiet", "serving"]
+__all__ = ["QuietServer", "serving"]
 
 
-class Quiet(socketserver.ThreadingMixIn):
+class QuietServer(socketserver.ThreadingMixIn):
     """One thread for each connection, and no word on one that fails: its client sees it closed, and says it better."""
 
     daemon_threads = True

@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-__all__ = ["Taken", "parameters_of", "rendered"]
+__all__ = ["ImportedSettings", "parameters_of", "rendered"]
 
 _ASSIGNMENT = re.compile(r"\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_]*)=(.*)", re.DOTALL)
 _REFERENCE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}|\$([A-Za-z_][A-Za-z0-9_]*)")
@@ -46,7 +46,7 @@ _LEFT_OUT = {
 
 
 @dataclass(frozen=True)
-class Taken:
+class ImportedSettings:
     """What a file says.
 
     Args:
@@ -58,7 +58,7 @@ class Taken:
     notes: tuple[str, ...] = field(default=())
 
 
-def parameters_of(text: str, cluster: str) -> Taken:
+def parameters_of(text: str, cluster: str) -> ImportedSettings:
     """Read the file.
 
     Example:
@@ -93,7 +93,7 @@ def parameters_of(text: str, cluster: str) -> Taken:
             values[parameter] = int(value) if parameter in _NUMBERS and value.isdecimal() else value
     if "sl_disk_type" in said:
         values["sl_local_disk"] = said["sl_disk_type"] != "--san"
-    return Taken(values, tuple(notes))
+    return ImportedSettings(values, tuple(notes))
 
 
 def _statements(text: str) -> list[tuple[int, str]]:
@@ -136,7 +136,7 @@ def _words(value: str, said: Mapping[str, str | list[str]]) -> list[str] | None:
     return words[:1]
 
 
-def rendered(taken: Taken, source: str) -> str:
+def rendered(taken: ImportedSettings, source: str) -> str:
     """Render a parameter file.
 
     Args:

@@ -12,7 +12,7 @@ from swarmbook.components.ca_rotation import alarm_days
 from swarmbook.components.galera.members import member_name
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.pki import Authority, Purpose, days_left, end_of
+from swarmbook.state.pki import CertificateAuthority, Purpose, days_left, end_of
 
 __all__ = ["checks", "left", "of_members", "summary"]
 
@@ -34,7 +34,7 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
 
     for purpose in purposes:
         folder = book.cluster.pki_folder / purpose.value
-        if not Authority.there(folder):
+        if not CertificateAuthority.there(folder):
             continue
         authority = book.authority(purpose)
         found.append(
@@ -52,7 +52,7 @@ def _in_words(days: int, unit: str = "") -> str:
     return many(days, unit) if unit else str(days)
 
 
-def _of_authority(book: Book, authority: Authority) -> str:
+def _of_authority(book: Book, authority: CertificateAuthority) -> str:
     if len(authority.generations) > 1:
         return f"is being replaced: {authority.stage.value}"
     # A certificate cannot outlive its authority, so in that year each one lives shorter than the last.
@@ -72,7 +72,7 @@ def summary(cluster: Cluster) -> str:
     parts, ended = [], False
     for purpose in Purpose:
         folder = cluster.pki_folder / purpose.value
-        if Authority.there(folder):
+        if CertificateAuthority.there(folder):
             days = [days_left(file.read_bytes()) for file in _leaves(folder)]
             ended |= min(days, default=0) < 0
             first = f"{_in_words(min(days), 'day')}, " if days else ""

@@ -30,7 +30,7 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
-from swarmbook.state.pki import Authority, Leaf, Purpose, Use, describe, end_of
+from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, describe, end_of
 
 __all__ = ["renew"]
 
@@ -57,7 +57,7 @@ class Holder(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredCertificates:
     """Who gets what.
 
     Args:
@@ -70,7 +70,7 @@ class Wanted:
 Ends = Mapping[Holder, datetime]
 
 
-class Renew(Step[Mapping[str, Ends], Wanted]):
+class Renew(Step[Mapping[str, Ends], DesiredCertificates]):
     """Renew, where they are, the certificates of Consul's agents and of members that have ended."""
 
     name = "certificates that have ended"
@@ -78,13 +78,13 @@ class Renew(Step[Mapping[str, Ends], Wanted]):
     def observe(self, book: Book) -> Mapping[str, Ends]:
         return book.fleet.each(lambda host: host.ask(_ends(book.params.mariadb_data_path)), book.ready())
 
-    def want(self, book: Book, seen: Mapping[str, Ends]) -> Wanted:
-        return Wanted({
+    def want(self, book: Book, seen: Mapping[str, Ends]) -> DesiredCertificates:
+        return DesiredCertificates({
             host: {holder: files for holder in _late(ends) if (files := _renewed(book, host, holder))}
             for host, ends in seen.items()
         })  # fmt: skip
 
-    def plan(self, wanted: Wanted, seen: Mapping[str, Ends]) -> list[Change]:
+    def plan(self, wanted: DesiredCertificates, seen: Mapping[str, Ends]) -> list[Change]:
         return [
             Change(
                 host, Action.RENEW_IN_PLACE, (_name(host, holder),), because=f"it ends {seen[host][holder]:%Y-%m-%d}"
@@ -93,7 +93,7 @@ class Renew(Step[Mapping[str, Ends], Wanted]):
             for holder in holders
         ]
 
-    def apply(self, book: Book, wanted: Wanted, seen: Mapping[str, Ends], changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredCertificates, seen: Mapping[str, Ends], changes: list[Change]) -> None:
         with Todo(changes) as todo:
             names = {(change.host, change.things[0]) for change in todo.take(Action.RENEW_IN_PLACE)}
         files = {
@@ -118,7 +118,7 @@ class Renew(Step[Mapping[str, Ends], Wanted]):
     def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Ends] | None) -> Mapping[str, Ends]:
         return seen or {}
 
-    def verify(self, wanted: Wanted, seen: Mapping[str, Ends]) -> list[Check]:
+    def verify(self, wanted: DesiredCertificates, seen: Mapping[str, Ends]) -> list[Check]:
         return [
             Check(host, f"certificate of {_name(host, holder)}", "has not ended", f"expired {seen[host][holder]:%Y-%m-%d}", False)
             for host, holders in wanted.files.items()
@@ -185,13 +185,13 @@ def _renewed(book: Book, host: str, holder: Holder) -> Mapping[str, bytes]:
     A node is given its own and no others, whatever it says: a name that ends with another node's is that node's.
     """
     if not holder.cluster:
-        agent = _again(book, Purpose.CONSUL, host, Use.PEER)
+        agent = _again(book, Purpose.CONSUL, host, KeyUsage.PEER)
         return {"cert.pem": agent.certificate, "key.pem": agent.key} if agent else {}
     member = _name(host, holder)
     owner = max((node.name for node in book.nodes if member.endswith(f"-{node.name}")), key=len)
     peer, server = (
         _again(book, purpose, member, use)
-        for purpose, use in ((Purpose.REPLICATION, Use.PEER), (Purpose.DATABASE, Use.SERVER))
+        for purpose, use in ((Purpose.REPLICATION, KeyUsage.PEER), (Purpose.DATABASE, KeyUsage.SERVER))
     )
     if owner != host or peer is None or server is None:
         return {}
@@ -201,11 +201,11 @@ def _renewed(book: Book, host: str, holder: Holder) -> Mapping[str, bytes]:
     }  # fmt: skip
 
 
-def _again(book: Book, purpose: Purpose, name: str, use: Use) -> Leaf | None:
+def _again(book: Book, purpose: Purpose, name: str, use: KeyUsage) -> Leaf | None:
     """Return a certificate for the same names as the one that is kept; None where none is."""
     folder = book.cluster.pki_folder / purpose.value
     kept = folder / f"{name}.pem"
-    if not Authority.there(folder) or not kept.exists():
+    if not CertificateAuthority.there(folder) or not kept.exists():
         return None
     life = timedelta(days=book.params.certificate_days)
     return book.authority(purpose).leaf(name, describe(kept.read_bytes()), use, life=life, renew=LATE)

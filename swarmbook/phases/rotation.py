@@ -14,12 +14,12 @@ from swarmbook.book.step import Step
 from swarmbook.components.galera.members import watch_stack
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.autolock import keep_new_key
-from swarmbook.components.swarm.join_tokens import NEW_JOIN_TOKENS
+from swarmbook.components.swarm.state import NEW_JOIN_TOKENS
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.phases import ROTATIONS
 from swarmbook.ssh.commands import sh
-from swarmbook.state.pki import Authority, Purpose, Stage
+from swarmbook.state.pki import CertificateAuthority, Purpose, Stage
 
 __all__ = ["begin", "two_stages"]
 
@@ -28,7 +28,7 @@ _DONE: WeakKeyDictionary[Book, set[str]] = WeakKeyDictionary()
 
 
 @dataclass(frozen=True)
-class Due:
+class PendingRotation:
     """One thing that is to be replaced.
 
     Args:
@@ -40,7 +40,7 @@ class Due:
     ends: bool = False
 
 
-class Begin(Step[frozenset[str], Sequence[Due]]):
+class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
     """Make new secrets and authorities; the notebooks behind bring them to the nodes.
 
     Raises:
@@ -54,17 +54,17 @@ class Begin(Step[frozenset[str], Sequence[Due]]):
         require_swarm(book)
         return frozenset(_DONE.get(book, ()))
 
-    def want(self, book: Book, seen: frozenset[str]) -> Sequence[Due]:
-        return [Due(name, name not in seen and _MAKES[name](book, name)) for name in _chosen(book)]
+    def want(self, book: Book, seen: frozenset[str]) -> Sequence[PendingRotation]:
+        return [PendingRotation(name, name not in seen and _MAKES[name](book, name)) for name in _chosen(book)]
 
-    def plan(self, wanted: Sequence[Due], seen: frozenset[str]) -> list[Change]:
+    def plan(self, wanted: Sequence[PendingRotation], seen: frozenset[str]) -> list[Change]:
         return [
             Change("cluster", Action.END_OVERLAP if due.ends else Action.ROTATE, (due.name,))
             for due in wanted
             if due.name not in seen
         ]
 
-    def apply(self, book: Book, wanted: Sequence[Due], seen: frozenset[str], changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: Sequence[PendingRotation], seen: frozenset[str], changes: list[Change]) -> None:
         with Todo(changes) as todo:
             names = [c.things[0] for c in todo.take(Action.ROTATE)]
             ended = [c.things[0] for c in todo.take(Action.END_OVERLAP)]
@@ -83,13 +83,13 @@ class Begin(Step[frozenset[str], Sequence[Due]]):
             book.cluster.forget_earlier(_password_of(book))
         _DONE.setdefault(book, set()).update(names, ended)
 
-    def verify(self, wanted: Sequence[Due], seen: frozenset[str]) -> list[Check]:
+    def verify(self, wanted: Sequence[PendingRotation], seen: frozenset[str]) -> list[Check]:
         return [
             equal("cluster", due.name, "replaced", "replaced" if due.name in seen else "as before") for due in wanted
         ]
 
 
-begin = Begin()
+begin = BeginRotation()
 
 
 def two_stages(book: Book) -> list[str]:
@@ -99,8 +99,8 @@ def two_stages(book: Book) -> list[str]:
         book: The open book.
     """
     said = []
-    if Authority.there(folder := book.cluster.pki_folder / Purpose.DATABASE.value):
-        authority = Authority(folder, "")
+    if CertificateAuthority.there(folder := book.cluster.pki_folder / Purpose.DATABASE.value):
+        authority = CertificateAuthority(folder, "")
         if authority.stage is Stage.INTRODUCED:
             said.append(f"database: give the database clients the CA bundle in {authority.file}")
     name = _password_of(book)
@@ -152,7 +152,7 @@ _INSTEAD = {
 
 def _authority(book: Book, name: str) -> bool:
     purpose = Purpose(name)
-    if not Authority.there(book.cluster.pki_folder / name):
+    if not CertificateAuthority.there(book.cluster.pki_folder / name):
         raise OutOfOrder(
             f"the {name} CA does not exist yet, so it cannot be rotated",
             where=str(book.cluster.pki_folder),

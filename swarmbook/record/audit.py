@@ -15,7 +15,7 @@ from swarmbook.model import ledger
 from swarmbook.model.ledger import RUN_FORMAT, BrokenChain, Chain, read_chain
 from swarmbook.record import chain as links
 from swarmbook.record import envelope, manifest
-from swarmbook.record.mismatch import CHANGED, UNREAD, UNVOUCHED, Misfit
+from swarmbook.record.mismatch import CHANGED, UNREAD, UNVOUCHED, AuditMismatch
 from swarmbook.record.policy import Policy, policy_for
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import BadSignature, fingerprint, verify
@@ -110,7 +110,7 @@ def audit(
     facts: dict[str, Any] = {"folder": str(folder)}
     try:
         _audit(folder, policy, facts)
-    except Misfit as misfit:
+    except AuditMismatch as misfit:
         facts.update(finding=str(misfit), exit_code=misfit.exit_code, code=misfit.code.value, next=misfit.next)
     except OSError as error:
         finding = f"{error.filename or folder} cannot be read: {error.strerror}"
@@ -120,13 +120,13 @@ def audit(
 
 def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
     if not folder.is_dir():
-        raise Misfit("there is no such folder", UNREAD)
+        raise AuditMismatch("there is no such folder", UNREAD)
     path = folder / ledger.FILE
     if not path.is_file():
-        raise Misfit(f"this is not a run folder: no {ledger.FILE} in it", UNREAD)
+        raise AuditMismatch(f"this is not a run folder: no {ledger.FILE} in it", UNREAD)
     data = path.read_bytes()
     if not data:
-        raise Misfit(f"{ledger.FILE} is empty: truncated", UNREAD)
+        raise AuditMismatch(f"{ledger.FILE} is empty: truncated", UNREAD)
     _refuse_newer(ledger.format_of(data), ledger.FILE)
     if left := sorted(path.name for path in folder.rglob(".*") if path.is_file()):
         facts["notes"] = (
@@ -154,7 +154,7 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
         facts["signature"] = _trusted(folder, raw, signed, chain, policy) or facts["signature"]
     elif policy.signers:
         lists = ", ".join(map(str, policy.signers))
-        raise Misfit(f"unsigned, but a signature from a key in {lists} is required", code=Code.RECORD_UNSIGNED)
+        raise AuditMismatch(f"unsigned, but a signature from a key in {lists} is required", code=Code.RECORD_UNSIGNED)
     facts["envelope"] = envelope.fits(folder, raw, signed, key)
     links.seen_here(chain, policy)
     facts["before"] = links.run_before_fits(folder, chain, policy)
@@ -164,9 +164,9 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
 def _vouched(key: str, policy: Policy) -> None:
     if not key:
         what = "unsigned, and there is no allowed signers file: anyone with write access to the directory could have created this record"
-        raise Misfit(what, UNVOUCHED, Code.RECORD_NOT_VOUCHED)
+        raise AuditMismatch(what, UNVOUCHED, Code.RECORD_NOT_VOUCHED)
     if not policy.signers:
-        raise Misfit(
+        raise AuditMismatch(
             f"signed by {key}, but there is no allowed signers file to check the key against",
             UNVOUCHED,
             Code.RECORD_NOT_VOUCHED,
@@ -176,7 +176,7 @@ def _vouched(key: str, policy: Policy) -> None:
 
 def _refuse_newer(found: object, name: str) -> None:
     if refusal := replace(RUN_FORMAT, what=name).refusal(found):
-        raise Misfit(refusal, UNREAD)
+        raise AuditMismatch(refusal, UNREAD)
 
 
 def _manifest(folder: Path, raw: bytes) -> dict[str, Any]:
@@ -198,12 +198,12 @@ def _manifest(folder: Path, raw: bytes) -> dict[str, Any]:
         fits = fits and all(isinstance(data[name], str) for name in ("cluster", "run"))
     except (ValueError, RecursionError) as error:
         if broken:
-            raise Misfit(f"{manifest.FILE} was changed: it is not in the format that swarmbook writes") from None
-        raise Misfit(f"{manifest.FILE} is truncated, or not JSON: {error}", UNREAD) from None
+            raise AuditMismatch(f"{manifest.FILE} was changed: it is not in the format that swarmbook writes") from None
+        raise AuditMismatch(f"{manifest.FILE} is truncated, or not JSON: {error}", UNREAD) from None
     except (AttributeError, KeyError, TypeError):
         fits = False
     if not fits:
-        raise Misfit(f"{manifest.FILE} was changed: it is not in the format that swarmbook writes")
+        raise AuditMismatch(f"{manifest.FILE} was changed: it is not in the format that swarmbook writes")
     return dict(data)
 
 
@@ -215,18 +215,18 @@ def _signature_fits(folder: Path, raw: bytes, signed: dict[str, Any]) -> str:
     path, claimed = folder / manifest.SIGNATURE, signed["signer"]
     if not path.is_file():
         if claimed:
-            raise Misfit(f"{manifest.SIGNATURE} is missing: the manifest names {claimed} as its signing key")
+            raise AuditMismatch(f"{manifest.SIGNATURE} is missing: the manifest names {claimed} as its signing key")
         return ""
     try:
         verdict = verify(raw, path, ())
     except BadSignature as error:
-        raise Misfit(
+        raise AuditMismatch(
             f"{manifest.FILE} or {manifest.SIGNATURE} was changed: the signature does not match ({error})"
         ) from None
     except WorldError:  # no ssh-keygen: said when all else has been looked at
         return claimed or ""
     if verdict.key != claimed:
-        raise Misfit(
+        raise AuditMismatch(
             f"unexpected signature: signed by {verdict.key}, but the manifest says {claimed or 'unsigned'}",
             code=Code.RECORD_FOREIGN_KEY,
         )
@@ -238,13 +238,13 @@ def _files_fit(folder: Path, signed: dict[str, Any], data: bytes) -> None:
     found = dict(manifest.files_of(folder))
     for name in sorted({*wanted, *found}):
         if name not in found:
-            raise Misfit(f"{name} is missing")
+            raise AuditMismatch(f"{name} is missing")
         if name not in wanted:
-            raise Misfit(f"{name} was added: it is not listed in the manifest")
+            raise AuditMismatch(f"{name} was added: it is not listed in the manifest")
         if found[name].is_symlink() or not found[name].is_file():
-            raise Misfit(f"{name} was replaced: it is not a regular file")
+            raise AuditMismatch(f"{name} was replaced: it is not a regular file")
         if manifest.hash_of(found[name]) != (wanted[name]["sha256"], wanted[name]["size"]):
-            raise Misfit(f"{name} was changed{_where_in_ledger(data, signed) if name == ledger.FILE else ''}")
+            raise AuditMismatch(f"{name} was changed{_where_in_ledger(data, signed) if name == ledger.FILE else ''}")
 
 
 def _where_in_ledger(data: bytes, signed: dict[str, Any]) -> str:
@@ -265,7 +265,7 @@ def _chain(data: bytes) -> Chain:
     try:
         return read_chain(data)
     except BrokenChain as error:
-        raise Misfit(f"{ledger.FILE}: {error}") from None
+        raise AuditMismatch(f"{ledger.FILE}: {error}") from None
 
 
 def _torn(chain: Chain, facts: dict[str, Any]) -> None:
@@ -276,19 +276,19 @@ def _torn(chain: Chain, facts: dict[str, Any]) -> None:
             f"{ledger.FILE}: line {lines} is incomplete because a process was stopped while writing it; nothing else is missing",
         )
     if not chain.run:
-        raise Misfit(f"{ledger.FILE}: line 1 does not identify the run")
+        raise AuditMismatch(f"{ledger.FILE}: line 1 does not identify the run")
 
 
 def _ledger_fits(chain: Chain, signed: dict[str, Any] | None, facts: dict[str, Any]) -> None:
     run = chain.run
     if chain.end is None:
-        raise Misfit(
+        raise AuditMismatch(
             f"the run is unfinished: it was killed or is still running. The ledger is intact, with {many(len(chain.events), 'event')} up to {chain.events[-1]['time']}",
             code=Code.RECORD_UNFINISHED,
         )
     facts["status"] = str(chain.end.get("status", ""))
     if signed is None:
-        raise Misfit(
+        raise AuditMismatch(
             f"{manifest.FILE} is missing although the ledger is complete: the file was deleted, or the run was killed before writing it",
             code=Code.RECORD_UNFINISHED,
         )
@@ -298,18 +298,18 @@ def _ledger_fits(chain: Chain, signed: dict[str, Any] | None, facts: dict[str, A
         ("ledger", {"head": chain.head, "lines": chain.lines}),
     ):
         if signed[name] != here:
-            raise Misfit(f"{manifest.FILE}: its {name} does not match the ledger: {signed[name]}, {here}")
+            raise AuditMismatch(f"{manifest.FILE}: its {name} does not match the ledger: {signed[name]}, {here}")
 
 
 def _load(folder: Path, name: str) -> dict[str, Any]:
     try:
         data = json.loads((folder / name).read_bytes())
     except FileNotFoundError:
-        raise Misfit(f"{name} is missing, though the ledger reports it") from None
+        raise AuditMismatch(f"{name} is missing, though the ledger reports it") from None
     except (ValueError, RecursionError):
-        raise Misfit(f"{name} is not JSON") from None
+        raise AuditMismatch(f"{name} is not JSON") from None
     if not isinstance(data, dict):
-        raise Misfit(f"{name} is not in the format that swarmbook writes")
+        raise AuditMismatch(f"{name} is not in the format that swarmbook writes")
     return data
 
 
@@ -321,11 +321,13 @@ def _results_fit(folder: Path, chain: Chain) -> None:
         summary = _load(folder, "summary.json")
         for name in ("status", "exit_code"):
             if summary[name] != end.get(name):
-                raise Misfit(f"summary.json: {name} {summary[name]}, the ledger says {end.get(name)}")
+                raise AuditMismatch(f"summary.json: {name} {summary[name]}, the ledger says {end.get(name)}")
         for chapter in summary["chapters"]:
             number, status = chapter["number"], chapter["status"]
             if status != reported.pop(number, "not-run"):
-                raise Misfit(f"summary.json: {number} {chapter['name']} is {status}, which does not match the ledger")
+                raise AuditMismatch(
+                    f"summary.json: {number} {chapter['name']} is {status}, which does not match the ledger"
+                )
             if (
                 chapter["notebook"]
                 and status != "not-run"
@@ -333,13 +335,15 @@ def _results_fit(folder: Path, chain: Chain) -> None:
             ):
                 shown = _load(folder, chapter["notebook"])["metadata"]["papermill"]["status"]
                 if shown != status and not (chapter["error"] and shown in ("completed", "running")):
-                    raise Misfit(f"{chapter['notebook']} is {shown}, the ledger says {status}")
+                    raise AuditMismatch(f"{chapter['notebook']} is {shown}, the ledger says {status}")
         if reported:
-            raise Misfit(
+            raise AuditMismatch(
                 f"summary.json: {subject(sorted(reported), 'is', 'are')} missing, though the ledger reports it"
             )
     except (LookupError, TypeError, ValueError, AttributeError):
-        raise Misfit("summary.json, a notebook or the ledger is not in the format that swarmbook writes") from None
+        raise AuditMismatch(
+            "summary.json, a notebook or the ledger is not in the format that swarmbook writes"
+        ) from None
 
 
 def _trusted(folder: Path, raw: bytes, signed: dict[str, Any], chain: Chain, policy: Policy) -> str:
@@ -349,21 +353,23 @@ def _trusted(folder: Path, raw: bytes, signed: dict[str, Any], chain: Chain, pol
         when = datetime.strptime((chain.end or {})["time"], "%Y-%m-%dT%H:%M:%S.%fZ").replace(tzinfo=timezone.utc)
         verdict = verify(raw, folder / manifest.SIGNATURE, policy.signers, when, cluster)
     except (KeyError, ValueError):
-        raise Misfit(f"{ledger.FILE}: the final event has no timestamp") from None
+        raise AuditMismatch(f"{ledger.FILE}: the final event has no timestamp") from None
     except WorldError as error:
-        raise Misfit(f"all other checks passed, but {error.what}", error.exit_code, Code.RECORD_NOT_READ) from None
+        raise AuditMismatch(
+            f"all other checks passed, but {error.what}", error.exit_code, Code.RECORD_NOT_READ
+        ) from None
     if verdict.who:
         return f"by {verdict.who}, {verdict.key}, as {verdict.file} allows"
     if policy.signers:
         known = (
             f"the key of {verdict.elsewhere}, which is valid only for that cluster, and " if verdict.elsewhere else ""
         )
-        raise Misfit(
+        raise AuditMismatch(
             f"untrusted signature: {verdict.key} is {known}not among the allowed signers of {', '.join(map(str, policy.signers))}",
             code=Code.RECORD_FOREIGN_KEY,
             next=f"if you have confirmed the key with the signer and trust it, add it to {policy.signers[-1]}",
         )
     signer = folder / manifest.SIGNER
     if signer.is_file() and fingerprint(signer.read_text("utf-8")) != verdict.key:
-        raise Misfit(f"{manifest.SIGNER} is not the key that signed", code=Code.RECORD_FOREIGN_KEY)
+        raise AuditMismatch(f"{manifest.SIGNER} is not the key that signed", code=Code.RECORD_FOREIGN_KEY)
     return ""

@@ -19,11 +19,11 @@ from swarmbook.record.mismatch import CHANGED, UNREAD, UNVOUCHED
 from swarmbook.record.policy import policy_for
 from swarmbook.record.runs import runs_in
 
-__all__ = ["Succession", "audit_all"]
+__all__ = ["HistoryAudit", "audit_all"]
 
 
 @dataclass(frozen=True)
-class Succession:
+class HistoryAudit:
     """What became of an audit of a cluster's folder of runs.
 
     Args:
@@ -65,7 +65,7 @@ class Succession:
         return "\n".join(lines + [f"  ✘ {finding}" for finding, _ in self.findings])
 
 
-def audit_all(folder: Path, root: Path, named: str | None = None, *, cluster: str | None = None) -> Succession:
+def audit_all(folder: Path, root: Path, named: str | None = None, *, cluster: str | None = None) -> HistoryAudit:
     """Audit every run in a cluster's folder of runs, and their order.
 
     A run that was killed has no signature; the next run that is believed vouches for it, since it holds its head.
@@ -106,7 +106,7 @@ def audit_all(folder: Path, root: Path, named: str | None = None, *, cluster: st
             for run in Journal(root, policy.cluster).heads()
             if not (folder / run).is_dir()
         ]
-    return Succession(str(folder), tuple(reports), tuple(found))
+    return HistoryAudit(str(folder), tuple(reports), tuple(found))
 
 
 def _chain(run: Path) -> Chain | None:

@@ -10,7 +10,7 @@ from swarmbook.base.codes import Code
 from swarmbook.model import ledger
 from swarmbook.model.ledger import BrokenChain, Chain, read_chain
 from swarmbook.record.journal import Journal
-from swarmbook.record.mismatch import Misfit
+from swarmbook.record.mismatch import AuditMismatch
 from swarmbook.record.policy import Policy
 from swarmbook.record.runs import STAMP, runs_in
 
@@ -53,12 +53,12 @@ def identity_fits(chain: Chain, policy: Policy) -> None:
     """
     run, cluster = str(chain.run.get("run", "")), str(chain.run.get("cluster", ""))
     if policy.cluster and cluster != policy.cluster:
-        raise Misfit(
+        raise AuditMismatch(
             f"a run of another cluster: found {cluster or '(none)'}, expected {policy.cluster}",
             code=Code.RECORD_OF_ANOTHER_CLUSTER,
         )
     if run != policy.run:
-        raise Misfit(
+        raise AuditMismatch(
             f"the record of another run: found {run}, expected {policy.run}; the directory was copied or renamed",
             code=Code.RECORD_REPLAYED,
             next="" if policy.in_place else f"if you renamed the copy: swarmbook audit RUN --run {run[:40]}",
@@ -78,7 +78,7 @@ def seen_here(chain: Chain, policy: Policy) -> Chain | None:
     if head is None:
         return None
     if (seen := chain.up_to(head)) is None:
-        raise Misfit(
+        raise AuditMismatch(
             f"{ledger.FILE} differs from what this computer recorded: it was rewritten or truncated",
         )
     return seen
@@ -108,7 +108,7 @@ def run_before_fits(folder: Path, chain: Chain, policy: Policy) -> str:
     if not policy.in_place:
         return f"{name}, not available for comparison"
     if not STAMP.fullmatch(name) or not (folder.resolve().parent / name).is_dir():
-        raise Misfit(f"the previous run is missing: {name}", code=Code.RUN_BEFORE_MISSING)
+        raise AuditMismatch(f"the previous run is missing: {name}", code=Code.RUN_BEFORE_MISSING)
     other = folder.resolve().parent / name
     found = _end_of(other)
     if "head" in before and "head" in found:
@@ -116,7 +116,7 @@ def run_before_fits(folder: Path, chain: Chain, policy: Policy) -> str:
     else:
         fits = found == {key: value for key, value in before.items() if key != "run"}
     if not fits:
-        raise Misfit(
+        raise AuditMismatch(
             f"the previous run, {name}, has changed: its ledger was replaced or truncated",
             code=Code.RUN_BEFORE_DIFFERS,
         )

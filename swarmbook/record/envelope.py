@@ -23,7 +23,7 @@ from swarmbook.base.files import write_atomic
 from swarmbook.model import ledger
 from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import Chain, read_chain
-from swarmbook.record.mismatch import UNREAD, Misfit
+from swarmbook.record.mismatch import UNREAD, AuditMismatch
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import Signing, fingerprint
 
@@ -198,8 +198,8 @@ def _require_ours(said: Mapping[str, Any]) -> None:
         (build.get("buildType"), _BUILD),
     ):
         if found != known:
-            raise Misfit(f"{FILE} has an unsupported format: found {found}, expected {known}", UNREAD)
+            raise AuditMismatch(f"{FILE} has an unsupported format: found {found}, expected {known}", UNREAD)
 
 
-def _wrong(why: str) -> Misfit:
-    return Misfit(f"{FILE} is invalid: {why}", code=Code.ENVELOPE_WRONG)
+def _wrong(why: str) -> AuditMismatch:
+    return AuditMismatch(f"{FILE} is invalid: {why}", code=Code.ENVELOPE_WRONG)

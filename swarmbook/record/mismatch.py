@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from swarmbook.base.codes import Code
 
-__all__ = ["CHANGED", "UNREAD", "UNVOUCHED", "Misfit"]
+__all__ = ["CHANGED", "UNREAD", "UNVOUCHED", "AuditMismatch"]
 
 #: Exit codes of an audit: something does not fit; no run that can be audited; all fits, and nothing vouches for it.
 CHANGED, UNREAD, UNVOUCHED = 1, 2, 4
 
 
-class Misfit(Exception):
+class AuditMismatch(Exception):
     """What does not fit.
 
     Args:

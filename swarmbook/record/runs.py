@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from datetime import datetime, timezone
 from pathlib import Path
 
 from swarmbook.model import ledger
@@ -11,7 +12,7 @@ from swarmbook.model.record import Record
 from swarmbook.model.states import UNREACHED
 from swarmbook.record.reader import SUMMARY, read_record
 
-__all__ = ["STAMP", "earlier", "runs_in"]
+__all__ = ["STAMP", "earlier", "new_folder", "runs_in"]
 
 #: What a run's folder is called.
 STAMP = re.compile(r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ(-\d+)?")
@@ -60,3 +61,20 @@ def _ran(folder: Path) -> set[str]:
         return {str(c["number"]) for c in summary["chapters"] if c["status"] not in UNREACHED}
     except (OSError, ValueError, LookupError, TypeError):
         return set()
+
+
+def new_folder(parent: Path) -> Path:
+    """Make a folder for a run that starts now.
+
+    Args:
+        parent: The cluster's folder of runs.
+    """
+    stamp = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H-%M-%SZ")
+    for suffix in ("", *(f"-{n}" for n in range(2, 100))):
+        folder = parent / f"{stamp}{suffix}"
+        try:
+            folder.mkdir(parents=True)
+        except FileExistsError:  # another run began in the same second
+            continue
+        return folder
+    raise FileExistsError(parent / stamp)

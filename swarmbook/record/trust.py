@@ -21,7 +21,7 @@ from swarmbook.record import chain as links
 from swarmbook.record import manifest
 from swarmbook.record.audit import audit
 from swarmbook.record.journal import Journal
-from swarmbook.record.mismatch import UNVOUCHED, Misfit
+from swarmbook.record.mismatch import UNVOUCHED, AuditMismatch
 from swarmbook.record.policy import named_list, policy_for
 from swarmbook.record.signing import CLUSTER_KEY, BadSignature, Signing, allowed_signers, remember, verify
 
@@ -57,7 +57,7 @@ def require_believed_run(folder: Path, root: Path, numbers: Iterable[str], clust
         links.identity_fits(chain, policy)
         if (seen := links.seen_here(chain, policy)) is not None:
             return seen
-    except Misfit as misfit:
+    except AuditMismatch as misfit:
         raise _refused("the run", folder, str(misfit), misfit.code, f"swarmbook audit {typed(folder)}") from None
     if (folder / manifest.FILE).exists():
         report = audit(folder, root, cluster=cluster)

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-__all__ = ["COMMANDS", "EVERY", "Watch", "cron_line", "units"]
+__all__ = ["COMMANDS", "EVERY", "Schedule", "cron_line", "units"]
 
 #: What can be said alike to systemd and to cron: minutes.
 EVERY: Mapping[str, int] = {
@@ -26,7 +26,7 @@ _TAKES_S = 20
 
 
 @dataclass(frozen=True)
-class Watch:
+class Schedule:
     """What is to be done, how often.
 
     Args:
@@ -61,7 +61,7 @@ def _unit_word(text: str) -> str:
     return f'"{text}"' if re.search(r"[^A-Za-z0-9_./:@+,=%-]", text) else text
 
 
-def units(watch: Watch) -> dict[str, str]:
+def units(watch: Schedule) -> dict[str, str]:
     """Return a service and its timer.
 
     Args:
@@ -103,7 +103,7 @@ WantedBy=timers.target
     return {f"{name}.service": service, f"{name}.timer": timer}
 
 
-def cron_line(watch: Watch) -> str:
+def cron_line(watch: Schedule) -> str:
     """Return a line for crontab. Clusters begin at different minutes, which follow from their names.
 
     Args:

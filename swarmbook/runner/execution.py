@@ -22,7 +22,7 @@ from swarmbook.base.text import typed
 from swarmbook.model.states import COMPLETED, FAILED, INTERRUPTED, KERNEL_DIED, NOT_RUN, PENDING, RUNNING, TIMEOUT
 from swarmbook.runner.kernels import Kernel, KernelPool, log
 from swarmbook.runner.stop import StopSignals
-from swarmbook.runner.watchdog import Pulse, never_asleep
+from swarmbook.runner.watchdog import Watchdog, never_asleep
 
 __all__ = [
     "COMPLETED", "FAILED", "INTERRUPTED", "KERNEL_DIED", "NOT_RUN", "PENDING", "RUNNING", "TIMEOUT",
@@ -287,13 +287,13 @@ class Execution:
 
     async def code_cell(self, index: int, cell: Any, since: float) -> str:
         assert self.kernel is not None
-        with contextlib.closing(Pulse(self.kernel)) as pulse:
+        with contextlib.closing(Watchdog(self.kernel)) as pulse:
             try:
                 return await self._code_cell(index, cell, since, pulse)
             finally:
                 self.end_streams(cell)
 
-    async def _code_cell(self, index: int, cell: Any, since: float, pulse: Pulse) -> str:
+    async def _code_cell(self, index: int, cell: Any, since: float, pulse: Watchdog) -> str:
         self.begun.clear()
         task = asyncio.ensure_future(self.client.async_execute_cell(cell, index))
         verdict = ""

@@ -18,7 +18,7 @@ import sys
 import time
 from typing import Any
 
-from swarmbook.base.imports import absent
+from swarmbook.base.process import absent
 
 __all__ = ["serve"]
 

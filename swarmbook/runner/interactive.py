@@ -24,14 +24,14 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params, phase_params
 from swarmbook.record.evidence import BY_HAND, Evidence
 from swarmbook.record.notebooks import read_notebook, recorded_step, step_titles
+from swarmbook.record.runs import new_folder
 from swarmbook.record.signing import Signing
-from swarmbook.record.stamp import new_folder
 from swarmbook.runner.console import Console
 from swarmbook.runner.execution import save_notebook
 from swarmbook.runner.run import finish, summarize
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["ByHand"]
+__all__ = ["InteractiveRecord"]
 
 _NOTE = f"{BY_HAND}: these cells were run interactively in a notebook, in the order shown"
 #: The title of a cell that the book does not have.
@@ -61,7 +61,7 @@ class _Printed:
         return getattr(self.stream, name)
 
 
-class ByHand:
+class InteractiveRecord:
     """Records one notebook from its first step on; nothing is written before that.
 
     Args:

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from swarmbook.base.imports import absent
+from swarmbook.base.process import absent
 from swarmbook.runner.execution import COMPLETED, Execution, Listener
 from swarmbook.runner.kernels import KernelPool
 from swarmbook.runner.stop import StopSignals

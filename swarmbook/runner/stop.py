@@ -7,7 +7,7 @@ import signal
 from collections.abc import Callable, Iterator
 from types import FrameType
 
-from swarmbook.base.signals import handled
+from swarmbook.base.process import handled
 
 __all__ = ["StopSignals"]
 

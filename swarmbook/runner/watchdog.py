@@ -16,7 +16,7 @@ from jupyter_client.session import Session
 
 from swarmbook.runner.kernels import Kernel
 
-__all__ = ["Pulse", "never_asleep"]
+__all__ = ["Watchdog", "never_asleep"]
 
 EVERY_S = 10.0
 #: What an answer that was sent may take to be read.
@@ -49,7 +49,7 @@ def never_asleep(channel: Any) -> None:
     channel.get_msg = look_again
 
 
-class Pulse:
+class Watchdog:
     """Asks a kernel from time to time, over a connection of its own, from the moment on at which a cell is sent."""
 
     def __init__(self, kernel: Kernel) -> None:

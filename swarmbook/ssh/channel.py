@@ -12,7 +12,7 @@ from typing import Any, Protocol
 
 from swarmbook.base.sanitize import plain
 
-__all__ = ["MOST", "Flow", "Output", "Sink", "TooMuch", "execute", "pieces_of"]
+__all__ = ["MOST", "Flow", "Output", "OutputTooLarge", "Sink", "execute", "pieces_of"]
 
 #: Bytes that a command may print, both streams together. The longest answer of a healthy node is below a hundredth of it.
 MOST = 16 << 20
@@ -53,7 +53,7 @@ class Flow:
     sink: Sink | None = None
 
 
-class TooMuch(Exception):
+class OutputTooLarge(Exception):
     """A command printed more than it may."""
 
 
@@ -85,7 +85,7 @@ class _Answer:
                 with self._guard:
                     self._size += len(chunk)
                     if self._size > self._most:
-                        raise TooMuch
+                        raise OutputTooLarge
                 into += chunk
         except Exception as error:
             self._failures.append(error)

@@ -21,7 +21,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.text import typed
 from swarmbook.base.translate import words
 
-__all__ = ["Entry", "Said", "filled", "look_up", "unclear"]
+__all__ = ["Entry", "Setting", "filled", "look_up", "unclear"]
 
 #: Settings that say how one gets to a host; all others are of no account here.
 _COUNT = frozenset(
@@ -46,7 +46,7 @@ _CRITERIA = ("host", "originalhost", "user", "localuser")
 
 
 @dataclass(frozen=True)
-class Said:
+class Setting:
     """A value, and where it is written."""
 
     value: str
@@ -67,11 +67,11 @@ class Entry:
 
     name: str
     user: str = ""
-    settings: dict[str, list[Said]] = field(default_factory=dict)
+    settings: dict[str, list[Setting]] = field(default_factory=dict)
     by: str = ""
     names: list[str] = field(default_factory=list)
 
-    def first(self, key: str) -> Said | None:
+    def first(self, key: str) -> Setting | None:
         """Return the value that counts."""
         return next(iter(self.settings.get(key, ())), None)
 
@@ -147,7 +147,7 @@ def _take(entry: Entry, key: str, given: list[str], where: str, unknown: str) ->
     if unknown:
         raise _only_run(entry, where, unknown)
     value = " ".join(given) if key == "proxycommand" else given[0]
-    entry.settings.setdefault(key, []).append(Said(value, where))
+    entry.settings.setdefault(key, []).append(Setting(value, where))
 
 
 def _only_run(entry: Entry, where: str, unknown: str) -> UsageError:
@@ -252,7 +252,7 @@ def _split(text: str, where: str) -> list[str]:
     return found
 
 
-def filled(said: Said, name: str, host: str, port: int, user: str, *, only: str = "") -> str:
+def filled(said: Setting, name: str, host: str, port: int, user: str, *, only: str = "") -> str:
     """Put what they stand for in the place of a value's tokens.
 
     Args:

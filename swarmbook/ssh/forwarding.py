@@ -8,7 +8,7 @@ import socketserver
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from swarmbook.net.server import Quiet, serving
+from swarmbook.net.server import QuietServer, serving
 
 __all__ = ["forwarded"]
 
@@ -29,7 +29,7 @@ def forwarded(opened: Callable[[], Any]) -> Iterator[int]:
             with contextlib.closing(opened()) as channel:
                 _relay(self.request, channel)
 
-    class Server(Quiet, socketserver.TCPServer):
+    class Server(QuietServer, socketserver.TCPServer):
         pass
 
     server = Server(("127.0.0.1", 0), Relay)

@@ -18,7 +18,7 @@ from enum import Enum
 
 from swarmbook.ssh.channel import Output, Sink
 
-__all__ = ["Marked", "Stage", "Strained"]
+__all__ = ["Frame", "FrameFilter", "Stage"]
 
 _REACHED = 'echo "$0"; echo "$0" >&2; exec "$@"'
 _READ = 's=$(cat); (eval "$s") </dev/null; r=$?; echo "$0"; exit $r'
@@ -35,7 +35,7 @@ class Stage(Enum):
 
 
 @dataclass(frozen=True)
-class Marked:
+class Frame:
     """The marks of one command.
 
     Args:
@@ -104,7 +104,7 @@ class Marked:
         return Stage.NOT_IN, output
 
 
-class Strained:
+class FrameFilter:
     """Lets a command's own bytes through to a sink, and keeps what its login and the marks say around them.
 
     Args:
@@ -115,7 +115,7 @@ class Strained:
     #: Bytes that a login may say before the command begins, and after it has ended.
     _MOST = 64 << 10
 
-    def __init__(self, marked: Marked, sink: Sink) -> None:
+    def __init__(self, marked: Frame, sink: Sink) -> None:
         self._begins, self._ends, self._sink = marked.begins, marked.ends, sink
         self._head = bytearray()
         self._tail = deque[bytes]()

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import socket
 import threading
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
@@ -22,11 +24,11 @@ from swarmbook.base.translate import border, words
 from swarmbook.base.wait import scaled
 from swarmbook.model.node import Endpoint, Identity, Jump, Node
 from swarmbook.model.transcript import Transcript
-from swarmbook.ssh.channel import MOST, Flow, Output, TooMuch, execute, pieces_of
+from swarmbook.ssh.channel import MOST, Flow, Output, OutputTooLarge, execute, pieces_of
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.forwarding import forwarded
-from swarmbook.ssh.framing import Marked, Stage, Strained
-from swarmbook.ssh.identities import Tries
+from swarmbook.ssh.framing import Frame, FrameFilter, Stage
+from swarmbook.ssh.identities import KeySequence
 from swarmbook.ssh.keys import pin, prohibited
 from swarmbook.ssh.login_errors import (
     another_host_key,
@@ -38,12 +40,17 @@ from swarmbook.ssh.login_errors import (
     unanswered,
 )
 from swarmbook.ssh.probe import MOST_ANSWER, Probe
-from swarmbook.ssh.startup_limit import door, logging_in
-from swarmbook.ssh.transport import transport
 from swarmbook.ssh.upload import taking
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["PATIENCE_S", "Host", "Output"]
+__all__ = ["PATIENCE_S", "Host", "Output", "door", "logging_in", "transport"]
+
+#: Fewer than ten: sshd takes a while to see that one is in.
+_AT_A_DOOR = 5
+_doors: defaultdict[Endpoint, threading.Semaphore] = defaultdict(lambda: threading.Semaphore(_AT_A_DOOR))
+_opening = threading.Lock()
+#: Who logs in at all at once. Each login takes some 10 ms of this computer, and a server waits for it no longer than we for the server.
+logging_in = threading.BoundedSemaphore(32)
 
 T = TypeVar("T")
 _CONNECT_S = 10
@@ -102,16 +109,16 @@ class Host:
             return self._connection
 
     def _open(self) -> Any:
-        tries = Tries(self.node.user, self._identities, self._cluster.key_file)
+        tries = KeySequence(self.node.user, self._identities, self._cluster.key_file)
         with calling(Kind.LOGIN, self.name):
             connection = self._by_way_of(self.node.jump, self.name, self.node.ssh, tries)
         self.identity = tries.accepted or self.identity
         return connection
 
-    def _by_way_of(self, jump: Jump | None, name: str, end: Endpoint, tries: Tries) -> Any:
+    def _by_way_of(self, jump: Jump | None, name: str, end: Endpoint, tries: KeySequence) -> Any:
         if jump is None:
             return self._connect(name, end, tries)
-        own = Tries(jump.user, [jump.identity], self._cluster.key_file)
+        own = KeySequence(jump.user, [jump.identity], self._cluster.key_file)
         gateway = self._by_way_of(jump.jump, f"{self.name}'s jump host", jump.ssh, own)
         try:
             return self._connect(name, end, tries, gateway)
@@ -119,14 +126,14 @@ class Host:
             _close(gateway)
             raise
 
-    def _connect(self, name: str, end: Endpoint, tries: Tries, gateway: Any = None) -> Any:
+    def _connect(self, name: str, end: Endpoint, tries: KeySequence, gateway: Any = None) -> Any:
         user = tries.user
         logging.getLogger("paramiko.transport").setLevel(logging.CRITICAL)  # it logs tracebacks of refused handshakes
         where = f"{name} ({user}@{end})"
         with border(f"cannot connect to {name} over SSH", where=where), door(end), logging_in:
             return self._opened(name, end, tries, gateway, where)
 
-    def _opened(self, name: str, end: Endpoint, tries: Tries, gateway: Any, where: str) -> Any:
+    def _opened(self, name: str, end: Endpoint, tries: KeySequence, gateway: Any, where: str) -> Any:
         import fabric
         import paramiko
 
@@ -255,9 +262,9 @@ class Host:
         flow: Flow = Flow(),  # noqa: B008 - frozen
     ) -> Output:
         started = time.monotonic()
-        marked = Marked()
+        marked = Frame()
         bounded = ("timeout", "-k", "5", f"{timeout_s:g}", *marked.reader(data=flow.sent is not None))
-        strained = Strained(marked, flow.sink) if flow.sink else None
+        strained = FrameFilter(marked, flow.sink) if flow.sink else None
         stage = Stage.ROOT
         shown = contextlib.nullcontext() if quiet else doing(self.name, command)
         try:
@@ -268,7 +275,7 @@ class Host:
             stage, output = marked.own(strained.rest(output) if strained else output)
             if output.exit == _NO_EXIT and not self.connection().transport.is_active():
                 raise EOFError("the connection closed before the command finished")
-        except TooMuch:
+        except OutputTooLarge:
             raise CommandFailed(
                 f"a command on {self.name} exceeded the output limit; its output was discarded",
                 where=f"{self.name}: {mask(command)[:500]}",
@@ -389,3 +396,35 @@ def _close(connection: Any) -> None:
     while connection is not None:
         connection.close()
         connection = getattr(connection, "gateway", None)
+
+
+def transport(way: Any, *args: Any, **kwargs: Any) -> Any:
+    """Build a transport.
+
+    It prefers AES-GCM, with which a stream is faster by a third, and costs a third less CPU; and it waits for no acknowledgement
+    before it sends the next packet, else every command takes 48 ms instead of 12 (both measured).
+
+    Args:
+        way: A socket, or a channel of the gateway.
+        args: As ``paramiko.Transport`` takes them.
+        kwargs: As well.
+    """
+    import paramiko
+
+    if isinstance(way, socket.socket):
+        with contextlib.suppress(OSError):  # it is gone again: the handshake says so
+            way.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    built = paramiko.Transport(way, *args, **kwargs)
+    options = built.get_security_options()
+    options.ciphers = sorted(options.ciphers, key=lambda name: "-gcm@" not in name)
+    return built
+
+
+def door(end: Endpoint) -> threading.Semaphore:
+    """Return what one holds while one logs in to a server. A jump host has as many at its door as there are nodes behind it.
+
+    Args:
+        end: Where the server listens.
+    """
+    with _opening:
+        return _doors[end]

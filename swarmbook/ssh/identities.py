@@ -20,14 +20,14 @@ from swarmbook.base.translate import foreign, words
 from swarmbook.model.node import Identity
 from swarmbook.state.ssh_config import ENVIRONMENT
 
-__all__ = ["Held", "Tries", "held_by", "in_words", "lacks_key", "print_of"]
+__all__ = ["AgentKey", "KeySequence", "held_by", "in_words", "lacks_key", "print_of"]
 
 #: Seconds for an agent to answer; one that asks its owner first is given time to be answered.
 _AGENT_S = 60
 
 
 @dataclass(frozen=True)
-class Held:
+class AgentKey:
     """A key that an agent holds.
 
     Args:
@@ -61,14 +61,14 @@ def lacks_key(what: str, agent: str, *, wanted: str, seen: str, next: str) -> Wo
     return WorldError(what, where=named, wanted=wanted, seen=seen, next=next, code=Code.SSH_AGENT_LACKS_KEY)
 
 
-def held_by(agent: str) -> list[Held]:
+def held_by(agent: str) -> list[AgentKey]:
     """List the keys that an agent holds.
 
     Raises:
         WorldError: There is none, or it holds none.
     """
     with _asked(agent) as keys:
-        found = [Held(f"{key.get_name()} {base64.b64encode(key.blob).decode()}", key.comment) for key in keys]
+        found = [AgentKey(f"{key.get_name()} {base64.b64encode(key.blob).decode()}", key.comment) for key in keys]
     if not found:
         raise lacks_key(
             "the SSH agent has no keys",
@@ -117,7 +117,7 @@ def _asked(agent: str) -> Iterator[Sequence[Any]]:
         yield keys
 
 
-class Tries:
+class KeySequence:
     """Keys that are tried one after the other within one connection; several connections that fail would be held against us.
 
     Args:

@@ -16,7 +16,7 @@ from swarmbook.base.calls import Kind, calling
 from swarmbook.base.errors import HostUnreachable
 from swarmbook.base.translate import words
 from swarmbook.ssh.commands import sh
-from swarmbook.ssh.framing import Marked
+from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line
 
@@ -55,7 +55,7 @@ class Lease:
         self._over = threading.Event()
         place = f"{_FOLDER}/swarmbook-{cluster}.lease"
         script = sh(_SCRIPT, file=place, note=f"{place}.holder", holder=f"{folder} {holder}", silence=silence_s)
-        marked = Marked()
+        marked = Frame()
         command = marked.command(host.node.user, *marked.reader(data=True))
         connection = host.connection()
         try:

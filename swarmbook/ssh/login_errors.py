@@ -11,7 +11,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.text import typed
 from swarmbook.model.node import Endpoint, known_name
 from swarmbook.ssh.channel import Output
-from swarmbook.ssh.identities import Tries
+from swarmbook.ssh.identities import KeySequence
 
 __all__ = [
     "NO_GREETING",
@@ -45,7 +45,7 @@ def not_yet(banner: str) -> bool:
     return bool(_STARTING.search(banner))
 
 
-def key_refused(name: str, user: str, end: Endpoint, tries: Tries, banner: str, allowed: str) -> SwarmbookError:
+def key_refused(name: str, user: str, end: Endpoint, tries: KeySequence, banner: str, allowed: str) -> SwarmbookError:
     """Return the error of a login that sshd did not let in.
 
     Args:

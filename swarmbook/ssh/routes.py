@@ -16,13 +16,13 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.text import typed
 from swarmbook.model.node import Endpoint, Identity
-from swarmbook.ssh.config_parser import Entry, Said, filled, look_up, unclear
+from swarmbook.ssh.config_parser import Entry, Setting, filled, look_up, unclear
 from swarmbook.ssh.identities import held_by, lacks_key
 from swarmbook.ssh.keys import public_beside, read_private
 from swarmbook.ssh.logins import Login
 from swarmbook.state.ssh_config import ENVIRONMENT
 
-__all__ = ["Asked", "Way", "identities_of"]
+__all__ = ["Route", "RouteSettings", "identities_of"]
 
 _LOGIN = re.compile(
     r"((?P<user>[^@]+)@)?(\[(?P<six>[^]]+)\]|(?P<host>[^:]+|[0-9A-Fa-f:]*:[0-9A-Fa-f:]*:[0-9A-Fa-f:]*))(:(?P<port>\d{1,5}))?"
@@ -37,7 +37,7 @@ _DEEPEST = 8
 
 
 @dataclass(frozen=True)
-class Way:
+class Route:
     """How one gets in to a host.
 
     Args:
@@ -50,11 +50,11 @@ class Way:
     """
 
     login: Login
-    files: tuple[Said, ...] = ()
+    files: tuple[Setting, ...] = ()
     only: bool = False
     agent: str = ""
     by: str = ""
-    jump: Way | None = None
+    jump: Route | None = None
 
     def __str__(self) -> str:
         by = f" ({self.by})" if self.by else ""
@@ -62,7 +62,7 @@ class Way:
 
 
 @dataclass(frozen=True)
-class Asked:
+class RouteSettings:
     """What the parameters say of ways.
 
     Args:
@@ -79,7 +79,7 @@ class Asked:
     agent: str = ""
     jump: str = ""
 
-    def ways(self, hosts: Iterable[str]) -> dict[str, Way]:
+    def ways(self, hosts: Iterable[str]) -> dict[str, Route]:
         """Find the way to each host of entries ``NAME=[USER@]HOST[:PORT]``.
 
         Raises:
@@ -87,7 +87,7 @@ class Asked:
         """
         return {name: self.way(login) for name, _, login in (entry.partition("=") for entry in hosts)}
 
-    def way(self, login: str, jump: str | None = None, depth: int = 0) -> Way:
+    def way(self, login: str, jump: str | None = None, depth: int = 0) -> Route:
         """Find the way to one host.
 
         Args:
@@ -101,7 +101,7 @@ class Asked:
         if depth == 0 and jump is None and self.jump:
             jump = self.jump
         if not self.config:
-            way = Way(Login(user or "root", Endpoint(host, int(port or 22))), agent=self._agent)
+            way = Route(Login(user or "root", Endpoint(host, int(port or 22))), agent=self._agent)
             return self._with_key(way, jump, depth)
         file = self._path(self.config)
         entry = look_up(file, host, user)
@@ -109,14 +109,14 @@ class Asked:
         user = user or _checked(entry.first("user"), _USER, "user name") or getpass.getuser()
         address = self._address(entry, file)
         files = tuple(
-            Said(os.path.expanduser(filled(said, host, address, number, user)), said.where)
+            Setting(os.path.expanduser(filled(said, host, address, number, user)), said.where)
             for said in entry.settings.get("identityfile", ())
             if said.value != "none"
         )
         _certificates(entry, files, lambda said: filled(said, host, address, number, user))
         only = (said := entry.first("identitiesonly")) is not None and said.value.lower() == "yes"
         by = f"{host} in {entry.by}" if entry.by else ""
-        way = Way(Login(user, Endpoint(address, number)), files, only, self._agent_of(entry), by)
+        way = Route(Login(user, Endpoint(address, number)), files, only, self._agent_of(entry), by)
         if jump is None:
             jump = _jump(entry)
         way = self._with_key(way, jump, depth)
@@ -124,9 +124,9 @@ class Asked:
             _refuse_unknown(entry, file)
         return way
 
-    def _with_key(self, way: Way, jump: str | None, depth: int) -> Way:
+    def _with_key(self, way: Route, jump: str | None, depth: int) -> Route:
         if not way.files and self.key:
-            way = replace(way, files=(Said(str(self._path(self.key)), "ssh_key_file"),))
+            way = replace(way, files=(Setting(str(self._path(self.key)), "ssh_key_file"),))
         if not jump:
             return way
         if depth == _DEEPEST:
@@ -186,16 +186,16 @@ class Asked:
                 seen=canonical.value,
                 next=f"above that line, add a `Host {entry.name}` block with HostName and `CanonicalizeHostname no`",
             )
-        return _checked(Said(value, said.where if said is not None else str(file)), _HOST, "address")
+        return _checked(Setting(value, said.where if said is not None else str(file)), _HOST, "address")
 
 
-def _checked(said: Said | None, pattern: re.Pattern[str], what: str) -> str:
+def _checked(said: Setting | None, pattern: re.Pattern[str], what: str) -> str:
     if said is not None and not pattern.fullmatch(said.value):
         raise unclear(f"invalid or unsupported {what}", said.where, seen=said.value, next="correct that line")
     return said.value if said is not None else ""
 
 
-def _certificates(entry: Entry, files: Iterable[Said], fill: Callable[[Said], str]) -> None:
+def _certificates(entry: Entry, files: Iterable[Setting], fill: Callable[[Setting], str]) -> None:
     for said in entry.settings.get("certificatefile", ()):
         beside = [f"{each.value}-cert.pub" for each in files]
         if said.value != "none" and os.path.expanduser(fill(said)) not in beside:
@@ -224,7 +224,7 @@ def _jump(entry: Entry) -> str | None:
                 seen=f"ProxyCommand {said.value}",
                 next="if the proxy is an SSH server, replace the line with ProxyJump JUMP",
             )
-        said = Said(match["last"] or match["first"], said.where)
+        said = Setting(match["last"] or match["first"], said.where)
     if said.value == "none":
         return None
     each = [part.removeprefix("ssh://") for part in said.value.split(",")]
@@ -262,7 +262,7 @@ def _refuse_unknown(entry: Entry, file: Path) -> None:
 # -- keys ------------------------------------------------------------------------------------------------------------------
 
 
-def identities_of(way: Way, name: str) -> list[Identity]:
+def identities_of(way: Route, name: str) -> list[Identity]:
     """Find the keys that may be tried on a way: those that are named for it, then what else its agent holds.
 
     Args:

@@ -31,11 +31,11 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic, write_private
 
 __all__ = [
-    "Authority",
+    "CertificateAuthority",
+    "KeyUsage",
     "Leaf",
     "Purpose",
     "Stage",
-    "Use",
     "days_left",
     "describe",
     "end_of",
@@ -63,7 +63,7 @@ class Purpose(str, Enum):
     DATABASE = "database"
 
 
-class Use(Enum):
+class KeyUsage(Enum):
     """As what a certificate may be shown: its extended key usage."""
 
     SERVER = (ExtendedKeyUsageOID.SERVER_AUTH,)
@@ -92,7 +92,7 @@ class Leaf:
     key: bytes = field(repr=False)
 
 
-class Authority:
+class CertificateAuthority:
     """The authority of one purpose of one cluster; made at first use.
 
     Args:
@@ -222,7 +222,7 @@ class Authority:
 
     # -- what it signs ---------------------------------------------------------------------------------------------
 
-    def leaf(self, name: str, names: list[str], use: Use, *, life: timedelta, renew: timedelta) -> Leaf:
+    def leaf(self, name: str, names: list[str], use: KeyUsage, *, life: timedelta, renew: timedelta) -> Leaf:
         """Return a certificate from the folder, or sign one; it never outlives its authority.
 
         Args:
@@ -242,7 +242,7 @@ class Authority:
         write_atomic(certificate_file, leaf.certificate)
         return leaf
 
-    def sign(self, name: str, names: list[str], use: Use, life: timedelta) -> Leaf:
+    def sign(self, name: str, names: list[str], use: KeyUsage, life: timedelta) -> Leaf:
         """Sign a certificate that is kept nowhere; it never outlives its authority.
 
         Args:
@@ -283,7 +283,7 @@ def forget_first(pki: Path) -> None:
     """
     for purpose in Purpose:
         folder = pki / purpose.value
-        if not Authority.there(folder):
+        if not CertificateAuthority.there(folder):
             return
         trusted = json.loads((folder / _STATE).read_text(encoding="utf-8"))["trusted"]
         if 0 in trusted and purpose is not Purpose.DATABASE:
@@ -292,16 +292,18 @@ def forget_first(pki: Path) -> None:
         file.unlink()
 
 
-def operator(engines: Authority) -> Leaf:
+def operator(engines: CertificateAuthority) -> Leaf:
     """Sign what opens the engines' API: for the operator alone, for hours, and kept nowhere.
 
     Args:
         engines: The authority for :attr:`Purpose.ENGINE`.
     """
-    return engines.sign(_OPERATOR, [_OPERATOR], Use.CLIENT, _OPERATOR_LIFE)
+    return engines.sign(_OPERATOR, [_OPERATOR], KeyUsage.CLIENT, _OPERATOR_LIFE)
 
 
-def reason_to_renew(certificate: bytes, authority: bytes, names: list[str], use: Use, renew: timedelta) -> str | None:
+def reason_to_renew(
+    certificate: bytes, authority: bytes, names: list[str], use: KeyUsage, renew: timedelta
+) -> str | None:
     """Say why a certificate has to be replaced; None if it need not be.
 
     Args:

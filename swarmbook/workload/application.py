@@ -10,10 +10,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from swarmbook.workload import accounts
-from swarmbook.workload.journal import Keeper, file_of
+from swarmbook.workload.journal import JournalWriter, file_of
 from swarmbook.workload.reader import SETTINGS, Reader
-from swarmbook.workload.session import Client, Door
-from swarmbook.workload.tally import Seen, Tally
+from swarmbook.workload.session import Client, Connector
+from swarmbook.workload.tally import Counters, Tally
 from swarmbook.workload.writer import Writer
 
 __all__ = ["Application"]
@@ -33,7 +33,9 @@ class Application:
         connections: How many writers; half as many read, two at least.
     """
 
-    def __init__(self, writing: Sequence[Door], reading: Sequence[Door], folder: Path, connections: int) -> None:
+    def __init__(
+        self, writing: Sequence[Connector], reading: Sequence[Connector], folder: Path, connections: int
+    ) -> None:
         self._writing, self._reading, self._folder, self._connections = writing, reading, folder, connections
         self._over = threading.Event()
         self._tally = Tally()
@@ -64,7 +66,7 @@ class Application:
         workers: list[Writer | Reader] = []
         for number in range(1, self._connections + 1):
             client = Client(self._writing, number, self._over, self._tally.met)
-            keeper = Keeper(file_of(self._folder, number), number)
+            keeper = JournalWriter(file_of(self._folder, number), number)
             workers.append(Writer(number, client, keeper, self._tally, _TRANSFER_S))
         for number in range(max(2, self._connections // 2)):
             client = Client(self._reading, number, self._over, lambda member: None, SETTINGS)
@@ -109,7 +111,7 @@ class Application:
                 self._over.set()
                 self._ready.abort()
 
-    def seen(self) -> Seen:
+    def seen(self) -> Counters:
         """Return what it has done so far; after its end, up to when it was asked to stop, and what came to its end after that."""
         seen = self._tally.seen()
         return seen if self._ended is None else replace(seen, seconds=self._ended)
@@ -117,7 +119,7 @@ class Application:
     def go_on(
         self,
         seconds: float,
-        heard: Callable[[Seen], None],
+        heard: Callable[[Counters], None],
         every_s: float = 1.0,
         enough: Callable[[], bool] = lambda: False,
     ) -> None:

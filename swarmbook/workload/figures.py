@@ -10,7 +10,7 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from swarmbook.workload.accounts import TOTAL
-from swarmbook.workload.tally import Commit, Seen
+from swarmbook.workload.tally import Commit, Counters
 
 __all__ = ["Column", "Figures", "columns", "figures", "gaps", "percentile", "writers"]
 
@@ -123,7 +123,7 @@ def writers(met: Iterable[tuple[float, str]]) -> tuple[tuple[float, str], ...]:
     return tuple(found)
 
 
-def figures(seen: Seen) -> Figures:
+def figures(seen: Counters) -> Figures:
     """Compute the figures.
 
     Args:

@@ -18,7 +18,7 @@ from typing import Any
 from swarmbook.base.errors import WorldError
 from swarmbook.workload.accounts import Transfer
 
-__all__ = ["START", "Journal", "Keeper", "file_of", "journals", "read"]
+__all__ = ["START", "Journal", "JournalWriter", "file_of", "journals", "read"]
 
 #: What the first line has in place of the hash of the line before.
 START = "0" * 64
@@ -54,7 +54,7 @@ class Journal:
         return frozenset(self.begun) - self.acknowledged - self.undone
 
 
-class Keeper:
+class JournalWriter:
     """Writes a journal; each line is handed to the kernel before a call returns.
 
     Args:

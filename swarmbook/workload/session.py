@@ -17,7 +17,7 @@ from swarmbook.base.secrets import Secret
 from swarmbook.base.translate import foreign, words
 from swarmbook.base.wait import wait_for
 
-__all__ = ["PATIENCE_S", "Client", "Door", "Failed", "Login", "Session", "log_in"]
+__all__ = ["PATIENCE_S", "Client", "Connector", "Failed", "Login", "Session", "log_in"]
 
 #: Seconds that the server's greeting, a statement or a COMMIT is waited for: the endpoint keeps a new client waiting for 10 s at most.
 PATIENCE_S = 15.0
@@ -56,7 +56,7 @@ class Login:
     database: str
 
 
-class Door(Protocol):
+class Connector(Protocol):
     """One way to the database: an address of the endpoint, say."""
 
     @property
@@ -180,7 +180,7 @@ class Client:
 
     def __init__(
         self,
-        doors: Sequence[Door],
+        doors: Sequence[Connector],
         first: int,
         over: threading.Event,
         met: Callable[[str], None],

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-__all__ = ["Commit", "Read", "Seen", "Tally"]
+__all__ = ["Commit", "Counters", "Read", "Tally"]
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,7 @@ class Read:
 
 
 @dataclass(frozen=True)
-class Seen:
+class Counters:
     """How far the application is.
 
     Args:
@@ -127,8 +127,8 @@ class Tally:
         with self._guard:
             return dict(self._latest)
 
-    def seen(self) -> Seen:
+    def seen(self) -> Counters:
         """Return how far it is."""
         with self._guard:
             commits = tuple(sorted(self._commits, key=lambda commit: commit.at))
-            return Seen(self.now(), commits, tuple(self._reads), tuple(self._met), **self._count)
+            return Counters(self.now(), commits, tuple(self._reads), tuple(self._met), **self._count)

@@ -6,7 +6,7 @@ import random
 
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.workload.accounts import ACCOUNTS, begin_transfer, there
-from swarmbook.workload.journal import Keeper
+from swarmbook.workload.journal import JournalWriter
 from swarmbook.workload.session import Client, Failed
 from swarmbook.workload.tally import Commit, Tally
 
@@ -30,7 +30,7 @@ class Writer:
         every_s: Seconds from one transfer's begin to the next one's at least.
     """
 
-    def __init__(self, number: int, client: Client, keeper: Keeper, tally: Tally, every_s: float) -> None:
+    def __init__(self, number: int, client: Client, keeper: JournalWriter, tally: Tally, every_s: float) -> None:
         self._writer, self._client, self._keeper, self._tally = number, client, keeper, tally
         self._every_s = every_s
         self._draw = random.Random(number)

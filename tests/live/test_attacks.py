@@ -26,16 +26,16 @@ import requests
 
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
-from swarmbook.components.firewall.nftables import Wall
+from swarmbook.components.firewall.nftables import FirewallState
 from swarmbook.model.checks import Check
 from swarmbook.net.tls import NamedAdapter, NamedContext
 from swarmbook.params import Params
 from swarmbook.phases.firewall import apply, step
-from swarmbook.phases.firewall.step import Build, Wanted
+from swarmbook.phases.firewall.step import Build, DesiredFirewalls
 from swarmbook.ssh import hosts
 from swarmbook.ssh.hosts import Host
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.pki import Authority, Leaf, Purpose, operator
+from swarmbook.state.pki import CertificateAuthority, Leaf, Purpose, operator
 from swarmbook.testing.errors import raises
 
 from .conftest import Done, Lab, until
@@ -243,7 +243,7 @@ def test_a_certificate_is_worth_something_for_its_purpose_only(
 def test_the_operator_opens_the_engine(lab: Lab, tmp_path: Path) -> None:
     """So that the test above can tell."""
     address = address_of(lab, "a1")
-    with chain(tmp_path, operator(Authority(lab.folder / "pki" / "engine", ""))) as file:
+    with chain(tmp_path, operator(CertificateAuthority(lab.folder / "pki" / "engine", ""))) as file:
         assert let_in(address, 2376, file, say=b"GET /info HTTP/1.0\r\n\r\n")
 
 
@@ -591,12 +591,12 @@ def test_a_wall_that_shuts_out_ssh_falls_by_itself(lab: Lab, monkeypatch: pytest
     shut: dict[str, list[str]] = {}
 
     class Wrong(Build):
-        def want(self, book: Book, seen: Mapping[str, Wall]) -> Wanted:
+        def want(self, book: Book, seen: Mapping[str, FirewallState]) -> DesiredFirewalls:
             right = super().want(book, seen)
             rules = right.rules["a3"].replace("accept;\n", "accept;\n    tcp dport { 22 } drop\n", 1)
             return replace(right, rules={**right.rules, "a3": rules})
 
-        def verify(self, wanted: Wanted, seen: Mapping[str, Wall]) -> list[Check]:
+        def verify(self, wanted: DesiredFirewalls, seen: Mapping[str, FirewallState]) -> list[Check]:
             raise AssertionError("it was confirmed")
 
     def put_up_and_knock(host: Host, rules: str) -> None:

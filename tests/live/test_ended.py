@@ -24,12 +24,12 @@ YEAR = """
 import datetime
 from swarmbook.state import pki
 
-signed = pki.Authority.sign
+signed = pki.CertificateAuthority.sign
 
 def sign(self, name, names, use, life):
     return signed(self, name, names, use, datetime.timedelta(seconds={life}) if life.days > 1 else life)
 
-pki.Authority.sign = sign
+pki.CertificateAuthority.sign = sign
 """
 
 

@@ -6,7 +6,7 @@ import itertools
 import random
 from dataclasses import dataclass, field
 
-from swarmbook.agent.election import Memory, Place, Row
+from swarmbook.agent.election import MemberId, Memory, Row
 from swarmbook.agent.history import Condition, Data, Fork, Position
 from swarmbook.agent.startup import Orders, Report, State, View
 
@@ -78,12 +78,12 @@ class Galera:
             each.state, each.ticket = State.PRIMARY, f"first-{each.name}"
         first = self.members[0]
         self._install(first.uuid, [], self.members)
-        self.commit(first, Row(1, Place(first.ticket, first.name)))
+        self.commit(first, Row(1, MemberId(first.ticket, first.name)))
         first.read_only = False
 
     def row(self, log: list[int]) -> Row:
         """Return the election's row after some transactions."""
-        return next((self.rows[each] for each in reversed(log) if each in self.rows), Row(0, Place("", "")))
+        return next((self.rows[each] for each in reversed(log) if each in self.rows), Row(0, MemberId("", "")))
 
     def commit(self, origin: Member, row: Row | None = None) -> bool:
         """Commit a client's transaction or a change of the election's row. The other members only receive it."""

@@ -7,11 +7,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from swarmbook.agent import election, startup
-from swarmbook.agent.election import Place, Row, Seen
+from swarmbook.agent.election import MemberId, Observation, Row
 from swarmbook.agent.history import NOTHING, Condition, Data, Position
 from swarmbook.agent.startup import Action, Decision, Orders, Report, State
 from swarmbook.phases.recovery import decide
-from swarmbook.phases.recovery.decide import Standing
+from swarmbook.phases.recovery.decide import MemberState
 from tools.simulator.galera import Galera, Member, Violation
 
 #: Startup rules. They get the member too, because those of release 0.1.0 read its saved view.
@@ -217,10 +217,10 @@ class Schedule:
         if member.state not in (State.PRIMARY, State.NON_PRIMARY):
             return
         galera, group, primary = self.galera, member.group, member.state is State.PRIMARY
-        view = tuple(Place(ticket, each.name) for each, ticket in group.members.items()) if group else ()
+        view = tuple(MemberId(ticket, each.name) for each, ticket in group.members.items()) if group else ()
         able = tuple(each.name for each in group.members if each.state is State.PRIMARY) if group else ()
-        me, row = Place(member.ticket, member.name), galera.row(member.log)
-        seen = Seen(me, primary, primary, False, member.read_only, view, row, member.current is group)
+        me, row = MemberId(member.ticket, member.name), galera.row(member.log)
+        seen = Observation(me, primary, primary, False, member.read_only, view, row, member.current is group)
         decision = election.decide(seen, replace(member.memory, able=able), self._now)
         member.memory, action = decision.memory, decision.action
         if action in (election.Action.OPEN, election.Action.FENCE, election.Action.HAND_OVER):
@@ -233,15 +233,15 @@ class Schedule:
         elif galera.row(group.log) != row:  # certification rejects an update of an outdated row
             galera.apply(member, 1)
         elif action in (election.Action.CLAIM, election.Action.HAND_OVER):
-            galera.commit(member, Row(row.term + 1, decision.to or Place("", "")))
+            galera.commit(member, Row(row.term + 1, decision.to or MemberId("", "")))
         elif action is election.Action.FORGET:
             galera.commit(member, replace(row, asked=""))
 
 
-def _standing(member: Member) -> Standing:
+def _standing(member: Member) -> MemberState:
     if member.state is None:
-        return Standing(reached=False)
+        return MemberState(reached=False)
     if member.condition is Condition.NONE:
-        return Standing(broken_off=True, before=member.reached, forks=member.forks)
+        return MemberState(broken_off=True, before=member.reached, forks=member.forks)
     unsafe = member.condition is Condition.UNSAFE
-    return Standing(data=True, position=member.data.position, unsafe=unsafe, forks=member.forks)
+    return MemberState(data=True, position=member.data.position, unsafe=unsafe, forks=member.forks)

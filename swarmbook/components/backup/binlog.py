@@ -17,7 +17,7 @@ from datetime import datetime, timezone
 from swarmbook.model.archive import Span
 from swarmbook.model.gtids import followed_in, number_in
 
-__all__ = ["Held", "Reader", "Statement", "Unwhole", "index_file", "no_logs"]
+__all__ = ["InvalidStream", "Reader", "Statement", "StreamContents", "index_file", "no_logs"]
 
 #: The first file of a segment: its part of the commit index.
 _INDEX = "commit-index"
@@ -46,7 +46,7 @@ _MOST_FILES = 1_000_000
 _Parse = Generator[int, bytes, None]
 
 
-class Unwhole(ValueError):
+class InvalidStream(ValueError):
     """What passes is no whole stream of binary logs."""
 
 
@@ -66,7 +66,7 @@ class Statement:
 
 
 @dataclass(frozen=True)
-class Held:
+class StreamContents:
     """The contents of a stream. A transaction is given as its number and start time.
 
     Args:
@@ -182,15 +182,15 @@ class Reader:
                 self._held.clear()
                 self._next(given)
 
-    def end(self) -> Held:
+    def end(self) -> StreamContents:
         """Say what the stream held.
 
         Raises:
             Unwhole: It is not whole.
         """
         if not self._ended or self._held:
-            raise Unwhole(f"the stream is truncated after {self._size:,} bytes and {len(self._files)} files")
-        return Held(
+            raise InvalidStream(f"the stream is truncated after {self._size:,} bytes and {len(self._files)} files")
+        return StreamContents(
             self._size,
             tuple(self._files),
             self._span,
@@ -216,7 +216,7 @@ class Reader:
             try:
                 info = tarfile.TarInfo.frombuf(head, "utf-8", "strict")
             except tarfile.TarError as error:
-                raise Unwhole(f"invalid tar header at or before byte {self._size:,}: {error}") from None
+                raise InvalidStream(f"invalid tar header at or before byte {self._size:,}: {error}") from None
             if (
                 info.isreg()
                 and info.name == _INDEX
@@ -229,28 +229,28 @@ class Reader:
                 yield from self._file(info.name, info.size)
                 self._files.append(info.name)
             else:
-                raise Unwhole(f"{info.name[:80]!r} is not a binary log")
+                raise InvalidStream(f"{info.name[:80]!r} is not a binary log")
             yield -(-info.size % _BLOCK)
         while True:
             self._ended = True
             if any((yield _BLOCK)):
-                raise Unwhole("unexpected data after the end of the stream")
+                raise InvalidStream("unexpected data after the end of the stream")
 
     def _file(self, name: str, size: int) -> _Parse:
         if size < len(_MAGIC) or (yield len(_MAGIC)) != _MAGIC:
-            raise Unwhole(f"{name} has no binary log header; it may be encrypted")
+            raise InvalidStream(f"{name} has no binary log header; it may be encrypted")
         left, summed = size - len(_MAGIC), False
         while left:
             if left < _HEAD.size:
-                raise Unwhole(f"{name} ends in the middle of an event")
+                raise InvalidStream(f"{name} ends in the middle of an event")
             head = yield _HEAD.size
             when, kind, server, length, _, _ = _HEAD.unpack(head)
             if not _HEAD.size + _SUM <= length <= left:
-                raise Unwhole(f"{name} has an event of {length:,} bytes, but only {left:,} bytes remain")
+                raise InvalidStream(f"{name} has an event of {length:,} bytes, but only {left:,} bytes remain")
             left -= length
             content = length - _HEAD.size
             if kind == _ENCRYPTED_KIND:
-                raise Unwhole(f"{name} is encrypted")
+                raise InvalidStream(f"{name} is encrypted")
             if kind == _FORMAT_KIND:
                 # Its last bytes say whether events have a checksum. Its own is another one while the file is written.
                 summed = (yield content)[-_SUM - 1] == 1
@@ -265,12 +265,12 @@ class Reader:
                 try:
                     self._event(kind, when, server, given)
                 except (struct.error, zlib.error, IndexError):
-                    raise Unwhole(f"{name} has a malformed event of type {kind}") from None
+                    raise InvalidStream(f"{name} has a malformed event of type {kind}") from None
             yield read + tail - content
             if summed:
                 wanted = self._sum
                 if int.from_bytes((yield _SUM), "little") != wanted:
-                    raise Unwhole(f"checksum mismatch in an event in {name}")
+                    raise InvalidStream(f"checksum mismatch in an event in {name}")
 
     def _event(self, kind: int, when: int, server: int, body: bytes) -> None:
         if kind == _GTID_KIND:
@@ -298,14 +298,14 @@ class Reader:
             self._other(domain, server, number)
             return
         if self._span and number <= self._span[1]:
-            raise Unwhole(f"transaction {number} follows transaction {self._span[1]}")
+            raise InvalidStream(f"transaction {number} follows transaction {self._span[1]}")
         self._span = self._span[0] if self._span else number, number
         if number == self._after:
             self._joint = when
         if number <= self._after or self._beyond:
             return
         if server != self._server:
-            raise Unwhole(f"transaction {domain}-{server}-{number} does not belong to {self._source}")
+            raise InvalidStream(f"transaction {domain}-{server}-{number} does not belong to {self._source}")
         if number <= self._through:
             self._followed.update(self._others)
         if number > self._through or when >= self._before:

@@ -14,7 +14,7 @@ from swarmbook.components.backup.mbstream import Broken, Reader
 from swarmbook.components.backup.pipes import MYSQL, poured_in
 from swarmbook.components.backup.repository import FILE, LOGS
 from swarmbook.components.backup.restic import Restic
-from swarmbook.model.archive import Piece
+from swarmbook.model.archive import Segment
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script, sh
@@ -198,7 +198,7 @@ def _checked(restic: Restic, snapshot: Snapshot) -> Iterator[bytes]:
         raise damaged(snapshot, str(error)) from None
 
 
-def segment(restic: Restic, piece: Piece, reader: binlog.Reader) -> Iterator[bytes]:
+def segment(restic: Restic, piece: Segment, reader: binlog.Reader) -> Iterator[bytes]:
     """Stream a segment of the archive through a reader.
 
     Raises:
@@ -209,7 +209,7 @@ def segment(restic: Restic, piece: Piece, reader: binlog.Reader) -> Iterator[byt
             reader.feed(data)
             yield data
         reader.end()
-    except binlog.Unwhole as error:
+    except binlog.InvalidStream as error:
         raise WorldError(
             f"the archive segment {piece.short} is damaged; the database was not changed",
             where=f"snapshot {piece.short}",
@@ -221,7 +221,7 @@ def segment(restic: Restic, piece: Piece, reader: binlog.Reader) -> Iterator[byt
         ) from None
 
 
-def read_segment(restic: Restic, piece: Piece, reader: binlog.Reader) -> binlog.Held:
+def read_segment(restic: Restic, piece: Segment, reader: binlog.Reader) -> binlog.StreamContents:
     """Read a whole segment, and return its contents. See :func:`segment`."""
     for _ in segment(restic, piece, reader):
         pass

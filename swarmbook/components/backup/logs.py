@@ -15,7 +15,17 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import PACK
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
-__all__ = ["Log", "Written", "closed", "index_lines", "lacked", "read_closed", "read_written", "stream", "written"]
+__all__ = [
+    "BinlogPosition",
+    "Log",
+    "closed",
+    "index_lines",
+    "lacked",
+    "read_closed",
+    "read_written",
+    "stream",
+    "written",
+]
 
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _PATH = re.compile(r"(?:/[A-Za-z0-9_][A-Za-z0-9_.-]*)+")
@@ -30,7 +40,7 @@ _BEFORE = sh(
 
 
 @dataclass(frozen=True)
-class Written:
+class BinlogPosition:
     """A member's position, and the state of its binary log.
 
     Args:
@@ -71,7 +81,7 @@ _WRITTEN = (
 )
 
 
-def written(container: str, *, wait: bool = False) -> Probe[Written | None]:
+def written(container: str, *, wait: bool = False) -> Probe[BinlogPosition | None]:
     """Ask a member for its position. The answer is None if the member is not ready for queries.
 
     Args:
@@ -92,7 +102,7 @@ docker exec @{container} stat -c %Y @{unlogged} 2>/dev/null | as unlogged""",
     return Probe(script, read_written)
 
 
-def read_written(facts: Facts) -> Written | None:
+def read_written(facts: Facts) -> BinlogPosition | None:
     """Read the facts of :func:`written`.
 
     Raises:
@@ -100,7 +110,7 @@ def read_written(facts: Facts) -> Written | None:
     """
     said = {key: value for key, _, value in (each.partition("\t") for each in facts["said"] if each)}
     if said.get("on") != "1":
-        return Written(False) if "on" in said else None
+        return BinlogPosition(False) if "on" in said else None
     if not said["wsrep_cluster_state_uuid"]:  # it has not joined yet
         return None
     history, (folder, _, _) = said["wsrep_cluster_state_uuid"], said["log"].rpartition("/")
@@ -108,7 +118,7 @@ def read_written(facts: Facts) -> Written | None:
         raise ValueError(f"invalid cluster UUID or log folder: {line(history)!r}, {line(folder)!r}")
     seen = read_moment(said["seen"])
     domain = int(seen.source.partition("-")[0])
-    return Written(
+    return BinlogPosition(
         True,
         history,
         seen.source,

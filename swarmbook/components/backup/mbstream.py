@@ -11,7 +11,7 @@ import struct
 import zlib
 from dataclasses import dataclass
 
-__all__ = ["About", "Broken", "Reader"]
+__all__ = ["BackupInfo", "Broken", "Reader"]
 
 _MARK = b"XBSTCK01"
 #: Mark, flags, type, length of the path.
@@ -37,7 +37,7 @@ class Broken(ValueError):
 
 
 @dataclass(frozen=True)
-class About:
+class BackupInfo:
     """What a backup says of itself.
 
     Args:
@@ -107,7 +107,7 @@ class Reader:
             if self._need() <= len(self._held):
                 self._head()
 
-    def end(self) -> About:
+    def end(self) -> BackupInfo:
         """Say what the stream held.
 
         Raises:
@@ -125,7 +125,7 @@ class Reader:
         said = next((text for name, text in texts.items() if name.endswith("galera_info")), "")
         position, version, gtids = _POSITION.fullmatch(said), _VERSION.search(info), _GTIDS.search(info)
         gtid = gtids[1] if gtids else position[3] if position and position[3] and "-" in position[3] else ""
-        return About(
+        return BackupInfo(
             self._size,
             self._files,
             position[1] if position else "",

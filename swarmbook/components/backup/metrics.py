@@ -7,10 +7,10 @@ from enum import Enum
 
 from swarmbook.book.book import Book
 
-__all__ = ["Tidings", "tell"]
+__all__ = ["BackupMetric", "tell"]
 
 
-class Tidings(str, Enum):
+class BackupMetric(str, Enum):
     """What was done, as the name of its metric."""
 
     TAKEN = "swarmbook_backup_last_taken_seconds"
@@ -18,7 +18,7 @@ class Tidings(str, Enum):
     ARCHIVED = "swarmbook_archive_last_seconds"
 
 
-def tell(book: Book, node: str, what: Tidings, at: datetime) -> None:
+def tell(book: Book, node: str, what: BackupMetric, at: datetime) -> None:
     """Have a node say when something was last done.
 
     Args:

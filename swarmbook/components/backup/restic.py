@@ -28,10 +28,10 @@ from swarmbook.base.text import typed
 from swarmbook.base.translate import border
 from swarmbook.base.wait import wait_for
 from swarmbook.model import archive
-from swarmbook.model.archive import Piece, read_pieces
+from swarmbook.model.archive import Segment, read_pieces
 from swarmbook.model.snapshots import MARK, OLD_MARK, Snapshot, read_snapshots
 
-__all__ = ["Contents", "Intake", "Restic"]
+__all__ = ["BackupStream", "Contents", "Restic"]
 
 T = TypeVar("T")
 
@@ -74,7 +74,7 @@ class Contents:
     """
 
     snapshots: list[Snapshot] = field(default_factory=list)
-    pieces: list[Piece] = field(default_factory=list)
+    pieces: list[Segment] = field(default_factory=list)
 
 
 class Restic:
@@ -194,7 +194,7 @@ class Restic:
         return self.retrying(once)
 
     @contextlib.contextmanager
-    def intake(self, cluster: str, tags: Sequence[str], file: str) -> Iterator[Intake]:
+    def intake(self, cluster: str, tags: Sequence[str], file: str) -> Iterator[BackupStream]:
         """Take in a stream as a new snapshot.
 
         It becomes one by :meth:`Intake.commit` alone: left without that, by an error, restic is ended before it sees the end
@@ -208,7 +208,7 @@ class Restic:
         words = ["backup", "--stdin", "--stdin-filename", file, "--host", cluster, "--json", "--quiet"]
         tagged = [word for tag in tags for word in ("--tag", tag)]
         with self._started([*words, *tagged], stdin=subprocess.PIPE) as (process, out, err), _guarded(process) as guard:
-            taking = Intake(process, guard, lambda: self._failed("restic stopped accepting the backup data", process.poll() or 1, _read(err)))  # fmt: skip
+            taking = BackupStream(process, guard, lambda: self._failed("restic stopped accepting the backup data", process.poll() or 1, _read(err)))  # fmt: skip
             yield taking
             if taking.committed:
                 if process.returncode != 0:
@@ -319,7 +319,7 @@ class Restic:
         )
 
 
-class Intake:
+class BackupStream:
     """A stream on its way into a repository.
 
     Args:

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostUnreachable, WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.backup.logs import Written, written
-from swarmbook.components.galera.agents import Says, agents_of, ask_agents, writer_among
+from swarmbook.components.backup.logs import BinlogPosition, written
+from swarmbook.components.galera.agents import AgentStatus, agents_of, ask_agents, writer_among
 from swarmbook.model.gtids import followed_in
 from swarmbook.ssh.hosts import Host
 
@@ -27,7 +27,7 @@ class Member:
     """
 
     container: str
-    log: Written
+    log: BinlogPosition
     follows: str = ""
 
 
@@ -39,7 +39,7 @@ def survey(book: Book) -> dict[str, Member]:
         WorldError: No member answers.
     """
 
-    def ask(host: Host) -> tuple[Says, Written] | None:
+    def ask(host: Host) -> tuple[AgentStatus, BinlogPosition] | None:
         try:
             says = host.ask(agents_of(book.params, host.name), quiet=True)
             log = host.ask(written(says.container), quiet=True) if says else None
@@ -56,7 +56,7 @@ def survey(book: Book) -> dict[str, Member]:
     return {node: Member(found[node][0].container, found[node][1], found[node][0].follows) for node in order}
 
 
-def caught_up(book: Book, members: Mapping[str, Member]) -> tuple[str, Written]:
+def caught_up(book: Book, members: Mapping[str, Member]) -> tuple[str, BinlogPosition]:
     """Return the first node whose member has applied everything that the cluster has committed, and its position.
 
     Raises:
@@ -85,7 +85,7 @@ def _none_ready(nodes: str) -> WorldError:
     )
 
 
-def source_among(says: Mapping[str, Says], members: int, writer: str) -> str:
+def source_among(says: Mapping[str, AgentStatus], members: int, writer: str) -> str:
     """Choose the node from whose member the backup is taken.
 
     A backup keeps a member busy, and stops its commits for a moment: so it is not the writer's affair. Where no writer is

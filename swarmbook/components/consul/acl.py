@@ -8,7 +8,7 @@ from swarmbook.base import secrets
 from swarmbook.base.secrets import Secret
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.consul.api import ConsulApi, ConsulBusy, ConsulSilent, api
+from swarmbook.components.consul.api import ConsulApi, ConsulBusy, ConsulUnreachable, api
 from swarmbook.components.consul.config import STACK
 from swarmbook.ssh.commands import sh
 
@@ -46,7 +46,7 @@ def begin(book: Book, server: str) -> str:
     def begun() -> tuple[bool, str]:
         try:
             return attempt()
-        except (ConsulBusy, ConsulSilent) as error:
+        except (ConsulBusy, ConsulUnreachable) as error:
             return False, error.seen or error.what
 
     def attempt() -> tuple[bool, str]:

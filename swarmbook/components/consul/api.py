@@ -22,7 +22,7 @@ from swarmbook.net.tls import NamedAdapter, NamedContext
 from swarmbook.ssh.probe import understood
 from swarmbook.state.pki import Purpose
 
-__all__ = ["ConsulApi", "ConsulBusy", "ConsulSilent", "api", "patiently", "steadily"]
+__all__ = ["ConsulApi", "ConsulBusy", "ConsulUnreachable", "api", "patiently", "steadily"]
 
 T = TypeVar("T")
 
@@ -33,7 +33,7 @@ class ConsulBusy(WorldError):
     """Consul cannot do just now what it was asked: it elects a leader, or one agent of all has not answered it yet."""
 
 
-class ConsulSilent(WorldError):
+class ConsulUnreachable(WorldError):
     """An agent gave no answer: it is down, or the swarm is just replacing it."""
 
 
@@ -90,7 +90,7 @@ class ConsulApi:
         except Exception as error:
             if not foreign(error):
                 raise
-            raise ConsulSilent(
+            raise ConsulUnreachable(
                 f"Consul on {self.name} does not respond",
                 where=self._base,
                 wanted="its HTTPS API",

@@ -16,9 +16,9 @@ from swarmbook.components.consul.version import MODERN
 from swarmbook.components.swarm import stack
 from swarmbook.model.node import Node
 from swarmbook.params import Params
-from swarmbook.state.pki import Purpose, Use
+from swarmbook.state.pki import KeyUsage, Purpose
 
-__all__ = ["FOLDER", "PUBLIC_CA", "STACK", "Wanted", "agent_config", "document", "wanted"]
+__all__ = ["FOLDER", "PUBLIC_CA", "STACK", "DesiredConsul", "agent_config", "document", "wanted"]
 
 STACK = stack.CONSUL
 #: What lies here on a node is that node's own; what all share comes as swarm secrets.
@@ -30,7 +30,7 @@ _DNS_RULES = 'node_prefix "" { policy = "read" }\nservice_prefix "" { policy = "
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredConsul:
     """Consul as it should be; ``private`` and ``secrets`` are never shown.
 
     Args:
@@ -199,7 +199,7 @@ def wanted(
     managers: Sequence[str],
     version: tuple[int, ...],
     image: str,
-) -> Wanted:
+) -> DesiredConsul:
     """Return Consul as it should be.
 
     Args:
@@ -223,7 +223,7 @@ def wanted(
     for name, node in nodes.items():
         role = "server" if name in managers else "client"
         agent = Token.of(book, f"agent-{name}", _agent_rules(name, role), f"consul-agent-{name}-token")
-        leaf = book.leaf(Purpose.CONSUL, name, certificate_names(node, role, params.datacenter), Use.PEER)
+        leaf = book.leaf(Purpose.CONSUL, name, certificate_names(node, role, params.datacenter), KeyUsage.PEER)
         configs[name] = agent_config(params, node, role, servers, nameservers.get(name, ()), version >= MODERN)
         private[name] = {
             "tokens.json": json.dumps(
@@ -235,7 +235,7 @@ def wanted(
             "key.pem": leaf.key,
         }
         tokens[agent.name] = agent
-    return Wanted(
+    return DesiredConsul(
         book.cluster.name,
         document(book.cluster.name, image, names["server"], names["client"]),
         configs,

@@ -8,17 +8,17 @@ from typing import Any
 
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.galera.agents import Says, agents_of, writer_among
+from swarmbook.components.endpoint.haproxy import published
+from swarmbook.components.galera.agents import AgentStatus, agents_of, writer_among
 from swarmbook.components.galera.members import ROLES, endpoint_name, member_name
 from swarmbook.model.node import Endpoint
-from swarmbook.phases.endpoint.step import published
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["Way", "ends", "says_of", "ways", "writer_now"]
+__all__ = ["Address", "ends", "says_of", "ways", "writer_now"]
 
 
 @dataclass(frozen=True)
-class Way:
+class Address:
     """How an application reaches a role.
 
     Args:
@@ -46,14 +46,14 @@ class Way:
         return {**asdict(self), "others": list(self.others)}
 
 
-def says_of(book: Book) -> dict[str, Says | SwarmbookError | None]:
+def says_of(book: Book) -> dict[str, AgentStatus | SwarmbookError | None]:
     """Ask every member's agent, and tolerate nodes that do not answer.
 
     Args:
         book: The open book.
     """
 
-    def one(host: Host) -> Says | SwarmbookError | None:
+    def one(host: Host) -> AgentStatus | SwarmbookError | None:
         try:
             return host.ask(agents_of(book.params, host.name), quiet=True)
         except SwarmbookError as error:
@@ -73,7 +73,7 @@ def writer_now(book: Book) -> str:
         OutOfOrder: There is no endpoint.
     """
     found = says_of(book)
-    says = {node: one for node, one in found.items() if isinstance(one, Says)}
+    says = {node: one for node, one in found.items() if isinstance(one, AgentStatus)}
     if not says:
         raise WorldError(
             "no member answers, so nothing is known of the endpoint",
@@ -93,7 +93,7 @@ def writer_now(book: Book) -> str:
     return member_name(book.params, node) if node else ""
 
 
-def ways(book: Book) -> tuple[str, Mapping[str, Way]]:
+def ways(book: Book) -> tuple[str, Mapping[str, Address]]:
     """Return the member that is the writer now, and the way to each role.
 
     Args:
@@ -119,13 +119,13 @@ def ends(book: Book, role: str) -> Mapping[str, Endpoint]:
     return {name: Endpoint("localhost", end.port) if end.host == "127.0.0.1" else end for name, end in found.items()}
 
 
-def _way(book: Book, role: str) -> Way:
+def _way(book: Book, role: str) -> Address:
     params, folder = book.params, book.cluster.folder
     there = list(ends(book, role).values())
     first = there[0] if there else Endpoint(endpoint_name(params, role), 3306)
     kept = folder / "secrets" / f"{params.mariadb_cluster_name}-password"
     ours = bool(params.mariadb_user) and params.mariadb_password == "generate"  # noqa: S105 - the reference, not a password
-    return Way(
+    return Address(
         first.host,
         first.port,
         "" if there else params.overlay_network,

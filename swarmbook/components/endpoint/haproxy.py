@@ -7,7 +7,7 @@ import math
 from swarmbook.components.galera.agents import AGENT_PORT
 from swarmbook.params import Params
 
-__all__ = ["haproxy_cfg"]
+__all__ = ["haproxy_cfg", "published"]
 
 #: Places for members, a multiple of this many, three for each: one that starts again has another address, and takes another place until its
 #: last one is free. Members come and go, and the settings stay: HAProxy would have to be replaced for others, and that cuts every session.
@@ -98,3 +98,8 @@ def haproxy_cfg(params: Params, role: str) -> str:
         wanted="any" if role == "reader" else "one",
         places=_PLACES * math.ceil(3 * len(params.members()) / _PLACES),
     )
+
+
+def published(params: Params, role: str) -> int:
+    """Return the port on every node that leads to a role; 0 where it is not published."""
+    return {"writer": params.endpoint_writer_port, "reader": params.endpoint_reader_port}[role]

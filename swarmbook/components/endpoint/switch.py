@@ -10,11 +10,10 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError, WaitTimeout, WorldError
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.galera.agents import Says, ask_agents, writer_among
-from swarmbook.components.galera.members import member_name
-from swarmbook.phases.endpoint.election import statement
+from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
+from swarmbook.components.galera.members import member_name, statement
 
-__all__ = ["Switched", "switch_writer"]
+__all__ = ["SwitchResult", "switch_writer"]
 
 #: Seconds after which an agent's word is surely younger than the wish: a look is at most a second old.
 _KNOWN_S = 2.0
@@ -24,7 +23,7 @@ _LATE_S = 10.0
 
 
 @dataclass(frozen=True)
-class Switched:
+class SwitchResult:
     """What became of it.
 
     Args:
@@ -38,7 +37,7 @@ class Switched:
     seconds: float
 
 
-def switch_writer(book: Book, node: str) -> Switched:
+def switch_writer(book: Book, node: str) -> SwitchResult:
     """Have the writer hand over to the member on a node.
 
     Args:
@@ -80,7 +79,7 @@ def switch_writer(book: Book, node: str) -> Switched:
         )
     before = writer_among(params, says)
     if before == node and says[node].writer:
-        return Switched(before, node, 0.0)
+        return SwitchResult(before, node, 0.0)
     if node not in says or not says[node].reader:
         raise WorldError(
             f"the member on {node} is not Synced; the writer was not asked to hand over",
@@ -145,12 +144,12 @@ def switch_writer(book: Book, node: str) -> Switched:
         next=f"swarmbook logs PARAMS {before} {node}",
         first_s=0.05,
     )
-    return Switched(before, node, time.monotonic() - started)
+    return SwitchResult(before, node, time.monotonic() - started)
 
 
-def _agents(book: Book, node: str) -> dict[str, Says]:
+def _agents(book: Book, node: str) -> dict[str, AgentStatus]:
     """Ask the agents how their members are, until there is a writer that can hand over to this node, or they stick to it."""
-    says: dict[str, Says] = {}
+    says: dict[str, AgentStatus] = {}
 
     def able() -> tuple[bool, str]:
         says.clear()

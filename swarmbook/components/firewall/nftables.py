@@ -31,7 +31,7 @@ __all__ = [
     "UNIT",
     "UNIT_FILE",
     "WALL",
-    "Wall",
+    "FirewallState",
     "rules_for",
     "sum_of",
 ]
@@ -161,7 +161,7 @@ def sum_of(rules: str) -> str:
 
 
 @dataclass(frozen=True)
-class Wall:
+class FirewallState:
     """What of a wall is on a node.
 
     Args:
@@ -201,9 +201,9 @@ def _one_sum(lines: Sequence[str]) -> str:
     return text
 
 
-def _read(facts: Facts) -> Wall:
+def _read(facts: Facts) -> FirewallState:
     listed, confirmed = _one_sum(facts["listed"]), _one_sum(facts["confirmed"])
-    return Wall(
+    return FirewallState(
         rules=_one_sum(facts["rules"]),
         loaded=bool(listed),
         intact=bool(listed) and listed == confirmed,
@@ -223,7 +223,7 @@ def _database(said: str) -> tuple[int, tuple[str, ...]]:
 
 
 #: What of a wall is on a node.
-WALL: Probe[Wall] = Probe(
+WALL: Probe[FirewallState] = Probe(
     sh(
         """{ command -v nft >/dev/null && echo yes; } | as tool
 { command -v nft >/dev/null && nft list tables 2>&1 >/dev/null | head -n 3; } | as trouble

@@ -13,7 +13,7 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line, name, number
 
-__all__ = ["AGENT_PORT", "Replica", "Says", "agents_of", "ask_agents", "writer_among"]
+__all__ = ["AGENT_PORT", "AgentStatus", "Replica", "agents_of", "ask_agents", "writer_among"]
 
 #: Where a member's agent answers, on the overlay alone; ``agent.py`` of the galera image has the same.
 AGENT_PORT = 9200
@@ -37,7 +37,7 @@ class Replica:
 
 
 @dataclass(frozen=True)
-class Says:
+class AgentStatus:
     """What one member's agent says.
 
     Args:
@@ -80,7 +80,7 @@ echo "$c" | as container
 docker exec "$c" curl -s -m 3 http://127.0.0.1:@{port}/ 2>/dev/null | as says"""
 
 
-def agents_of(params: Params, node: str) -> Probe[Says | None]:
+def agents_of(params: Params, node: str) -> Probe[AgentStatus | None]:
     """Ask the agent of a node's member; None where no member runs, or it has no agent.
 
     Args:
@@ -90,7 +90,7 @@ def agents_of(params: Params, node: str) -> Probe[Says | None]:
     return Probe(sh(_SCRIPT, running=of_service(service_name(params, node)), port=AGENT_PORT), read_says)
 
 
-def read_says(facts: Facts) -> Says | None:
+def read_says(facts: Facts) -> AgentStatus | None:
     """Read the facts of :func:`agents_of`.
 
     Raises:
@@ -101,7 +101,7 @@ def read_says(facts: Facts) -> Says | None:
         return None
     data = json.loads(said)
     who, asked, standby = str(data["writer_is"]), data.get("asked"), data.get("standby")
-    return Says(
+    return AgentStatus(
         container_id("".join(facts["container"])),
         data["writer"] is True,
         data["reader"] is True,
@@ -126,7 +126,7 @@ def _replica(said: Mapping[str, object]) -> Replica:
     )
 
 
-def ask_agents(book: Book, *, all_of_them: bool = True) -> Mapping[str, Says]:
+def ask_agents(book: Book, *, all_of_them: bool = True) -> Mapping[str, AgentStatus]:
     """Ask the agents of all members, by node.
 
     Args:
@@ -150,7 +150,7 @@ def ask_agents(book: Book, *, all_of_them: bool = True) -> Mapping[str, Says]:
     return {name: says for name, says in found.items() if says is not None}
 
 
-def writer_among(params: Params, says: Mapping[str, Says]) -> str:
+def writer_among(params: Params, says: Mapping[str, AgentStatus]) -> str:
     """Return the node whose member is the writer, by the newest that is known of the election; nothing where there is none.
 
     Args:

@@ -11,14 +11,14 @@ from swarmbook.components.galera.probe import Wsrep, read_wsrep
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
-__all__ = ["MOST_PAUSED", "Pulse", "at_ease", "pulse_of", "pulses"]
+__all__ = ["MOST_PAUSED", "Liveness", "at_ease", "pulse_of", "pulses"]
 
 #: Share of a moment in which flow control may hold writers back.
 MOST_PAUSED = 0.1
 
 
 @dataclass(frozen=True)
-class Pulse:
+class Liveness:
     """A member at this moment.
 
     Args:
@@ -42,7 +42,7 @@ class Pulse:
         return (self.wsrep.state if self.wsrep else "") or ("starting" if self.container else "not running")
 
 
-def pulse_of(service: str, *, flow: bool = False) -> Probe[Pulse]:
+def pulse_of(service: str, *, flow: bool = False) -> Probe[Liveness]:
     """Ask how a member is at this moment.
 
     What wsrep says is asked of healthy members only: to ask takes a process in the container, a tenth of a second of a core, and those that
@@ -60,16 +60,16 @@ case $found in *"(healthy)"*) docker exec "${found%% *}" galera-status @{flow} 2
         flow=["--flow"] if flow else [],
     )
 
-    def read(facts: Facts) -> Pulse:
+    def read(facts: Facts) -> Liveness:
         container, _, status = "".join(facts["running"]).partition(" ")
         if not container:
-            return Pulse()
-        return Pulse(container_id(container), "(healthy)" in status, read_wsrep("".join(facts.get("wsrep", ()))))
+            return Liveness()
+        return Liveness(container_id(container), "(healthy)" in status, read_wsrep("".join(facts.get("wsrep", ()))))
 
     return Probe(script, read)
 
 
-def pulses(book: Book, names: Iterable[str], *, flow: bool = False) -> dict[str, Pulse]:
+def pulses(book: Book, names: Iterable[str], *, flow: bool = False) -> dict[str, Liveness]:
     """Ask several members how they are at this moment.
 
     Args:

@@ -21,6 +21,7 @@ __all__ = [
     "rows_of",
     "running_of",
     "service_name",
+    "statement",
     "watch_service",
     "watch_stack",
 ]
@@ -122,3 +123,13 @@ def rows_of(service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Ro
         return tuple(row(*json.loads(each)) for each in lines[:-1]) if lines[-1:] == ["whole"] else None
 
     return Probe(sh(_ROWS, running=of_service(service), query=f"{query}; SELECT 'whole'"), read)
+
+
+def statement(container: str, sql: str) -> Script:
+    """Build the command that has a member's server run SQL, as root by its socket; nothing in it is a secret.
+
+    Args:
+        container: The member's.
+        sql: The statements.
+    """
+    return sh("docker exec @{container} mariadb -e @{sql}", container=container, sql=sql)

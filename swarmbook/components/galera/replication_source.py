@@ -17,7 +17,7 @@ from swarmbook.params import Params, load_params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.pki import Purpose, Use, reason_to_renew
+from swarmbook.state.pki import KeyUsage, Purpose, reason_to_renew
 
 __all__ = ["SECRETS", "Source", "followed_by", "gtid_number", "login_at", "source_of", "source_secrets"]
 
@@ -159,8 +159,8 @@ def source_secrets(book: Book) -> dict[str, bytes]:
     certificate, key = folder / f"{name}.pem", folder / f"{name}.key"
     life, renew = (timedelta(days=days) for days in (book.params.certificate_days, book.params.certificate_renew_days))
     kept = certificate.read_bytes() if certificate.exists() and key.exists() else b""
-    if reason_to_renew(kept, authority.certificate, [name], Use.CLIENT, renew) is not None:
-        leaf = authority.sign(name, [name], Use.CLIENT, life)
+    if reason_to_renew(kept, authority.certificate, [name], KeyUsage.CLIENT, renew) is not None:
+        leaf = authority.sign(name, [name], KeyUsage.CLIENT, life)
         write_private(key, leaf.key)
         write_atomic(certificate, leaf.certificate)
     return dict(zip(SECRETS, (authority.bundle, certificate.read_bytes(), key.read_bytes()), strict=True))

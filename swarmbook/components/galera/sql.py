@@ -21,7 +21,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line
 from swarmbook.state.pki import Purpose, operator
 
-__all__ = ["VERIFIER", "VERIFY_SCHEMA", "Place", "address_of", "connect", "place_of"]
+__all__ = ["VERIFIER", "VERIFY_SCHEMA", "ContainerAddress", "address_of", "connect", "place_of"]
 
 #: The book's own login, by which it verifies; it may write in a schema of its own, and nowhere else.
 VERIFIER, VERIFY_SCHEMA = "swarmbook", "swarmbook_verify"
@@ -90,14 +90,14 @@ def connect(
 
 
 @dataclass(frozen=True)
-class Place:
+class ContainerAddress:
     """Where a member's container is: its address on its node's own bridge, or how the last one ended."""
 
     address: str = ""
     ended: str = ""
 
 
-def place_of(service: str) -> Probe[Place]:
+def place_of(service: str) -> Probe[ContainerAddress]:
     """Ask where the container of a service runs; overlay addresses are not reached from the node itself."""
     script = sh(
         """c=$(@!{containers} -q | head -n 1)
@@ -106,10 +106,10 @@ docker network inspect --format "{{(index .Containers \\"$c\\").IPv4Address}}" d
         containers=of_service(service),
     )
 
-    def read(facts: Facts) -> Place:
+    def read(facts: Facts) -> ContainerAddress:
         found = "".join(facts.get("address", ()))
         there = bool(found) and found != "<no value>"
-        return Place(address(found) if there else "", line("".join(facts.get("ended", ()))))
+        return ContainerAddress(address(found) if there else "", line("".join(facts.get("ended", ()))))
 
     return Probe(script, read)
 

@@ -21,9 +21,9 @@ from swarmbook.components.images.delivery import image_of
 from swarmbook.components.swarm import stack
 from swarmbook.model.node import Node
 from swarmbook.params import Params
-from swarmbook.state.pki import Purpose, Use
+from swarmbook.state.pki import KeyUsage, Purpose
 
-__all__ = ["Parts", "certificate_names", "document", "own_secrets", "parts"]
+__all__ = ["GaleraStack", "certificate_names", "document", "own_secrets", "parts"]
 
 _DATA = "/var/lib/galera"
 #: Where 04 puts the CA of Consul's agents, for all that ask the agent of their node.
@@ -31,7 +31,7 @@ _CONSUL_CA = "/etc/swarmbook/consul/public"
 
 
 @dataclass(frozen=True)
-class Parts:
+class GaleraStack:
     """All that the swarm has to be given.
 
     Args:
@@ -100,7 +100,7 @@ def own_secrets(params: Params, node: str) -> frozenset[str]:
     return frozenset(_base(member_name(params, node), target) for target in _OWN)
 
 
-def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -> Parts:
+def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -> GaleraStack:
     """Build everything that members need, for every member of the parameters.
 
     Args:
@@ -132,9 +132,9 @@ def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -
     for name in params.members():
         member = member_name(params, name)
         # A donor checks the joiner by this name, so a member has no other.
-        peer = book.leaf(Purpose.REPLICATION, member, [member], Use.PEER)
+        peer = book.leaf(Purpose.REPLICATION, member, [member], KeyUsage.PEER)
         server = book.leaf(
-            Purpose.DATABASE, member, certificate_names(params, nodes[name], book.cluster.nodes), Use.SERVER
+            Purpose.DATABASE, member, certificate_names(params, nodes[name], book.cluster.nodes), KeyUsage.SERVER
         )
         files = {
             **shared,
@@ -155,7 +155,7 @@ def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -
         externals[name] = tuple(names.values())
     going_on = replacing(book, Purpose.REPLICATION, Purpose.DATABASE)
     named = (settings_name, settings)
-    return Parts(params, book.cluster.name, services, contents, named, externals, founding, going_on)
+    return GaleraStack(params, book.cluster.name, services, contents, named, externals, founding, going_on)
 
 
 def _service(
@@ -227,7 +227,7 @@ def _service(
     return service
 
 
-def document(made: Parts, names: Iterable[str] | None = None) -> dict[str, Any]:
+def document(made: GaleraStack, names: Iterable[str] | None = None) -> dict[str, Any]:
     """Build the stack file for some of the members, or all.
 
     Args:

@@ -19,7 +19,7 @@ from swarmbook.docker.api import Engine
 from swarmbook.params import Params
 from swarmbook.ssh.probe import understood
 
-__all__ = ["Arrival", "ask_members"]
+__all__ = ["SyncWait", "ask_members"]
 
 #: A member may fail to join and be started again: its donor was busy, say. More often than this is no bad luck.
 _STARTS = 4
@@ -44,7 +44,7 @@ def ask_members(book: Book, params: Params, names: Iterable[str]) -> dict[str, M
     return book.fleet.each(lambda host: host.ask(found_on(params, host.name), quiet=True), names)
 
 
-class Arrival:
+class SyncWait:
     """Members that are awaited.
 
     Args:

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.probe import Facts, Probe, device, line, word
 
-__all__ = ["NOTE", "Added", "added_on", "held_back", "noted", "noted_file", "removal", "what_stays"]
+__all__ = ["NOTE", "AddedPackages", "added_on", "held_back", "noted", "noted_file", "removal", "what_stays"]
 
 #: On the node. Beside /etc/swarmbook, which goes when the engine is set back: packages go last.
 NOTE = "/etc/swarmbook-packages"
@@ -84,7 +84,7 @@ def noted_file(path: str) -> Script:
 
 
 @dataclass(frozen=True)
-class Added:
+class AddedPackages:
     """What the book has added to a node, as far as it is still there.
 
     Args:
@@ -117,7 +117,7 @@ def _package(text: str) -> str:
     return text
 
 
-def _read(facts: Facts) -> Added:
+def _read(facts: Facts) -> AddedPackages:
     family = word("".join(facts.get("family", ())))
     entries = [each.partition(" ")[::2] for each in facts.get("added", ()) if each]
     if wrong := [how for how, _ in entries if how not in _HOW]:
@@ -130,7 +130,7 @@ def _read(facts: Facts) -> Added:
         disk, _, kind = each.partition(" ")
         uses[word(kind)] = (*uses.get(word(kind), ()), device(disk))
     changed = (each.partition(" ")[::2] for each in facts.get("changed", ()) if each)
-    return Added(
+    return AddedPackages(
         family,
         {_package(thing): how for how, thing in entries if how != "file"},
         tuple(files),
@@ -141,7 +141,7 @@ def _read(facts: Facts) -> Added:
     )
 
 
-def added_on(undone: str = "") -> Probe[Added]:
+def added_on(undone: str = "") -> Probe[AddedPackages]:
     """Ask what is noted on a node, and what it may be used for; nothing is changed.
 
     Args:
@@ -274,7 +274,7 @@ _FOR = {
 }  # fmt: skip
 
 
-def held_back(added: Added, engine: Iterable[str], why: str) -> dict[str, str]:
+def held_back(added: AddedPackages, engine: Iterable[str], why: str) -> dict[str, str]:
     """Return the packages that stay no matter who needs them, and why; pure.
 
     Args:

@@ -19,16 +19,7 @@ from swarmbook.components.swarm.node_labels import only_prepared
 from swarmbook.params import Params
 from swarmbook.state.pki import Purpose
 
-__all__ = [
-    "FOLDER",
-    "LOGIN",
-    "Wanted",
-    "image_nodes",
-    "node_line",
-    "password_of",
-    "tokens",
-    "wanted_watch",
-]
+__all__ = ["FOLDER", "LOGIN", "DesiredMonitoring", "image_nodes", "node_line", "password_of", "tokens", "wanted_watch"]
 
 #: Who asks the members for their status and variables.
 LOGIN = "swarmbook_watch"
@@ -41,7 +32,7 @@ _USER = "65534"
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredMonitoring:
     """What the swarm is given.
 
     Args:
@@ -98,7 +89,7 @@ def image_nodes(params: Params) -> dict[str, tuple[str, ...]]:
     return {node: ("exporters", *(("prometheus",) if node in params.managers() else ())) for node in params.nodes}
 
 
-def wanted_watch(book: Book) -> Wanted:
+def wanted_watch(book: Book) -> DesiredMonitoring:
     """Build what watches.
 
     Args:
@@ -125,7 +116,7 @@ def wanted_watch(book: Book) -> Wanted:
     }
     tags = {name: image_of(book, name) for name in ("exporters", "prometheus")}
     managers = params.managers()
-    return Wanted(
+    return DesiredMonitoring(
         params,
         document(params, book.cluster.name, tags, secrets, configs),
         {configs[part]: text for part, text in texts.items()},

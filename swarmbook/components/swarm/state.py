@@ -18,8 +18,14 @@ from swarmbook.components.swarm.probe import LISTING, LOCAL, NOT_INSTALLED, Loca
 from swarmbook.docker.types import SwarmNode
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
+from swarmbook.ssh.commands import sh
 
-__all__ = ["IN_RAFT", "Swarm", "gone", "late", "listed", "observe", "read"]
+__all__ = ["IN_RAFT", "NEW_JOIN_TOKENS", "Swarm", "gone", "late", "listed", "observe", "read"]
+
+#: Run on a manager. With the tokens of before, no node joins any more.
+NEW_JOIN_TOKENS = sh(
+    "for role in worker manager; do docker swarm join-token --rotate --quiet $role >/dev/null || exit; done"
+)
 
 #: A manager that takes part in raft.
 IN_RAFT = ("leader", "reachable")

@@ -11,7 +11,7 @@ from typing import Any
 
 from swarmbook.base.errors import LockHeld, OutOfOrder
 from swarmbook.base.files import write_atomic
-from swarmbook.record.stamp import new_folder
+from swarmbook.record.runs import new_folder
 from swarmbook.state.cluster import home
 
 __all__ = ["FIGURES", "claimed", "figures_of", "keep_figures", "last", "made"]

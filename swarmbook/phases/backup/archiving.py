@@ -14,9 +14,9 @@ from swarmbook.base.errors import CommandFailed, HostUnreachable, OutOfOrder, Wo
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.components.backup.binlog import Held, Reader, Unwhole, index_file, no_logs
-from swarmbook.components.backup.logs import Written, closed, index_lines, lacked, stream
-from swarmbook.components.backup.metrics import Tidings, tell
+from swarmbook.components.backup.binlog import InvalidStream, Reader, StreamContents, index_file, no_logs
+from swarmbook.components.backup.logs import BinlogPosition, closed, index_lines, lacked, stream
+from swarmbook.components.backup.metrics import BackupMetric, tell
 from swarmbook.components.backup.repository import (
     LOGS,
     alone_at,
@@ -29,9 +29,9 @@ from swarmbook.components.backup.repository import (
 from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.backup.source import Member, caught_up, followed_by_any, survey
 from swarmbook.components.galera.members import member_name
-from swarmbook.model.archive import Index, Piece, Span, index_text, lacking, read_index, span_in_words, tags_of
+from swarmbook.model.archive import Index, Segment, Span, index_text, lacking, read_index, span_in_words, tags_of
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.pitr import Reach, reaches_of
+from swarmbook.model.pitr import Coverage, reaches_of
 from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.compression import unpacked
@@ -84,11 +84,11 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         run.store(run.gaps(), _index_start(reaches))
         rows = run.rows(time.monotonic() - began)
         run.merge()
-    tell(book, node, Tidings.ARCHIVED, datetime.now(timezone.utc))
+    tell(book, node, BackupMetric.ARCHIVED, datetime.now(timezone.utc))
     return rows
 
 
-def _reaches(book: Book, found: Contents, log: Written) -> list[Reach]:
+def _reaches(book: Book, found: Contents, log: BinlogPosition) -> list[Coverage]:
     """Return the backups that the archive builds on, oldest first."""
     every = reaches_of(found.snapshots, found.pieces, owner_of(book))
     own = [each for each in every if (each.base.history, each.source) == (log.history, log.source)]
@@ -106,7 +106,7 @@ def _reaches(book: Book, found: Contents, log: Written) -> list[Reach]:
     return [each for each in own if each.base.time >= start] or own[-1:]
 
 
-def _index_start(reaches: Sequence[Reach]) -> int:
+def _index_start(reaches: Sequence[Coverage]) -> int:
     """Return the first second of the index that this run stores."""
     ends = (piece.until for piece in reaches[0].pieces if piece.since and piece.until)
     return int(max(ends, default=reaches[0].base.time).timestamp()) - _OVERLAP_S
@@ -127,11 +127,11 @@ class _Run:
     book: Book
     restic: Restic
     members: Mapping[str, Member]
-    reaches: list[Reach]
-    log: Written
+    reaches: list[Coverage]
+    log: BinlogPosition
 
     def __post_init__(self) -> None:
-        self._new: list[Piece] = []
+        self._new: list[Segment] = []
         self._oldest: datetime | None = None
 
     def gaps(self) -> list[Span]:
@@ -148,7 +148,7 @@ class _Run:
         """
         params, log = self.book.params, self.log
         index = self._index(since)
-        bare = Piece("", _now(), self.book.cluster.name, params.mariadb_cluster_name, "", log.history, log.source)
+        bare = Segment("", _now(), self.book.cluster.name, params.mariadb_cluster_name, "", log.history, log.source)
         # The first segment of a run carries the index. It is stored even if nothing was committed, to record exactly that.
         head = replace(
             bare,
@@ -158,7 +158,7 @@ class _Run:
             followed=followed_by_any(self.members),
             merged=merged,
         )
-        text, stored, errors = index_file(index_text(index)) if index else b"", list[Piece](), []
+        text, stored, errors = index_file(index_text(index)) if index else b"", list[Segment](), []
         for node in self.members:
             try:
                 for gap in gaps:
@@ -205,7 +205,7 @@ class _Run:
         texts = self.book.fleet.each(lambda host: lines(host.name), self.members)
         return read_index(b"".join(texts.values()), (since, self.log.now))
 
-    def _take(self, node: str, gap: Span, piece: Piece, index: bytes) -> Piece | None:
+    def _take(self, node: str, gap: Span, piece: Segment, index: bytes) -> Segment | None:
         """Store a member's logs for a gap, and return the new segment; None if the member has none of them."""
         container, log = self.members[node].container, self.members[node].log
         if log.unlogged:  # its logs are continuous only from the first backup after that
@@ -222,13 +222,13 @@ class _Run:
             return None
         script = stream(container, log.folder, [each.name for each in logs])
 
-        def copy(write: Callable[[bytes], None]) -> Held:
+        def copy(write: Callable[[bytes], None]) -> StreamContents:
             reader = Reader(log.source, after=span[0] - 1)
 
             def sink(data: bytes) -> None:
                 try:
                     reader.feed(data)
-                except Unwhole as error:
+                except InvalidStream as error:
                     raise _unreadable(node, str(error)) from None
                 write(data)
 
@@ -236,7 +236,7 @@ class _Run:
             self._pour(node, script, sink)
             try:
                 return reader.end()
-            except Unwhole as error:
+            except InvalidStream as error:
                 raise _unreadable(node, str(error)) from None
 
         if not logs[

@@ -14,10 +14,10 @@ from swarmbook.base.text import cut
 from swarmbook.components.backup.binlog import Reader, Statement
 from swarmbook.components.backup.fetch import read_segment
 from swarmbook.components.backup.restic import Restic
-from swarmbook.model.archive import Piece, lacking, superseded
-from swarmbook.model.pitr import Moment
+from swarmbook.model.archive import Segment, lacking, superseded
+from swarmbook.model.pitr import RecoveryTarget
 
-__all__ = ["Found", "find_statements"]
+__all__ = ["ArchivedStatement", "find_statements"]
 
 _SHOWN = 300
 #: The binary log holds the passwords of account statements in plain text.
@@ -27,7 +27,7 @@ _PASSWORD = re.compile(
 
 
 @dataclass(frozen=True)
-class Found:
+class ArchivedStatement:
     """A statement in the archive.
 
     Args:
@@ -44,8 +44,8 @@ class Found:
 
 
 def find_statements(
-    restic: Restic, pieces: Sequence[Piece], text: str, most: int, since: datetime | None = None
-) -> Iterator[Found]:
+    restic: Restic, pieces: Sequence[Segment], text: str, most: int, since: datetime | None = None
+) -> Iterator[ArchivedStatement]:
     """Find the statements that contain a text, newest first. Case, backticks and the amount of whitespace are ignored.
 
     Args:
@@ -58,7 +58,7 @@ def find_statements(
     Raises:
         WorldError: A segment is damaged.
     """
-    skipped, searched = set(superseded(pieces)), list[Piece]()
+    skipped, searched = set(superseded(pieces)), list[Segment]()
     for piece in reversed(pieces):
         if most <= 0 or (since and piece.time < since):
             return
@@ -73,8 +73,8 @@ def find_statements(
 
 
 def _search(
-    restic: Restic, piece: Piece, spans: Sequence[tuple[int, int]], text: str, most: int, since: datetime | None
-) -> list[Found]:
+    restic: Restic, piece: Segment, spans: Sequence[tuple[int, int]], text: str, most: int, since: datetime | None
+) -> list[ArchivedStatement]:
     found: deque[Statement] = deque(maxlen=most)
 
     def consider(one: Statement) -> None:
@@ -84,11 +84,11 @@ def _search(
 
     read_segment(restic, piece, Reader(piece.source, on_statement=consider))
     return [
-        Found(
+        ArchivedStatement(
             f"{piece.source}-{one.number}",
             one.started,
             cut(plain(mask(_PASSWORD.sub(r"\1 ...", " ".join(one.text.split())[: 4 * _SHOWN]))), _SHOWN),
-            str(Moment(None, piece.source, one.number - 1, piece.history[:8])),
+            str(RecoveryTarget(None, piece.source, one.number - 1, piece.history[:8])),
         )
         for one in reversed(found)
     ]

@@ -12,7 +12,7 @@ from swarmbook.base.text import many
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.backup.fetch import fetch, removed, require_room, require_series
-from swarmbook.components.backup.metrics import Tidings, tell
+from swarmbook.components.backup.metrics import BackupMetric, tell
 from swarmbook.components.backup.repository import contents_of, in_words, owner_of, repository_of
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.source import source_among
@@ -26,7 +26,7 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
-__all__ = ["Read", "compared", "prove", "read_tables"]
+__all__ = ["TableReport", "compared", "prove", "read_tables"]
 
 _CONTAINER, _FOLDER = "swarmbook-trial", "trial"
 #: Each server's own, or of the moment.
@@ -44,7 +44,7 @@ _SKIPPED = {"CHECK": "'VIEW'", "CHECKSUM": "'VIEW', 'SEQUENCE'"}
 
 
 @dataclass(frozen=True)
-class Read:
+class TableReport:
     """What a server says of its tables.
 
     Args:
@@ -76,7 +76,7 @@ def _sql(name: str, login: Sequence[str], verb: str) -> Script:
     return sh("docker exec @{name} bash -c @{each}", name=name, each=each)
 
 
-def tables_read(name: str, login: Sequence[str], *, check: bool = True) -> Probe[Read]:
+def tables_read(name: str, login: Sequence[str], *, check: bool = True) -> Probe[TableReport]:
     """Ask a server to check all of its tables, and for their checksums.
 
     Args:
@@ -90,7 +90,7 @@ def tables_read(name: str, login: Sequence[str], *, check: bool = True) -> Probe
     )
 
 
-def read_tables(facts: Facts) -> Read:
+def read_tables(facts: Facts) -> TableReport:
     """Read the facts of :func:`tables_read`.
 
     Raises:
@@ -111,10 +111,10 @@ def read_tables(facts: Facts) -> Read:
     for each in summed:
         name, value = (line(part) for part in each.split("\t", 1))
         sums[name] = value if value == "NULL" else str(number(value, 1 << 64))
-    return Read(tables, sums)
+    return TableReport(tables, sums)
 
 
-def compared(trial: Read, living: Read) -> tuple[int, list[str]]:
+def compared(trial: TableReport, living: TableReport) -> tuple[int, list[str]]:
     """Compare the checksums of the application's tables: how many are equal, and which are not.
 
     Args:
@@ -192,12 +192,12 @@ def prove(book: Book) -> Table | list[Check]:
         ]  # fmt: skip
         rows.append(_against_member(book, host, member, folder, snapshot, trial))
         if all(row.ok for row in rows):
-            tell(book, host.name, Tidings.VERIFIED, snapshot.time)
+            tell(book, host.name, BackupMetric.VERIFIED, snapshot.time)
     book.keep_files({"backup-tables.json": json.dumps({"snapshot": snapshot.id, "position": snapshot.position, "checksums": dict(trial.sums)}, indent=2) + "\n"})  # fmt: skip
     return rows
 
 
-def _tables_of_trial(book: Book, host: Host, image: str, work: str) -> Read:
+def _tables_of_trial(book: Book, host: Host, image: str, work: str) -> TableReport:
     """Start a server on what was restored, without a network, and ask it."""
     started(
         book, host, _CONTAINER, image, work, ["--tmpdir=/tmp"], "take another backup: swarmbook backup PARAMS --verify"
@@ -205,7 +205,7 @@ def _tables_of_trial(book: Book, host: Host, image: str, work: str) -> Read:
     return host.ask(tables_read(_CONTAINER, LOGIN), timeout_s=book.params.backup_timeout)
 
 
-def _against_member(book: Book, host: Host, member: str, folder: str, snapshot: Snapshot, trial: Read) -> Check:
+def _against_member(book: Book, host: Host, member: str, folder: str, snapshot: Snapshot, trial: TableReport) -> Check:
     """Compare with the member, where nothing was committed since the backup."""
     name, wanted = "checksums, against the member's", "the same for every table"
     for _ in range(2):

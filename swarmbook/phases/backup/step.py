@@ -14,9 +14,9 @@ from swarmbook.base.errors import CommandFailed, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
-from swarmbook.components.backup.logs import Written
-from swarmbook.components.backup.mbstream import About, Broken, Reader
-from swarmbook.components.backup.metrics import Tidings, tell
+from swarmbook.components.backup.logs import BinlogPosition
+from swarmbook.components.backup.mbstream import BackupInfo, Broken, Reader
+from swarmbook.components.backup.metrics import BackupMetric, tell
 from swarmbook.components.backup.pipes import poured_out
 from swarmbook.components.backup.repository import (
     FILE,
@@ -33,7 +33,7 @@ from swarmbook.components.backup.source import Member, caught_up, followed_by_an
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import member_name, of_service, service_name
-from swarmbook.model.archive import Piece, superseded
+from swarmbook.model.archive import Segment, superseded
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import expired
@@ -44,7 +44,7 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import PACK, unpacked
 from swarmbook.ssh.probe import Probe, line
 
-__all__ = ["BACKUP", "Backups", "Take", "snapshots", "take"]
+__all__ = ["BACKUP", "Backups", "TakeBackup", "snapshots", "take"]
 
 _PIPE = "backup.stream"
 #: Characters of what mariadb-backup has said last that an error carries.
@@ -72,7 +72,7 @@ class Backups:
     there: bool
     opened: datetime
     snapshots: tuple[Snapshot, ...] = ()
-    pieces: tuple[Piece, ...] = ()
+    pieces: tuple[Segment, ...] = ()
     source: str = ""
     container: str = field(default="", repr=False)
     owner: str = ""
@@ -80,7 +80,7 @@ class Backups:
     left_out: tuple[str, ...] = ()
 
     @property
-    def repeated(self) -> list[Piece]:
+    def repeated(self) -> list[Segment]:
         """This cluster's segments that a merged segment repeats."""
         return superseded([one for one in self.pieces if one.owner == self.owner])
 
@@ -101,7 +101,7 @@ def snapshots(book: Book) -> Table:
     return snapshots_table((contents_of(book) or Contents()).snapshots)
 
 
-class Take(Step[Backups, Params]):
+class TakeBackup(Step[Backups, Params]):
     """Take a backup, forget those that are kept no longer, and have restic check its repository.
 
     Raises:
@@ -187,7 +187,7 @@ class Take(Step[Backups, Params]):
         return rows
 
 
-take = Take()
+take = TakeBackup()
 
 
 #: Galera replicates the rows of other engines only if wsrep_mode says so, and MEMORY tables are never in a backup.
@@ -249,7 +249,7 @@ def _take(book: Book, restic: Restic, node: str, container: str) -> None:
         began, reader = time.monotonic(), Reader()
         followed = followed_by_any(survey(book))
         # A reader may lag, and the backup must hold everything that was committed before it began.
-        _, log = caught_up(book, {node: Member(container, Written(False))})
+        _, log = caught_up(book, {node: Member(container, BinlogPosition(False))})
 
         def sink(piece: bytes) -> None:
             try:
@@ -286,10 +286,10 @@ def _take(book: Book, restic: Restic, node: str, container: str) -> None:
     tags = tags_of(done)
     restic.save(done.cluster, tags, "complete.txt", lambda write: write("\n".join(tags).encode()))
     remember(book)
-    tell(book, node, Tidings.TAKEN, done.time)
+    tell(book, node, BackupMetric.TAKEN, done.time)
 
 
-def _whole(node: str, reader: Reader) -> About:
+def _whole(node: str, reader: Reader) -> BackupInfo:
     try:
         return reader.end()
     except Broken as error:

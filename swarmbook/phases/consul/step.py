@@ -20,7 +20,7 @@ from swarmbook.components.consul import gossip
 from swarmbook.components.consul.acl import begin, let_in
 from swarmbook.components.consul.agents import wait_for_agents, wait_for_container, wait_for_updates
 from swarmbook.components.consul.api import api, patiently
-from swarmbook.components.consul.config import FOLDER, PUBLIC_CA, STACK, Wanted, wanted
+from swarmbook.components.consul.config import FOLDER, PUBLIC_CA, STACK, DesiredConsul, wanted
 from swarmbook.components.consul.probe import NodeState, on_node
 from swarmbook.components.consul.tokens import forget_others, known_tokens, lingering, write_token
 from swarmbook.components.consul.version import about_version, raft_check, refuse_open_raft, refuse_version_change
@@ -46,7 +46,7 @@ _CONFIG = "node.json"
 _MANAGEMENT = "management"
 
 
-def _mark(wanted: Wanted) -> str:
+def _mark(wanted: DesiredConsul) -> str:
     return gossip.key_mark(wanted.gossip.reveal())
 
 
@@ -79,7 +79,7 @@ class Agents:
     deployed: tuple[int, ...] = ()
 
 
-class Deploy(Step[Agents, Wanted]):
+class Deploy(Step[Agents, DesiredConsul]):
     """Deploy Consul, wait for its leader, give every agent its own token.
 
     Raises:
@@ -133,12 +133,12 @@ class Deploy(Step[Agents, Wanted]):
             _deployed_version(engines, manager),
         )
 
-    def want(self, book: Book, seen: Agents) -> Wanted:
+    def want(self, book: Book, seen: Agents) -> DesiredConsul:
         nameservers = {name: state.nameservers for name, state in seen.nodes.items()}
         image = image_of(book, "consul")
         return wanted(book, nameservers, seen.managers, seen.version, image)
 
-    def plan(self, wanted: Wanted, seen: Agents) -> list[Change]:
+    def plan(self, wanted: DesiredConsul, seen: Agents) -> list[Change]:
         _refuse_version(wanted, seen)
         changes = [
             Change("cluster", Action.SECRET, (stack.secret_base(name),))
@@ -182,7 +182,7 @@ class Deploy(Step[Agents, Wanted]):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
         return changes + replacements(wanted.replacing)
 
-    def apply(self, book: Book, wanted: Wanted, seen: Agents, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredConsul, seen: Agents, changes: list[Change]) -> None:
         manager = require_swarm(book)
         engine = book.engine(manager)
         with Todo(changes) as todo:
@@ -237,7 +237,7 @@ class Deploy(Step[Agents, Wanted]):
             if new_key:
                 gossip.forget_others(book, api(book, asked), wanted.gossip)
 
-    def verify(self, wanted: Wanted, seen: Agents) -> list[Check]:
+    def verify(self, wanted: DesiredConsul, seen: Agents) -> list[Check]:
         rows = []
         for name, config in wanted.configs.items():
             role = "server" if config["server"] else "client"
@@ -262,7 +262,7 @@ class Deploy(Step[Agents, Wanted]):
     def advance(self, book: Book) -> bool:
         return advance(book, Purpose.CONSUL)
 
-    def files(self, book: Book, wanted: Wanted) -> Mapping[str, str]:
+    def files(self, book: Book, wanted: DesiredConsul) -> Mapping[str, str]:
         return {f"stack-{STACK}.yaml": stack.file(wanted.cluster, STACK, wanted.document)}
 
     def assume(self, ahead: Forecast, params: Params, seen: Agents | None) -> Agents:
@@ -301,7 +301,7 @@ def _refuse_taken_ports(name: str, state: NodeState, config: Mapping[str, Any]) 
         )
 
 
-def _refuse_version(wanted: Wanted, seen: Agents) -> None:
+def _refuse_version(wanted: DesiredConsul, seen: Agents) -> None:
     refuse_open_raft(seen.version, wanted.configs, wanted.open_raft)
     refuse_version_change(seen.version, seen.deployed, wanted.version_requested)
 
@@ -325,7 +325,7 @@ def _version(engine: Engine, image: str) -> tuple[int, ...]:
         return tuple(number(part) for part in text.split("."))
 
 
-def _put(host: Host, wanted: Wanted, paths: tuple[str, ...], *, formed: bool) -> None:
+def _put(host: Host, wanted: DesiredConsul, paths: tuple[str, ...], *, formed: bool) -> None:
     files = {}
     for path in paths:
         file = posixpath.relpath(path, FOLDER)
@@ -350,7 +350,7 @@ def _restart(host: Host, service: str) -> None:
     host.run(sh("docker rm -f $(docker ps -q --filter @{select})", select=select))
 
 
-def _make_tokens(book: Book, wanted: Wanted, server: str, names: list[str]) -> None:
+def _make_tokens(book: Book, wanted: DesiredConsul, server: str, names: list[str]) -> None:
     consul = api(book, server)
     for name in names:
         if name != _MANAGEMENT:  # which `begin` has made

@@ -10,7 +10,7 @@ from swarmbook.components.host import layouts
 from swarmbook.components.host.packages import removal
 from swarmbook.model.change import Action, Change
 from swarmbook.model.health import EngineBefore
-from swarmbook.phases.destroy.probe import ENGINE_FILES, Remains
+from swarmbook.phases.destroy.probe import ENGINE_FILES, Installation
 from swarmbook.ssh.commands import Script, lines, sh
 
 __all__ = ["COMMANDS"]
@@ -27,7 +27,7 @@ iptables-save 2>/dev/null | grep -vE '(DOCKER|DOCKER-[A-Z0-9-]+)( |$)|docker0|do
 _SETTINGS = "/etc/docker/daemon.json"
 
 
-def _leave(change: Change, remains: Remains) -> list[Script]:
+def _leave(change: Change, remains: Installation) -> list[Script]:
     return [
         sh("docker swarm leave --force >/dev/null"),
         # The engine is removing them as well, and then refuses; apply waits until they are gone.
@@ -35,24 +35,24 @@ def _leave(change: Change, remains: Remains) -> list[Script]:
     ]
 
 
-def _remove_containers(change: Change, remains: Remains) -> list[Script]:
+def _remove_containers(change: Change, remains: Installation) -> list[Script]:
     chosen = [container for container in remains.containers if container.partition(".")[0] in change.things]
     return [sh("docker rm -f @{names} >/dev/null 2>&1 || true", names=chosen)]
 
 
-def _remove_volumes(change: Change, remains: Remains) -> list[Script]:
+def _remove_volumes(change: Change, remains: Installation) -> list[Script]:
     return [sh("docker volume rm -f @{names} >/dev/null", names=change.things)]
 
 
-def _remove_data(change: Change, remains: Remains) -> list[Script]:
+def _remove_data(change: Change, remains: Installation) -> list[Script]:
     return [sh("rm -rf --one-file-system @{path}", path=path) for path in change.things]
 
 
-def _remove_images(change: Change, remains: Remains) -> list[Script]:
+def _remove_images(change: Change, remains: Installation) -> list[Script]:
     return [sh("docker rmi -f @{tags} >/dev/null", tags=change.things)]
 
 
-def _set_back(change: Change, remains: Remains) -> list[Script]:
+def _set_back(change: Change, remains: Installation) -> list[Script]:
     script = [
         sh(
             # Settings that do not name our certificates are the owner's: they were never changed, or are restored already.
@@ -93,19 +93,19 @@ btrfs subvolume delete @{folder}/btrfs/subvolumes/* >/dev/null 2>&1 || true
     )
 
 
-def _remove_files(change: Change, remains: Remains) -> list[Script]:
+def _remove_files(change: Change, remains: Installation) -> list[Script]:
     return [sh("rm -rf @{files}", files=change.things)]
 
 
-def _close_ports(change: Change, remains: Remains) -> list[Script]:
+def _close_ports(change: Change, remains: Installation) -> list[Script]:
     return [remove_rules(change.things)]
 
 
-def _remove_wall(change: Change, remains: Remains) -> list[Script]:
+def _remove_wall(change: Change, remains: Installation) -> list[Script]:
     return [PULL_DOWN]
 
 
-def _undo_layout(change: Change, remains: Remains) -> list[Script]:
+def _undo_layout(change: Change, remains: Installation) -> list[Script]:
     commands = list(layouts.undo_commands(change.things[0]))
     # One that ran before the book came is still enabled, and goes on upon the first disk.
     commands.append(
@@ -114,14 +114,14 @@ def _undo_layout(change: Change, remains: Remains) -> list[Script]:
     return commands
 
 
-def _remove_packages(change: Change, remains: Remains) -> list[Script]:
+def _remove_packages(change: Change, remains: Installation) -> list[Script]:
     # What was approved, and no more, even if more could go by now.
     packages = [package for package in remains.packages if package in change.things]
     return [removal(remains.family, packages, remains.kept, [file for file in remains.lists if file in change.things])]
 
 
 #: In the order of a plan. The layout comes last: until then its disk is found again.
-COMMANDS: Mapping[Action, Callable[[Change, Remains], list[Script]]] = {
+COMMANDS: Mapping[Action, Callable[[Change, Installation], list[Script]]] = {
     Action.LEAVE_SWARM: _leave,
     Action.REMOVE_CONTAINERS: _remove_containers,
     Action.REMOVE_VOLUMES: _remove_volumes,

@@ -12,12 +12,12 @@ from swarmbook.components.host.disk_probe import Disk
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.health import EngineBefore
-from swarmbook.phases.destroy.probe import HELD, RECORD, Remains
+from swarmbook.phases.destroy.probe import HELD, RECORD, Installation
 
 __all__ = ["engine_stays", "plan_destroy", "refuse_blind", "refuse_mounted", "refuse_taken"]
 
 
-def refuse_mounted(host: str, remains: Remains) -> None:
+def refuse_mounted(host: str, remains: Installation) -> None:
     """Refuse to empty an engine's folders while something is mounted below them: it would be emptied with them."""
     if remains.mounts and _before(remains).ours:
         raise WorldError(
@@ -42,7 +42,7 @@ def refuse_taken(host: str, disk: Disk) -> None:
         )
 
 
-def refuse_blind(host: str, remains: Remains) -> None:
+def refuse_blind(host: str, remains: Installation) -> None:
     """Refuse to go on where an engine that holds other things does not run: nothing says what in it is the book's."""
     # What comes before the engine is set back has taken the book's things out of it; the record alone is left then.
     if remains.up or set(remains.files) <= {RECORD} or _before(remains).ours:
@@ -56,7 +56,7 @@ def refuse_blind(host: str, remains: Remains) -> None:
     )
 
 
-def _before(remains: Remains) -> EngineBefore:
+def _before(remains: Installation) -> EngineBefore:
     """Return what the engine is set back to: what it was, or what keeps that which has come into it since.
 
     Without a record it is taken for one that held other things.
@@ -67,7 +67,7 @@ def _before(remains: Remains) -> EngineBefore:
     return before
 
 
-def engine_stays(remains: Remains) -> str:
+def engine_stays(remains: Installation) -> str:
     """Say why a node's engine stays installed; empty where it need not."""
     if not set(remains.files) - {RECORD} and remains.before is None:
         return "" if not remains.theirs else "with what is in it"
@@ -81,7 +81,7 @@ def _short(containers: Iterable[str]) -> tuple[str, ...]:
     return tuple(sorted({container.partition(".")[0] for container in containers}))
 
 
-def plan_destroy(seen: Mapping[str, Remains]) -> list[Change]:
+def plan_destroy(seen: Mapping[str, Installation]) -> list[Change]:
     """Plan the changes that take it all away; their things are what the operator is asked to confirm."""
     changes = []
     services = tuple(sorted({service for remains in seen.values() for service in remains.services}))

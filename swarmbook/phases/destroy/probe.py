@@ -16,11 +16,11 @@ from swarmbook.model.health import EngineBefore, SwarmState
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, name, names, word
 
-__all__ = ["ENGINE_FILES", "HELD", "RECORD", "Remains", "remains_on"]
+__all__ = ["ENGINE_FILES", "HELD", "RECORD", "Installation", "remains_on"]
 
 
 @dataclass(frozen=True)
-class Remains:
+class Installation:
     """What of the book is on a node.
 
     Args:
@@ -89,7 +89,7 @@ _OWN_MOUNTS = re.compile(
 _SEPARATOR = "/"
 
 
-def remains_on(cluster: str, data: str, stacks: Sequence[str] = ()) -> Probe[Remains]:
+def remains_on(cluster: str, data: str, stacks: Sequence[str] = ()) -> Probe[Installation]:
     """Find what the book has put on a node, and what else is in its engine.
 
     Args:
@@ -138,10 +138,10 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         host_firewall=HOST_FIREWALL,
     )
 
-    def read(facts: Facts) -> Remains:
+    def read(facts: Facts) -> Installation:
         engine = "".join(facts["engine"]).strip()
         if (owner := word("".join(facts.get("owner", ())))) not in ("", cluster):
-            return Remains(other_cluster=owner)
+            return Installation(other_cluster=owner)
         foreign = "foreign" in facts.get("ownership", ())
         # Names and labels count only in an engine that swarmbook configured: the owner's stack may be called "consul" too.
         configured = bool(engine) or DROP_IN in facts["files"]
@@ -167,7 +167,7 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         # Of a stopped engine: its stacks' volumes have names of their own.
         known = {f"{stack}{between}data" for stack in stacks for between in "-_"}
         theirs += [f"{name(kept)} in {MOUNT_POINT}" for kept in facts["kept"] if kept and kept not in known]
-        return Remains(
+        return Installation(
             services=names(facts["services"]) if our_swarm else (),
             up=any(facts["up"]),
             swarm=SwarmState.read("".join(facts["swarm"]) or "none") not in _IN_NONE and our_swarm,

@@ -22,7 +22,7 @@ from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.phases.destroy.commands import COMMANDS
 from swarmbook.phases.destroy.plan import engine_stays, plan_destroy, refuse_blind, refuse_mounted, refuse_taken
-from swarmbook.phases.destroy.probe import Remains, remains_on
+from swarmbook.phases.destroy.probe import Installation, remains_on
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
@@ -31,14 +31,14 @@ from swarmbook.ssh.probe import Probe, names
 __all__ = ["destroy", "doomed"]
 
 
-def _observe(book: Book) -> dict[str, Remains]:
+def _observe(book: Book) -> dict[str, Installation]:
     if not book.cluster.exists():
         return {}
     params = book.params
     data = data_folder(params) if params.mariadb_data_path else ""
     probe = remains_on(book.cluster.name, data, (stack.CONSUL, params.mariadb_cluster_name, watch_stack(params)))
 
-    def one(host: Host) -> Remains:
+    def one(host: Host) -> Installation:
         remains = host.ask(probe)
         if remains.other_cluster:
             return remains
@@ -49,7 +49,7 @@ def _observe(book: Book) -> dict[str, Remains]:
     return book.fleet.each(one)
 
 
-def _disk(book: Book, host: Host, remains: Remains) -> Remains:
+def _disk(book: Book, host: Host, remains: Installation) -> Installation:
     """Look for a layout of ours, if it is to be undone."""
     if book.params.undo_storage:
         named = host.node.disk if book.params.docker_disk == "auto" else book.params.docker_disk
@@ -61,7 +61,7 @@ def _disk(book: Book, host: Host, remains: Remains) -> Remains:
     return remains
 
 
-def _packages(book: Book, host: Host, remains: Remains) -> Remains:
+def _packages(book: Book, host: Host, remains: Installation) -> Installation:
     """Look for packages of ours that may go, if they are to."""
     if not book.params.packages_go():
         return remains
@@ -116,7 +116,7 @@ def _none(host: Host, tasks: Probe[tuple[str, ...]], what: str, next: str) -> No
     )
 
 
-class Destroy(Step[Mapping[str, Remains], None]):
+class Destroy(Step[Mapping[str, Installation], None]):
     """Take swarm, services, data, images, certificates and the engines' state away; the machines stay.
 
     Raises:
@@ -126,16 +126,16 @@ class Destroy(Step[Mapping[str, Remains], None]):
     name = "destroy"
     asks_nodes = False
 
-    def observe(self, book: Book) -> Mapping[str, Remains]:
+    def observe(self, book: Book) -> Mapping[str, Installation]:
         return _observe(book)
 
-    def want(self, book: Book, seen: Mapping[str, Remains]) -> None:
+    def want(self, book: Book, seen: Mapping[str, Installation]) -> None:
         return None
 
-    def plan(self, wanted: None, seen: Mapping[str, Remains]) -> list[Change]:
+    def plan(self, wanted: None, seen: Mapping[str, Installation]) -> list[Change]:
         return plan_destroy(seen)
 
-    def apply(self, book: Book, wanted: None, seen: Mapping[str, Remains], changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: None, seen: Mapping[str, Installation], changes: list[Change]) -> None:
         hosts = by_host(changes)
         services = [service for change in hosts.pop("cluster", []) for service in change.things]
         refuse_unknown([change for mine in hosts.values() for change in mine], COMMANDS)
@@ -168,7 +168,7 @@ class Destroy(Step[Mapping[str, Remains], None]):
         forget_positions(book.cluster)
         book.fleet.each(one, list(hosts))
 
-    def verify(self, wanted: None, seen: Mapping[str, Remains]) -> list[Check]:
+    def verify(self, wanted: None, seen: Mapping[str, Installation]) -> list[Check]:
         return [
             equal(
                 host,
@@ -179,7 +179,7 @@ class Destroy(Step[Mapping[str, Remains], None]):
             for host, remains in seen.items()
         ]
 
-    def forecast(self, ahead: Forecast, seen: Mapping[str, Remains], changes: list[Change]) -> None:
+    def forecast(self, ahead: Forecast, seen: Mapping[str, Installation], changes: list[Change]) -> None:
         ahead.absent |= set(seen)  # the engines' state goes: what comes after this finds them as 02 left them
 
 

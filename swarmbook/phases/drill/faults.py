@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from swarmbook.components.endpoint.switch import switch_writer
-from swarmbook.phases.drill.lab import Stage
+from swarmbook.phases.drill.lab import DrillLab
 
 __all__ = ["FAULTS", "NOT_HERE", "Fault"]
 
@@ -27,7 +27,7 @@ class Fault:
     """
 
     what: str
-    act: Callable[[Stage], Iterable[str]]
+    act: Callable[[DrillLab], Iterable[str]]
     seconds: float
     seen: str
     book: str
@@ -35,22 +35,22 @@ class Fault:
     wanted_s: float | None = None
 
 
-def _switch(stage: Stage) -> list[str]:
+def _switch(stage: DrillLab) -> list[str]:
     switch_writer(stage.book, stage.other)
     return []
 
 
-def _to_writer(verb: str, stage: Stage) -> list[str]:
+def _to_writer(verb: str, stage: DrillLab) -> list[str]:
     stage.member(verb, stage.writer)
     return [stage.writer]
 
 
-def _to_other(verb: str, stage: Stage) -> list[str]:
+def _to_other(verb: str, stage: DrillLab) -> list[str]:
     stage.member(verb, stage.other)
     return [stage.other]
 
 
-def _pause(stage: Stage) -> list[str]:
+def _pause(stage: DrillLab) -> list[str]:
     stage.member("pause", stage.writer)
     try:
         stage.rest(8)
@@ -59,19 +59,19 @@ def _pause(stage: Stage) -> list[str]:
     return [stage.writer]
 
 
-def _two(stage: Stage) -> list[str]:
+def _two(stage: DrillLab) -> list[str]:
     stage.member("kill", stage.writer)
     stage.member("kill", stage.other)
     return [stage.writer, stage.other]
 
 
-def _all(stage: Stage) -> list[str]:
+def _all(stage: DrillLab) -> list[str]:
     for node in stage.nodes:
         stage.member("kill", node)
     return stage.nodes
 
 
-def _machine(stage: Stage) -> list[str]:
+def _machine(stage: DrillLab) -> list[str]:
     stage.power_off(stage.writer)
     try:
         stage.rest(20)
@@ -80,7 +80,7 @@ def _machine(stage: Stage) -> list[str]:
     return [stage.writer]
 
 
-def _power(stage: Stage) -> list[str]:
+def _power(stage: DrillLab) -> list[str]:
     back = stage.rng.sample(stage.book.params.nodes, len(stage.book.params.nodes))
     try:
         stage.power_off(*back)
@@ -89,7 +89,7 @@ def _power(stage: Stage) -> list[str]:
     return stage.nodes
 
 
-def _staggered(stage: Stage) -> list[str]:
+def _staggered(stage: DrillLab) -> list[str]:
     readers = [node for node in stage.nodes if node != stage.writer]
     for node in readers:  # they receive the writer's commits, but cannot apply them
         stage.meanwhile(node, "FLUSH TABLES WITH READ LOCK; DO SLEEP(60)")
@@ -105,13 +105,13 @@ def _staggered(stage: Stage) -> list[str]:
     return stage.nodes
 
 
-def _cut(stage: Stage, seconds: float = 15, inwards: bool = True, outwards: bool = True) -> list[str]:
+def _cut(stage: DrillLab, seconds: float = 15, inwards: bool = True, outwards: bool = True) -> list[str]:
     with stage.cut(stage.writer, inwards=inwards, outwards=outwards):
         stage.rest(seconds)
     return [stage.writer]
 
 
-def _flap(stage: Stage) -> list[str]:
+def _flap(stage: DrillLab) -> list[str]:
     for _ in range(5):
         with stage.cut(stage.writer):
             stage.rest(stage.rng.uniform(0.3, 3))
@@ -119,29 +119,29 @@ def _flap(stage: Stage) -> list[str]:
     return [stage.writer]
 
 
-def _leader(stage: Stage) -> list[str]:
+def _leader(stage: DrillLab) -> list[str]:
     stage.engine_killed(stage.leader)
     return [stage.leader]
 
 
-def _consul(stage: Stage) -> list[str]:
+def _consul(stage: DrillLab) -> list[str]:
     for node in stage.book.params.nodes:
         stage.consul_killed(node)
     return []
 
 
-def _consul_leader(stage: Stage) -> list[str]:
+def _consul_leader(stage: DrillLab) -> list[str]:
     stage.consul_killed(stage.consul_leader())
     return []
 
 
-def _disk(stage: Stage) -> list[str]:
+def _disk(stage: DrillLab) -> list[str]:
     with stage.full(stage.writer):
         stage.rest(15)
     return [stage.writer]
 
 
-def _joiner(stage: Stage) -> list[str]:
+def _joiner(stage: DrillLab) -> list[str]:
     stage.emptied(stage.other)
     stage.transfer_begun(stage.other)
     stage.rest(stage.rng.uniform(0, 2))
@@ -149,14 +149,14 @@ def _joiner(stage: Stage) -> list[str]:
     return [stage.other]
 
 
-def _donor(stage: Stage) -> list[str]:
+def _donor(stage: DrillLab) -> list[str]:
     stage.emptied(stage.other)
     donor = stage.donor()
     stage.member("kill", donor)
     return [stage.other, donor]
 
 
-def _schema(stage: Stage) -> list[str]:
+def _schema(stage: DrillLab) -> list[str]:
     stage.sql(
         stage.writer,
         "CREATE TABLE swarmbook_drill (id INT PRIMARY KEY, word CHAR(100)) SELECT seq AS id, 'drill' AS word FROM seq_1_to_200000",
@@ -168,7 +168,7 @@ def _schema(stage: Stage) -> list[str]:
     return []
 
 
-def _big(stage: Stage) -> list[str]:
+def _big(stage: DrillLab) -> list[str]:
     stage.sql(stage.writer, "CREATE TABLE swarmbook_drill (id INT PRIMARY KEY, word CHAR(100))")
     insert = "INSERT INTO swarmbook_drill SELECT seq, repeat('x', 100) FROM seq_1_to_1500000"
     stage.meanwhile(stage.writer, insert)

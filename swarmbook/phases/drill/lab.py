@@ -24,7 +24,7 @@ from swarmbook.providers.lab.machines import Machines
 from swarmbook.providers.lab.provider import LabProvider
 from swarmbook.ssh.commands import Script, lines, sh
 
-__all__ = ["Stage"]
+__all__ = ["DrillLab"]
 
 T = TypeVar("T")
 
@@ -57,7 +57,7 @@ def machines_of(book: Book) -> Machines:
     return machines
 
 
-class Stage:
+class DrillLab:
     """A lab, and what can be done to it: through the engine of this computer, which needs none of the lab's own ways.
 
     Args:

@@ -17,15 +17,15 @@ from swarmbook.book.book import Book
 from swarmbook.components.health_gate import wait_until_whole
 from swarmbook.components.workload.connections import ThroughSsh, of_members
 from swarmbook.components.workload.folder import claimed
+from swarmbook.components.workload.run import WorkloadResult, clean, held, run_it
 from swarmbook.model.checks import CheckTable
 from swarmbook.phases.drill.faults import FAULTS
-from swarmbook.phases.drill.lab import Stage
-from swarmbook.phases.drill.timeline import Look, detected, overlap, whole
-from swarmbook.phases.workload.step import Ran, clean, held, run_it
+from swarmbook.phases.drill.lab import DrillLab
+from swarmbook.phases.drill.timeline import Sample, detected, overlap, whole
 from swarmbook.workload.session import Session
-from swarmbook.workload.tally import Seen
+from swarmbook.workload.tally import Counters
 
-__all__ = ["Course", "Result", "hold"]
+__all__ = ["DrillResult", "Result", "hold"]
 
 #: Seconds after which the fault is done, at least and at most: the seed draws.
 _BEGUN_S = (5.0, 8.0)
@@ -90,7 +90,7 @@ class _Looking:
     """Looks at one member again and again, in a thread of its own: one that stands still keeps no other waiting."""
 
     def __init__(self, door: ThroughSsh, over: threading.Event) -> None:
-        self.looks: list[Look] = []
+        self.looks: list[Sample] = []
         self._door, self._over = door, over
         self._thread = threading.Thread(target=self._go_on, daemon=True)
         self._thread.start()
@@ -104,7 +104,7 @@ class _Looking:
             except SwarmbookError:
                 if session is not None:
                     session.close()
-                session, look = None, Look(time.monotonic())
+                session, look = None, Sample(time.monotonic())
             self.looks.append(look)
         if session is not None:
             session.close()
@@ -147,11 +147,11 @@ def _unhealed(book: Book) -> str:
     return ""
 
 
-def _look(session: Session) -> Look:
+def _look(session: Session) -> Sample:
     said = {str(name): str(value) for name, value in session.ask(_ASKED)}
     session.commit()
     size = int(said["wsrep_cluster_size"]) if said["wsrep_cluster_status"] == "Primary" else 0
-    return Look(time.monotonic(), said["wsrep_local_state_comment"], size)
+    return Sample(time.monotonic(), said["wsrep_local_state_comment"], size)
 
 
 @contextlib.contextmanager
@@ -167,7 +167,7 @@ def _looking(book: Book) -> Iterator[dict[str, _Looking]]:
 
 
 @dataclass(frozen=True)
-class Course:
+class DrillResult:
     """What was seen of one fault, all of it.
 
     Args:
@@ -177,11 +177,11 @@ class Course:
     """
 
     result: Result
-    ran: Ran
+    ran: WorkloadResult
     checks: CheckTable
 
 
-def hold(book: Book, name: str, seed: int, heard: Callable[[Seen], None]) -> Course:
+def hold(book: Book, name: str, seed: int, heard: Callable[[Counters], None]) -> DrillResult:
     """Do one fault to a lab while the application works.
 
     Args:
@@ -196,7 +196,7 @@ def hold(book: Book, name: str, seed: int, heard: Callable[[Seen], None]) -> Cou
         LockHeld: Another application is at work.
     """
     fault, rng = FAULTS[name], random.Random(f"{name} {seed}")
-    stage, begins = Stage(book, rng), rng.uniform(*_BEGUN_S)
+    stage, begins = DrillLab(book, rng), rng.uniform(*_BEGUN_S)
     hit: list[str] = []
     wrong: list[str] = []
     moment: list[float] = []
@@ -213,7 +213,7 @@ def hold(book: Book, name: str, seed: int, heard: Callable[[Seen], None]) -> Cou
 
     acting = threading.Thread(target=act)
 
-    def listen(seen: Seen) -> None:
+    def listen(seen: Counters) -> None:
         if seen.seconds >= begins and acting.ident is None:
             acting.start()
         heard(seen)
@@ -221,7 +221,7 @@ def hold(book: Book, name: str, seed: int, heard: Callable[[Seen], None]) -> Cou
     _settle(book)
     with claimed(book.cluster.name), _looking(book) as looking:
 
-        def looks() -> dict[str, list[Look]]:
+        def looks() -> dict[str, list[Sample]]:
             return {node: list(one.looks) for node, one in looking.items()}
 
         def over() -> bool:
@@ -258,10 +258,10 @@ def hold(book: Book, name: str, seed: int, heard: Callable[[Seen], None]) -> Cou
         name, seed, stage.writer, detected(seen, hit, moment[0]), figures.gap_s, figures.slowest_s, whole(seen, moment[0]), figures.acknowledged,
         figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, overlap(ran.seen.commits), not checks.failed, tuple(wrong), "; ".join(f"{error.what}: {error.seen}" for error in failed), unhealed,
     )  # fmt: skip
-    return Course(result, ran, checks)
+    return DrillResult(result, ran, checks)
 
 
-def _last(looks: Mapping[str, Sequence[Look]]) -> str:
+def _last(looks: Mapping[str, Sequence[Sample]]) -> str:
     return "; ".join(
         f"{node}: {seen[-1].state or 'no answer'}, component size {seen[-1].size}"
         for node, seen in looks.items()

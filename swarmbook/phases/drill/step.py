@@ -10,13 +10,13 @@ from swarmbook.base.text import many
 from swarmbook.book.book import Book
 from swarmbook.book.display import LivePicture, show_picture
 from swarmbook.book.step import look
+from swarmbook.components.workload.run import picture
 from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.phases.drill.faults import FAULTS
-from swarmbook.phases.drill.lab import Stage
-from swarmbook.phases.drill.run import Course, Result, hold
-from swarmbook.phases.workload.step import picture
+from swarmbook.phases.drill.lab import DrillLab
+from swarmbook.phases.drill.run import DrillResult, Result, hold
 from swarmbook.render.widgets import somebody_watches
-from swarmbook.workload.tally import Seen
+from swarmbook.workload.tally import Counters
 
 __all__ = ["course_picture", "drill", "parts", "result_checks"]
 
@@ -33,7 +33,7 @@ def parts(book: Book) -> Table:
         OutOfOrder: It is not whole, or has no endpoint.
     """
     name, seed = book.params.drill_fault, book.params.drill_seed
-    fault, stage = FAULTS[name], Stage(book, random.Random(f"{name} {seed}"))
+    fault, stage = FAULTS[name], DrillLab(book, random.Random(f"{name} {seed}"))
     return Table(
         ["", "this drill"],
         [
@@ -60,7 +60,7 @@ def drill(book: Book) -> CheckTable:
     """
     watched, live = somebody_watches(), LivePicture()
 
-    def heard(seen: Seen) -> None:
+    def heard(seen: Counters) -> None:
         if watched:
             live.show(picture(seen, _LIVE_S), "the application at work")
 
@@ -74,7 +74,7 @@ def drill(book: Book) -> CheckTable:
     return CheckTable([*result_checks(course.result), *course.checks.checks])
 
 
-def course_picture(course: Course) -> str:
+def course_picture(course: DrillResult) -> str:
     """Draw the application while the fault was done.
 
     Args:

@@ -8,14 +8,14 @@ from dataclasses import dataclass
 
 from swarmbook.workload.tally import Commit
 
-__all__ = ["Look", "detected", "overlap", "whole"]
+__all__ = ["Sample", "detected", "overlap", "whole"]
 
 #: Commits of one member that are farther apart belong to two times in which it was the writer, seconds.
 _APART_S = 1.0
 
 
 @dataclass(frozen=True)
-class Look:
+class Sample:
     """What one member said of itself.
 
     Args:
@@ -33,7 +33,7 @@ class Look:
         return self.state == "Synced" and self.size == members
 
 
-def detected(looks: Mapping[str, Sequence[Look]], hit: Iterable[str], at: float) -> float | None:
+def detected(looks: Mapping[str, Sequence[Sample]], hit: Iterable[str], at: float) -> float | None:
     """Say after how many seconds a member that was not hit, or any where all were, was in another component.
 
     Args:
@@ -56,7 +56,7 @@ def detected(looks: Mapping[str, Sequence[Look]], hit: Iterable[str], at: float)
     return min((when - at for when in found if when is not None), default=None)
 
 
-def whole(looks: Mapping[str, Sequence[Look]], at: float) -> float | None:
+def whole(looks: Mapping[str, Sequence[Sample]], at: float) -> float | None:
     """Say after how many seconds all members served in one component, and went on so to the end.
 
     Args:

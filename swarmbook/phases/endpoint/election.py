@@ -10,14 +10,13 @@ from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.galera.agents import Says, ask_agents, writer_among
-from swarmbook.components.galera.members import member_name
+from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
+from swarmbook.components.galera.members import member_name, statement
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.ssh.commands import Script, sh
 
-__all__ = ["elect", "statement"]
+__all__ = ["elect"]
 
 #: Seconds in which members elect another writer, all of them up.
 _ELECTED_S = 20
@@ -33,17 +32,7 @@ _FIRST = (
 )
 
 
-def statement(container: str, sql: str) -> Script:
-    """Build the command that has a member's server run SQL, as root by its socket; nothing in it is a secret.
-
-    Args:
-        container: The member's.
-        sql: The statements.
-    """
-    return sh("docker exec @{container} mariadb -e @{sql}", container=container, sql=sql)
-
-
-class Elect(Step[Mapping[str, Says], Params]):
+class Elect(Step[Mapping[str, AgentStatus], Params]):
     """Make the members elect a writer; the others are fenced.
 
     Raises:
@@ -56,7 +45,7 @@ class Elect(Step[Mapping[str, Says], Params]):
     def hosts(self, book: Book) -> int:
         return len(book.params.members())
 
-    def observe(self, book: Book) -> Mapping[str, Says]:
+    def observe(self, book: Book) -> Mapping[str, AgentStatus]:
         """Ask who is the writer; where the members are about to elect another one, as after a restore, ask once more when they have."""
         says = ask_agents(book)
         if any(one.term for one in says.values()) and not self._agreed(book.params, says):
@@ -64,10 +53,10 @@ class Elect(Step[Mapping[str, Says], Params]):
                 return self._settled(book, scaled(_ELECTED_S, book.params.wait_timeout))
         return says
 
-    def want(self, book: Book, seen: Mapping[str, Says]) -> Params:
+    def want(self, book: Book, seen: Mapping[str, AgentStatus]) -> Params:
         return book.params
 
-    def plan(self, wanted: Params, seen: Mapping[str, Says]) -> list[Change]:
+    def plan(self, wanted: Params, seen: Mapping[str, AgentStatus]) -> list[Change]:
         if any(one.term for one in seen.values()):
             return []
         first = next((node for node, one in seen.items() if one.reader), None)
@@ -81,7 +70,7 @@ class Elect(Step[Mapping[str, Says], Params]):
             )
         return [Change("cluster", Action.ELECT, (member_name(wanted, first),))]
 
-    def apply(self, book: Book, wanted: Params, seen: Mapping[str, Says], changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: Params, seen: Mapping[str, AgentStatus], changes: list[Change]) -> None:
         with Todo(changes) as todo:
             for change in todo.take(Action.ELECT):
                 member = change.things[0]
@@ -90,12 +79,12 @@ class Elect(Step[Mapping[str, Says], Params]):
                 book.fleet[node].run(statement(seen[node].container, sql))
         self._settled(book, wanted.wait_timeout)
 
-    def _agreed(self, wanted: Params, says: Mapping[str, Says]) -> bool:
+    def _agreed(self, wanted: Params, says: Mapping[str, AgentStatus]) -> bool:
         return all(check.ok for check in self.verify(wanted, says))
 
-    def _settled(self, book: Book, timeout_s: float) -> Mapping[str, Says]:
+    def _settled(self, book: Book, timeout_s: float) -> Mapping[str, AgentStatus]:
         """Wait until one member is the writer and the others are fenced; return what they say."""
-        says: dict[str, Says] = {}
+        says: dict[str, AgentStatus] = {}
 
         def done() -> tuple[bool, str]:
             says.update(ask_agents(book))
@@ -112,7 +101,7 @@ class Elect(Step[Mapping[str, Says], Params]):
         )
         return says
 
-    def verify(self, wanted: Params, seen: Mapping[str, Says]) -> list[Check]:
+    def verify(self, wanted: Params, seen: Mapping[str, AgentStatus]) -> list[Check]:
         writer = writer_among(wanted, seen)
         follows = next((one.follows for one in seen.values() if one.follows), "")
         what = f"the one that follows {follows}" if follows else "the writer"
@@ -130,8 +119,10 @@ class Elect(Step[Mapping[str, Says], Params]):
             )
         return rows
 
-    def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Says] | None) -> Mapping[str, Says]:
-        return seen or {node: Says("", reader=True) for node in params.members()}
+    def assume(
+        self, ahead: Forecast, params: Params, seen: Mapping[str, AgentStatus] | None
+    ) -> Mapping[str, AgentStatus]:
+        return seen or {node: AgentStatus("", reader=True) for node in params.members()}
 
 
 elect = Elect()

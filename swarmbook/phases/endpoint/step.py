@@ -15,7 +15,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.endpoint.haproxy import haproxy_cfg
+from swarmbook.components.endpoint.haproxy import haproxy_cfg, published
 from swarmbook.components.firewall.ports import holder
 from swarmbook.components.galera.members import ROLES, endpoint_name, endpoint_service, endpoint_stack, of_service
 from swarmbook.components.images.delivery import (
@@ -35,7 +35,7 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
-__all__ = ["Endpoint", "deploy", "published"]
+__all__ = ["Endpoint", "deploy"]
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ class Endpoint:
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredEndpoint:
     """What the swarm is given: the stack file, and the services' settings by the names of their configs."""
 
     params: Params
@@ -76,12 +76,7 @@ class Wanted:
         }
 
 
-def published(params: Params, role: str) -> int:
-    """Return the port on every node that leads to a role; 0 where it is not published."""
-    return {"writer": params.endpoint_writer_port, "reader": params.endpoint_reader_port}[role]
-
-
-def wanted_endpoint(params: Params, cluster: str, image: str) -> Wanted:
+def wanted_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint:
     """Build the endpoint's services.
 
     Args:
@@ -135,10 +130,10 @@ def wanted_endpoint(params: Params, cluster: str, image: str) -> Wanted:
         "networks": {"overlay": {"external": True, "name": params.overlay_network}},
         "configs": {name: {"external": True} for name in settings},
     }
-    return Wanted(params, image, document, settings)
+    return DesiredEndpoint(params, image, document, settings)
 
 
-class Deploy(Step[Endpoint, Wanted]):
+class Deploy(Step[Endpoint, DesiredEndpoint]):
     """Start HAProxy on every node, once for the writer and once for the readers.
 
     Raises:
@@ -162,10 +157,10 @@ class Deploy(Step[Endpoint, Wanted]):
             nodes_with(client, endpoint_stack(params)),
         )
 
-    def want(self, book: Book, seen: Endpoint) -> Wanted:
+    def want(self, book: Book, seen: Endpoint) -> DesiredEndpoint:
         return wanted_endpoint(book.params, book.cluster.name, image_of(book, "haproxy"))
 
-    def plan(self, wanted: Wanted, seen: Endpoint) -> list[Change]:
+    def plan(self, wanted: DesiredEndpoint, seen: Endpoint) -> list[Change]:
         for node, taken in seen.taken.items():
             raise WorldError(
                 f"a port of the endpoint is in use on {node}",
@@ -192,7 +187,7 @@ class Deploy(Step[Endpoint, Wanted]):
             if health.get(role) != "healthy"
         ]
 
-    def apply(self, book: Book, wanted: Wanted, seen: Endpoint, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredEndpoint, seen: Endpoint, changes: list[Change]) -> None:
         params, manager = wanted.params, require_swarm(book)
         with Todo(changes) as todo:
             ensure_images(book, {change.host: ["haproxy"] for change in todo.take(Action.IMAGES)})
@@ -212,7 +207,7 @@ class Deploy(Step[Endpoint, Wanted]):
             todo.take(Action.AWAIT_ENDPOINT)
         self._wait(book, wanted)
 
-    def _wait(self, book: Book, wanted: Wanted) -> None:
+    def _wait(self, book: Book, wanted: DesiredEndpoint) -> None:
         client = book.engine(require_swarm(book))
 
         def done() -> tuple[bool, str]:
@@ -239,7 +234,7 @@ class Deploy(Step[Endpoint, Wanted]):
             first_s=0.2,
         )
 
-    def verify(self, wanted: Wanted, seen: Endpoint) -> list[Check]:
+    def verify(self, wanted: DesiredEndpoint, seen: Endpoint) -> list[Check]:
         rows = [
             equal("cluster", f"service {endpoint_service(wanted.params, role)}", "as the file says", "as the file says" if seen.specs.get(role) == spec else "another")
             for role, spec in wanted.specs.items()
@@ -250,14 +245,14 @@ class Deploy(Step[Endpoint, Wanted]):
             for role in ROLES
         ]
 
-    def files(self, book: Book, wanted: Wanted) -> Mapping[str, str]:
+    def files(self, book: Book, wanted: DesiredEndpoint) -> Mapping[str, str]:
         name = endpoint_stack(wanted.params)
         found = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
         if not nodes_without_image({wanted.params.nodes[0]: book.engine(book.ready()[0])}, wanted.image):
             found |= image_sboms(book.engine(book.ready()[0]), [wanted.image])
         return found
 
-    def materials(self, book: Book, wanted: Wanted, seen: Endpoint) -> list[Material]:
+    def materials(self, book: Book, wanted: DesiredEndpoint, seen: Endpoint) -> list[Material]:
         return image_materials(book.engines(seen.health), {node: [wanted.image] for node in seen.health})
 
     def assume(self, ahead: Forecast, params: Params, seen: Endpoint | None) -> Endpoint:

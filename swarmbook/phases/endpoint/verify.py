@@ -13,7 +13,7 @@ from swarmbook.base.translate import foreign
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.components.galera.agents import Says, ask_agents, writer_among
+from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
 from swarmbook.components.galera.members import ROLES, endpoint_name, endpoint_service, member_name, of_service
 from swarmbook.components.galera.sql import VERIFY_SCHEMA, connect
 from swarmbook.model.checks import CheckTable, equal
@@ -66,9 +66,9 @@ def _who(cursor: Any) -> _Answer:
     return _Answer(line(str(member)), bool(int(read_only)), line(str(cursor.fetchone()[1])))
 
 
-def _heard(book: Book) -> Mapping[str, Says]:
+def _heard(book: Book) -> Mapping[str, AgentStatus]:
     """Ask the agents; one that has not looked for a second calls its member no reader, and on a busy machine that happens."""
-    says: dict[str, Says] = {}
+    says: dict[str, AgentStatus] = {}
 
     def asked() -> tuple[bool, str]:
         says.update(ask_agents(book))
@@ -115,9 +115,9 @@ def prove(book: Book) -> CheckTable:
     return CheckTable(rows)
 
 
-def _agreed(book: Book) -> tuple[str, Mapping[str, Says], Mapping[str, tuple[_Answer, _Answer, bool]]]:
+def _agreed(book: Book) -> tuple[str, Mapping[str, AgentStatus], Mapping[str, tuple[_Answer, _Answer, bool]]]:
     """Return the writer as the agents name it, what they say, and where the endpoint leads; again where another member has just become it."""
-    tries: list[tuple[str, Mapping[str, Says], Mapping[str, tuple[_Answer, _Answer, bool]]]] = []
+    tries: list[tuple[str, Mapping[str, AgentStatus], Mapping[str, tuple[_Answer, _Answer, bool]]]] = []
 
     def agree() -> tuple[bool, str]:
         seen, says = _through(book), _heard(book)
@@ -132,7 +132,7 @@ def _agreed(book: Book) -> tuple[str, Mapping[str, Says], Mapping[str, tuple[_An
 
 
 def _of_a_standby(
-    book: Book, says: Mapping[str, Says], names: Mapping[str, Mapping[str, tuple[str, ...]]], follows: str
+    book: Book, says: Mapping[str, AgentStatus], names: Mapping[str, Mapping[str, tuple[str, ...]]], follows: str
 ) -> CheckTable:
     """Show that readers are served while another cluster is followed, and that no one may write."""
     params, count, rows = book.params, len(names), []

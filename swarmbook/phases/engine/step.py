@@ -41,9 +41,9 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.upload import put_all
-from swarmbook.state.pki import Authority, Leaf, Purpose, Use, reason_to_renew
+from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, reason_to_renew
 
-__all__ = ["Target", "Wanted", "configure"]
+__all__ = ["DesiredEngines", "Target", "configure"]
 
 _BEFORE = f"{SETTINGS}.before-swarmbook"
 #: Says what the engine was before the book came (:class:`EngineBefore`).
@@ -70,7 +70,7 @@ class Target:
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredEngines:
     """What every engine should be set to.
 
     Args:
@@ -86,14 +86,14 @@ class Wanted:
     targets: Mapping[str, Target]
 
 
-class Configure(Step[Mapping[str, Engine], Wanted]):
+class Configure(Step[Mapping[str, Engine], DesiredEngines]):
     """Install the engine where it is missing, merge its settings, put its API behind mutual TLS, start it."""
 
     name = "Docker Engine"
 
     def observe(self, book: Book) -> Mapping[str, Engine]:
         # The nodes first: out of order, the inventory says so.
-        known = bool(book.nodes) and Authority.there(book.cluster.pki_folder / Purpose.ENGINE.value)
+        known = bool(book.nodes) and CertificateAuthority.there(book.cluster.pki_folder / Purpose.ENGINE.value)
 
         def one(host: Host) -> Engine:
             engine = host.ask(ENGINE)
@@ -102,15 +102,15 @@ class Configure(Step[Mapping[str, Engine], Wanted]):
 
         return book.fleet.each(one)
 
-    def want(self, book: Book, seen: Mapping[str, Engine]) -> Wanted:
+    def want(self, book: Book, seen: Mapping[str, Engine]) -> DesiredEngines:
         authority = book.authority(Purpose.ENGINE)
         nodes = {node.name: node for node in book.nodes}
 
         def leaf(name: str) -> Leaf:
-            return book.leaf(Purpose.ENGINE, name, api_names(nodes[name]), Use.SERVER)
+            return book.leaf(Purpose.ENGINE, name, api_names(nodes[name]), KeyUsage.SERVER)
 
         targets = {name: self._target(book.params, nodes[name], engine, leaf(name)) for name, engine in seen.items()}
-        return Wanted(book.params, authority.certificate, authority.bundle, targets)
+        return DesiredEngines(book.params, authority.certificate, authority.bundle, targets)
 
     @staticmethod
     def _target(params: Params, node: Node, engine: Engine, leaf: Leaf) -> Target:
@@ -130,7 +130,7 @@ class Configure(Step[Mapping[str, Engine], Wanted]):
             () if engine.version else tuple(install_engine(node.name, release, params.docker_source)),
         )
 
-    def plan(self, wanted: Wanted, seen: Mapping[str, Engine]) -> list[Change]:
+    def plan(self, wanted: DesiredEngines, seen: Mapping[str, Engine]) -> list[Change]:
         changes = []
         for name, engine in seen.items():
             mine = _plan(wanted, wanted.targets[name], engine)
@@ -144,7 +144,7 @@ class Configure(Step[Mapping[str, Engine], Wanted]):
             changes += mine
         return changes
 
-    def apply(self, book: Book, wanted: Wanted, seen: Mapping[str, Engine], changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredEngines, seen: Mapping[str, Engine], changes: list[Change]) -> None:
         hosts = by_host(changes)
         refuse_unknown([change for mine in hosts.values() for change in mine], _APPLY)
 
@@ -168,7 +168,7 @@ class Configure(Step[Mapping[str, Engine], Wanted]):
                 book.fleet.each(lambda host: host.run(TAKE_BACK), hosts)
             raise
 
-    def verify(self, wanted: Wanted, seen: Mapping[str, Engine]) -> list[Check]:
+    def verify(self, wanted: DesiredEngines, seen: Mapping[str, Engine]) -> list[Check]:
         params = wanted.params
         labels = {f"dc={params.datacenter}", f"instance_type={params.instance_type}"}
         rows = []
@@ -191,7 +191,7 @@ class Configure(Step[Mapping[str, Engine], Wanted]):
             ]
         return rows
 
-    def materials(self, book: Book, wanted: Wanted, seen: Mapping[str, Engine]) -> list[Material]:
+    def materials(self, book: Book, wanted: DesiredEngines, seen: Mapping[str, Engine]) -> list[Material]:
         return [found(name, Kind.SERVER, "docker", engine.version) for name, engine in seen.items()]
 
     def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Engine] | None) -> Mapping[str, Engine]:
@@ -230,7 +230,7 @@ def _refuse_swarm(name: str, engine: Engine) -> None:
     )
 
 
-def _plan(wanted: Wanted, target: Target, engine: Engine) -> list[Change]:
+def _plan(wanted: DesiredEngines, target: Target, engine: Engine) -> list[Change]:
     name, params = target.node.name, wanted.params
     changes = []
     if not engine.version:
@@ -242,7 +242,7 @@ def _plan(wanted: Wanted, target: Target, engine: Engine) -> list[Change]:
     )
     if engine.certificate.encode() != target.leaf.certificate or not beside:
         renew = timedelta(days=params.certificate_renew_days)
-        reason = reason_to_renew(engine.certificate.encode(), wanted.issuer, names, Use.SERVER, renew)
+        reason = reason_to_renew(engine.certificate.encode(), wanted.issuer, names, KeyUsage.SERVER, renew)
         why = reason or ("another one was issued" if beside else "its key or its CA is not as wanted")
         because = why if engine.certificate else ""
         changes.append(Change(name, Action.CERTIFICATE, tuple(names), because=because))
@@ -266,12 +266,12 @@ def _drop_in(params: Params, node: Node, start_line: str) -> str:
 # -- apply -------------------------------------------------------------------------------------------------------------
 
 
-def _install(book: Book, host: Host, wanted: Wanted, engine: Engine) -> None:
+def _install(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
     for command in wanted.targets[host.name].commands:
         run_with_packages(host, command, book.params.wait_timeout)
 
 
-def _put_certificate(book: Book, host: Host, wanted: Wanted, engine: Engine) -> None:
+def _put_certificate(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
     leaf = wanted.targets[host.name].leaf
     put_all(
         host,
@@ -283,7 +283,7 @@ def _put_certificate(book: Book, host: Host, wanted: Wanted, engine: Engine) -> 
     )
 
 
-def _put_settings(book: Book, host: Host, wanted: Wanted, engine: Engine) -> None:
+def _put_settings(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
     host.run(keep_undo())
     host.put(SETTINGS, wanted.targets[host.name].settings)
     # While it still runs on what was there before: an engine that only learns of a mistake at its start is down by then.
@@ -316,31 +316,31 @@ was=@{was}
     )
 
 
-def _listen(book: Book, host: Host, wanted: Wanted, engine: Engine) -> None:
+def _listen(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
     # The line of an engine that was installed just now is not known yet.
     line = engine.start_line or host.ask(ENGINE).start_line
     host.run(keep_undo())
     host.put(DROP_IN, _drop_in(wanted.params, host.node, line))
 
 
-def _enable(book: Book, host: Host, wanted: Wanted, engine: Engine) -> None:
+def _enable(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
     # A link for the next boot: systemd need not read all units again for that.
     host.run(sh("systemctl enable -q --no-reload docker.service"))
 
 
-def _start(book: Book, host: Host, wanted: Wanted, engine: Engine) -> None:
+def _start(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
     bring_up(book, host, engine)
 
 
-def _unlock(book: Book, host: Host, wanted: Wanted, engine: Engine) -> None:
+def _unlock(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
     unlock_manager(book, host.name)
 
 
-def _later(book: Book, host: Host, wanted: Wanted, engine: Engine) -> None:
+def _later(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
     """Do nothing yet: restarts come when every node is prepared, one after the other."""
 
 
-_APPLY: Mapping[Action, Callable[[Book, Host, Wanted, Engine], None]] = {
+_APPLY: Mapping[Action, Callable[[Book, Host, DesiredEngines, Engine], None]] = {
     Action.INSTALL_ENGINE: _install,
     Action.CERTIFICATE: _put_certificate,
     Action.SETTINGS: _put_settings,

@@ -8,22 +8,23 @@ from dataclasses import dataclass, field
 from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
-from swarmbook.book.step import Step
+from swarmbook.book.step import Step, look
 from swarmbook.components.firewall.host_firewall import add_rules, remove_rules, required_rules
-from swarmbook.components.firewall.nftables import FILES, TABLE, WALL, Wall, rules_for, sum_of
+from swarmbook.components.firewall.nftables import FILES, TABLE, WALL, FirewallState, rules_for, sum_of
+from swarmbook.components.firewall.outside import outside_checks
 from swarmbook.components.firewall.ports import SERVED, Port, Users, wanted_ports
 from swarmbook.model.change import Action, Change, Todo
-from swarmbook.model.checks import Check, equal
+from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.node import Node
 from swarmbook.params import Params
 from swarmbook.phases.firewall.apply import confirm_all, pull_down, put_up, still_reached, take_back, unanswered
 from swarmbook.ssh.commands import Script
 
-__all__ = ["Wanted", "build", "wanted_walls"]
+__all__ = ["DesiredFirewalls", "build", "from_outside", "stands", "wanted_walls"]
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredFirewalls:
     """How the nodes' walls should be.
 
     Args:
@@ -51,7 +52,7 @@ class Wanted:
         return ", ".join([*found, *(self.clients[port.number] if Users.CLIENTS in port.users else ())])
 
 
-def wanted_walls(params: Params, nodes: Sequence[Node], seen: Mapping[str, Wall]) -> Wanted:
+def wanted_walls(params: Params, nodes: Sequence[Node], seen: Mapping[str, FirewallState]) -> DesiredFirewalls:
     """Return how the walls should be.
 
     Another database on the same swarm has parameters of its own: what the walls say of its port stays.
@@ -79,10 +80,10 @@ def wanted_walls(params: Params, nodes: Sequence[Node], seen: Mapping[str, Wall]
         for node in nodes
         if node.name in seen
     }
-    return Wanted(params.walled(), tuple(ports), clients, rules, host_rules)
+    return DesiredFirewalls(params.walled(), tuple(ports), clients, rules, host_rules)
 
 
-class Build(Step[Mapping[str, Wall], Wanted]):
+class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
     """Put up the nodes' walls, or take them down.
 
     Raises:
@@ -92,13 +93,13 @@ class Build(Step[Mapping[str, Wall], Wanted]):
 
     name = "wall"
 
-    def observe(self, book: Book) -> Mapping[str, Wall]:
+    def observe(self, book: Book) -> Mapping[str, FirewallState]:
         return book.fleet.each(lambda host: host.ask(WALL))
 
-    def want(self, book: Book, seen: Mapping[str, Wall]) -> Wanted:
+    def want(self, book: Book, seen: Mapping[str, FirewallState]) -> DesiredFirewalls:
         return wanted_walls(book.params, book.nodes, seen)
 
-    def plan(self, wanted: Wanted, seen: Mapping[str, Wall]) -> list[Change]:
+    def plan(self, wanted: DesiredFirewalls, seen: Mapping[str, FirewallState]) -> list[Change]:
         changes = []
         for host, wall in seen.items():
             if not wanted.on:
@@ -118,7 +119,9 @@ class Build(Step[Mapping[str, Wall], Wanted]):
                 changes.append(Change(host, Action.CLOSE_PORTS, tuple(stale)))
         return changes
 
-    def apply(self, book: Book, wanted: Wanted, seen: Mapping[str, Wall], changes: list[Change]) -> None:
+    def apply(
+        self, book: Book, wanted: DesiredFirewalls, seen: Mapping[str, FirewallState], changes: list[Change]
+    ) -> None:
         with Todo(changes) as todo:
             book.fleet.each(pull_down, [change.host for change in todo.take(Action.REMOVE_WALL)])
             names = [change.host for change in todo.take(Action.WALL)]
@@ -135,7 +138,7 @@ class Build(Step[Mapping[str, Wall], Wanted]):
             book.fleet.each(take_back, names)
             raise
 
-    def verify(self, wanted: Wanted, seen: Mapping[str, Wall]) -> list[Check]:
+    def verify(self, wanted: DesiredFirewalls, seen: Mapping[str, FirewallState]) -> list[Check]:
         if not wanted.on:
             return [equal(host, "wall", "none", "there" if wall.there else "none") for host, wall in seen.items()]
         rows = []
@@ -156,8 +159,13 @@ class Build(Step[Mapping[str, Wall], Wanted]):
             ]
         return rows
 
-    def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Wall] | None) -> Mapping[str, Wall]:
-        return {name: Wall() if name in ahead.absent else (seen or {}).get(name, Wall()) for name in params.nodes}
+    def assume(
+        self, ahead: Forecast, params: Params, seen: Mapping[str, FirewallState] | None
+    ) -> Mapping[str, FirewallState]:
+        return {
+            name: FirewallState() if name in ahead.absent else (seen or {}).get(name, FirewallState())
+            for name in params.nodes
+        }
 
 
 build = Build()
@@ -167,7 +175,7 @@ def _run_each(book: Book, scripts: Mapping[str, Script]) -> None:
     book.fleet.each(lambda host: host.run(scripts[host.name]), scripts)
 
 
-def _can_stand(host: str, wall: Wall) -> None:
+def _can_stand(host: str, wall: FirewallState) -> None:
     if not wall.tool:
         raise OutOfOrder(
             f"run phase 02 first: nft is not installed on {host}",
@@ -185,7 +193,7 @@ def _can_stand(host: str, wall: Wall) -> None:
         )
 
 
-def _differs(rules: str, wall: Wall) -> str:
+def _differs(rules: str, wall: FirewallState) -> str:
     """Say what of a wall is not as wanted; empty where it stands."""
     if not wall.loaded:
         return "not loaded"
@@ -194,3 +202,29 @@ def _differs(rules: str, wall: Wall) -> str:
     if not wall.intact:
         return "changed by hand"
     return "" if wall.boots else "not at boot"
+
+
+def stands(host: str, wall: FirewallState) -> Check:
+    """Compare a wall with what was confirmed; pure.
+
+    Args:
+        host: Its node.
+        wall: What of it is there.
+    """
+    lacks = "" if wall.loaded else "not loaded"
+    lacks = lacks or ("" if wall.intact else "modified manually") or ("" if wall.boots else "not loaded at boot")
+    return Check(
+        host,
+        "wall",
+        "stands",
+        f"{lacks}; to repair it: swarmbook run PARAMS --only 03" if lacks else "stands",
+        not lacks,
+    )
+
+
+@look()
+def from_outside(book: Book) -> CheckTable:
+    """See that the walls stand, and try the cluster's ports at the nodes' public addresses: none of them takes a connection."""
+    walls = book.fleet.each(lambda host: host.ask(WALL)) if book.params.walled() else {}
+    rows = [stands(host, wall) for host, wall in walls.items()]
+    return CheckTable([*rows, *outside_checks(book, before_wall=False)])

@@ -15,7 +15,7 @@ from swarmbook.components.galera.users import Login, Logins, applied, logins_of,
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.state.pki import Purpose, Use
+from swarmbook.state.pki import KeyUsage, Purpose
 
 __all__ = ["accounts"]
 
@@ -25,7 +25,7 @@ _FILE = "/run/swarmbook-logins.sql"
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredAccounts:
     """Who is let in.
 
     Args:
@@ -39,7 +39,7 @@ class Wanted:
     issued: str = ""
 
 
-class Accounts(Step[Logins, Wanted]):
+class Accounts(Step[Logins, DesiredAccounts]):
     """Give the application's user its password, the book and the administrator their certificates; take root off the network.
 
     Raises:
@@ -64,7 +64,7 @@ class Accounts(Step[Logins, Wanted]):
             next="swarmbook run PARAMS --from 07",
         )
 
-    def want(self, book: Book, seen: Logins) -> Wanted:
+    def want(self, book: Book, seen: Logins) -> DesiredAccounts:
         params = book.params
         logins = {VERIFIER: Login(subject="/CN=operator", schema=VERIFY_SCHEMA)}
         if params.mariadb_user:
@@ -80,12 +80,12 @@ class Accounts(Step[Logins, Wanted]):
             name = subject.removeprefix("/CN=")
             kept = book.cluster.pki_folder / Purpose.DATABASE.value / f"{name}.pem"
             before = kept.read_bytes() if kept.exists() else b""
-            if book.leaf(Purpose.DATABASE, name, [name], Use.CLIENT).certificate != before:
+            if book.leaf(Purpose.DATABASE, name, [name], KeyUsage.CLIENT).certificate != before:
                 issued = name
             logins[params.mariadb_admin] = Login(subject=subject)
-        return Wanted(logins, _admins(params), issued)
+        return DesiredAccounts(logins, _admins(params), issued)
 
-    def plan(self, wanted: Wanted, seen: Logins) -> list[Change]:
+    def plan(self, wanted: DesiredAccounts, seen: Logins) -> list[Change]:
         changes = [
             Change("cluster", Action.LOGIN, (name, login.words))
             for name, login in wanted.logins.items()
@@ -95,7 +95,7 @@ class Accounts(Step[Logins, Wanted]):
             changes.append(Change("here", Action.ISSUE, (wanted.issued,)))
         return changes + [Change("cluster", Action.REMOVE_LOGIN, (name,)) for name in _lingering(wanted, seen)]
 
-    def apply(self, book: Book, wanted: Wanted, seen: Logins, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredAccounts, seen: Logins, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             todo.take(Action.ISSUE)  # it is in the cluster's folder by now
             made = {change.things[0]: wanted.logins[change.things[0]] for change in todo.take(Action.LOGIN)}
@@ -106,7 +106,7 @@ class Accounts(Step[Logins, Wanted]):
         host.put(_FILE, statements(made, gone), mode=0o600)
         host.run(applied(seen.container, _FILE))
 
-    def verify(self, wanted: Wanted, seen: Logins) -> list[Check]:
+    def verify(self, wanted: DesiredAccounts, seen: Logins) -> list[Check]:
         rows = []
         for name, login in wanted.logins.items():
             there = seen.there.get(name)
@@ -129,7 +129,7 @@ def _admins(params: Params) -> str:
     return f"/CN={params.mariadb_cluster_name}."
 
 
-def _lingering(wanted: Wanted, seen: Logins) -> list[str]:
+def _lingering(wanted: DesiredAccounts, seen: Logins) -> list[str]:
     """List the logins that were ours and are wanted no more: root's, and those of administrators of before."""
     return [
         name

@@ -17,18 +17,18 @@ from swarmbook.components.galera.liveness import at_ease
 from swarmbook.components.galera.members import member_name, running_of, service_name
 from swarmbook.components.galera.positions import forget_positions
 from swarmbook.components.galera.probe import Galera, Member, nobody_serves
-from swarmbook.components.galera.stack import Parts, document
-from swarmbook.components.galera.wait_synced import Arrival, ask_members
+from swarmbook.components.galera.stack import GaleraStack, document
+from swarmbook.components.galera.wait_synced import SyncWait, ask_members
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.phases.galera.plan import REUNION_S
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["Work"]
+__all__ = ["MemberOperations"]
 
 
-class Work:
+class MemberOperations:
     """The members of one cluster, at work.
 
     Args:
@@ -37,7 +37,7 @@ class Work:
         seen: The cluster as it was observed.
     """
 
-    def __init__(self, book: Book, made: Parts, seen: Galera) -> None:
+    def __init__(self, book: Book, made: GaleraStack, seen: Galera) -> None:
         self._book, self._made, self._seen = book, made, seen
         self._params = made.params
         self._manager = require_swarm(book)
@@ -275,7 +275,7 @@ class Work:
         """
         if names:
             seen = self._seen.members
-            self.arrived |= Arrival(
+            self.arrived |= SyncWait(
                 self._book, self._params, self._manager, seen, names, founder=founder, updating=updating
             ).wait()
 

@@ -11,7 +11,7 @@ from swarmbook.components.ca_rotation import replacements
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import member_name
 from swarmbook.components.galera.probe import Galera, Member, nobody_serves
-from swarmbook.components.galera.stack import Parts
+from swarmbook.components.galera.stack import GaleraStack
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change
 from swarmbook.params import Params
@@ -41,7 +41,7 @@ def retired_secrets(cluster: str) -> list[str]:
     return [f"{cluster}-root-password", f"{cluster}-password"]
 
 
-def plan_galera(made: Parts, seen: Galera) -> list[Change]:
+def plan_galera(made: GaleraStack, seen: Galera) -> list[Change]:
     """Plan the changes that bring the cluster to what is wanted.
 
     Args:

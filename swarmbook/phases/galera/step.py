@@ -17,7 +17,7 @@ from swarmbook.components.galera.positions import kept_positions
 from swarmbook.components.galera.probe import Galera, Member, Wsrep, found_on
 from swarmbook.components.galera.scripts import initial_scripts
 from swarmbook.components.galera.settings import try_settings
-from swarmbook.components.galera.stack import Parts, document, parts
+from swarmbook.components.galera.stack import GaleraStack, document, parts
 from swarmbook.components.galera.states import states_shown
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
@@ -25,7 +25,7 @@ from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.phases.galera.apply import Work
+from swarmbook.phases.galera.apply import MemberOperations
 from swarmbook.phases.galera.plan import plan_galera, retired_secrets, token_name
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
@@ -34,7 +34,7 @@ from swarmbook.state.pki import Purpose
 __all__ = ["bootstrap"]
 
 
-class Bootstrap(Step[Galera, Parts]):
+class Bootstrap(Step[Galera, GaleraStack]):
     """Bootstrap the first member once, let the others begin with it or join it, and see them Synced.
 
     Raises:
@@ -82,22 +82,22 @@ class Bootstrap(Step[Galera, Parts]):
             bool(kept_positions(book.cluster, params.mariadb_cluster_name)),
         )
 
-    def want(self, book: Book, seen: Galera) -> Parts:
+    def want(self, book: Book, seen: Galera) -> GaleraStack:
         made = parts(book, seen.founder, seen.configs)
         if all(change.action is not Action.BOOTSTRAP for change in plan_galera(made, seen)):
             return made
         return replace(made, scripts=initial_scripts(book.params.mariadb_init_scripts))
 
-    def plan(self, wanted: Parts, seen: Galera) -> list[Change]:
+    def plan(self, wanted: GaleraStack, seen: Galera) -> list[Change]:
         return plan_galera(wanted, seen)
 
-    def apply(self, book: Book, wanted: Parts, seen: Galera, changes: list[Change]) -> Galera:
+    def apply(self, book: Book, wanted: GaleraStack, seen: Galera, changes: list[Change]) -> Galera:
         with states_shown(book), Todo(changes) as todo:
             todo.take(Action.REPLACE_AUTHORITY)  # by stages: `advance`
             if images := {c.host: ["galera"] for c in todo.take(Action.IMAGES)}:
                 ensure_images(book, images)
                 wanted = self.want(book, seen)  # one that was built just now has its whole name only now
-            work = Work(book, wanted, seen)
+            work = MemberOperations(book, wanted, seen)
             if Action.CONFIG in todo and (
                 wanted.params.mariadb_settings or wanted.params.mariadb_buffer_pool != Params().mariadb_buffer_pool
             ):
@@ -134,7 +134,7 @@ class Bootstrap(Step[Galera, Parts]):
         with book.asking():
             return self._look(book, work.arrived)  # those that have just come were asked a moment ago
 
-    def _give_the_swarm(self, book: Book, wanted: Parts, todo: Todo) -> None:
+    def _give_the_swarm(self, book: Book, wanted: GaleraStack, todo: Todo) -> None:
         """Create the secrets, the config with the server's settings, and the members' token."""
         cluster = wanted.params.mariadb_cluster_name
         manager = require_swarm(book)
@@ -153,7 +153,7 @@ class Bootstrap(Step[Galera, Parts]):
             assert change.things == (made.name,)
             write_token(book, api(book, wanted.params.nodes[0]), made)
 
-    def verify(self, wanted: Parts, seen: Galera) -> list[Check]:
+    def verify(self, wanted: GaleraStack, seen: Galera) -> list[Check]:
         params = wanted.params
         uuids = {member.wsrep.uuid if member.wsrep else "" for member in seen.members.values()}
         rows = []
@@ -186,7 +186,7 @@ class Bootstrap(Step[Galera, Parts]):
     def advance(self, book: Book) -> bool:
         return advance(book, Purpose.REPLICATION, Purpose.DATABASE)
 
-    def files(self, book: Book, wanted: Parts) -> Mapping[str, str]:
+    def files(self, book: Book, wanted: GaleraStack) -> Mapping[str, str]:
         cluster = wanted.params.mariadb_cluster_name
         return {f"stack-{cluster}.yaml": stack.file(wanted.cluster, cluster, document(wanted))}
 

@@ -24,7 +24,7 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
-__all__ = ["Admitted", "Known", "admit", "login_of", "statements"]
+__all__ = ["AccessState", "AccountState", "admit", "login_of", "statements"]
 
 _FILE = "/run/swarmbook-watch.sql"
 #: What a server keeps of a password; anything else lets in no one that we know.
@@ -34,7 +34,7 @@ _WORDS = "a password over TLS, to read status and variables"
 
 
 @dataclass(frozen=True)
-class Known:
+class AccountState:
     """What a member knows of the login.
 
     Args:
@@ -49,7 +49,7 @@ class Known:
 
 
 @dataclass(frozen=True)
-class Admitted:
+class AccessState:
     """Who is let in.
 
     Args:
@@ -57,12 +57,12 @@ class Admitted:
         marks: Of Consul's tokens that are there.
     """
 
-    known: Known
+    known: AccountState
     marks: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredAccess:
     """The hash of the login's password, and Consul's tokens."""
 
     hash: str = field(repr=False)
@@ -79,7 +79,7 @@ _QUERY = (
 )
 
 
-def login_of(service: str) -> Probe[Known | None]:
+def login_of(service: str) -> Probe[AccountState | None]:
     """Ask a member for the login; None where it does not serve.
 
     Args:
@@ -88,7 +88,7 @@ def login_of(service: str) -> Probe[Known | None]:
     return Probe(sh(_SCRIPT, running=of_service(service), query=_QUERY), read_login)
 
 
-def read_login(facts: Facts) -> Known | None:
+def read_login(facts: Facts) -> AccountState | None:
     """Read the facts of :func:`login_of`.
 
     Raises:
@@ -105,7 +105,7 @@ def read_login(facts: Facts) -> Known | None:
             if _HASH.fullmatch(kept):
                 register(kept)
                 found = kept
-    return Known(container_id("".join(facts["container"])), found)
+    return AccountState(container_id("".join(facts["container"])), found)
 
 
 def password_hash(password: Secret) -> str:
@@ -134,7 +134,7 @@ def statements(hash: str) -> str:
     )
 
 
-class Admit(Step[Admitted, Wanted]):
+class GrantAccess(Step[AccessState, DesiredAccess]):
     """Give the exporter a login of its own, and Prometheus and the exporters tokens of Consul's.
 
     Raises:
@@ -146,13 +146,13 @@ class Admit(Step[Admitted, Wanted]):
     def hosts(self, book: Book) -> int:
         return 1
 
-    def observe(self, book: Book) -> Admitted:
+    def observe(self, book: Book) -> AccessState:
         require_consul(book)
         params = book.params
         for node in book.ready(params.members()):
             found = book.fleet[node].ask(login_of(service_name(params, node)), quiet=True)
             if found is not None:
-                return Admitted(replace(found, node=node), _marks(book))
+                return AccessState(replace(found, node=node), _marks(book))
         raise OutOfOrder(
             "no member serves, so no one can be let in",
             where=", ".join(params.members()),
@@ -160,16 +160,16 @@ class Admit(Step[Admitted, Wanted]):
             next="swarmbook run PARAMS --from 07",
         )
 
-    def want(self, book: Book, seen: Admitted) -> Wanted:
-        return Wanted(password_hash(password_of(book)), tokens(book))
+    def want(self, book: Book, seen: AccessState) -> DesiredAccess:
+        return DesiredAccess(password_hash(password_of(book)), tokens(book))
 
-    def plan(self, wanted: Wanted, seen: Admitted) -> list[Change]:
+    def plan(self, wanted: DesiredAccess, seen: AccessState) -> list[Change]:
         changes = [Change("cluster", Action.TOKEN, (token.name,)) for token in wanted.tokens if not _there(token, seen)]
         if seen.known.hash != wanted.hash:
             changes.append(Change("cluster", Action.LOGIN, (LOGIN, _WORDS)))
         return changes
 
-    def apply(self, book: Book, wanted: Wanted, seen: Admitted, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredAccess, seen: AccessState, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             consul = api(book, book.ready()[0])
             named = {change.things[0] for change in todo.take(Action.TOKEN)}
@@ -189,7 +189,7 @@ class Admit(Step[Admitted, Wanted]):
                     )
                 )
 
-    def verify(self, wanted: Wanted, seen: Admitted) -> list[Check]:
+    def verify(self, wanted: DesiredAccess, seen: AccessState) -> list[Check]:
         login = "no such login" if not seen.known.hash else _WORDS if seen.known.hash == wanted.hash else "another"
         return [
             equal("cluster", f"{LOGIN}@'%' is let in by", _WORDS, login),
@@ -201,8 +201,8 @@ class Admit(Step[Admitted, Wanted]):
             ),
         ]
 
-    def assume(self, ahead: Forecast, params: Params, seen: Admitted | None) -> Admitted:
-        return seen or Admitted(Known(""))
+    def assume(self, ahead: Forecast, params: Params, seen: AccessState | None) -> AccessState:
+        return seen or AccessState(AccountState(""))
 
 
 def _marks(book: Book) -> frozenset[str]:
@@ -213,8 +213,8 @@ def _marks(book: Book) -> frozenset[str]:
         return frozenset()
 
 
-def _there(token: Token, seen: Admitted) -> bool:
+def _there(token: Token, seen: AccessState) -> bool:
     return token.mark in seen.marks and not lingering(token, seen.marks)
 
 
-admit = Admit()
+admit = GrantAccess()

@@ -18,7 +18,7 @@ from swarmbook.components.images.delivery import (
     image_sboms,
     missing_images,
 )
-from swarmbook.components.monitoring.services import FOLDER, Wanted, image_nodes, wanted_watch
+from swarmbook.components.monitoring.services import FOLDER, DesiredMonitoring, image_nodes, wanted_watch
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import changes_for, nodes_with, prepare
@@ -30,7 +30,7 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe
 
-__all__ = ["Watch", "deploy"]
+__all__ = ["MonitoringState", "deploy"]
 
 _LINE = f"{FOLDER}/node"
 #: Of the folder whose metrics the exporter of the node passes on.
@@ -39,7 +39,7 @@ _ABOUT = "Metrics of this node's own programs: each *.prom here, which anyone ma
 
 
 @dataclass(frozen=True)
-class OnNode:
+class NodeServices:
     """What watches on a node.
 
     Args:
@@ -54,7 +54,7 @@ class OnNode:
 
 
 @dataclass(frozen=True)
-class Watch:
+class MonitoringState:
     """What watches, as it is.
 
     Args:
@@ -66,7 +66,7 @@ class Watch:
         prepared: Nodes whose label lets the node exporter start there.
     """
 
-    nodes: Mapping[str, OnNode]
+    nodes: Mapping[str, NodeServices]
     lacking: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     configs: frozenset[str] = frozenset()
     secrets: frozenset[str] = frozenset()
@@ -74,7 +74,7 @@ class Watch:
     prepared: frozenset[str] = frozenset()
 
 
-def on_node(params: Params) -> Probe[OnNode]:
+def on_node(params: Params) -> Probe[NodeServices]:
     """Ask what watches on a node.
 
     Args:
@@ -92,15 +92,15 @@ c=$(@!{prometheus} -q | head -n 1)
     )
     known = {watch_service(params, part): part for part in WATCHERS}
 
-    def read(facts: Facts) -> OnNode:
+    def read(facts: Facts) -> NodeServices:
         running = frozenset(known[name] for name in facts["running"] if name in known)
         line = "\n".join(facts["line"]).strip()
-        return OnNode(f"{line}\n" if line else "", running, "".join(facts.get("health", ())).strip() == "healthy")
+        return NodeServices(f"{line}\n" if line else "", running, "".join(facts.get("health", ())).strip() == "healthy")
 
     return Probe(script, read)
 
 
-def late(wanted: Wanted, seen: Watch) -> list[str]:
+def late(wanted: DesiredMonitoring, seen: MonitoringState) -> list[str]:
     """List what does not run yet, for a person."""
     said = [f"{node}: no node-exporter" for node, on in seen.nodes.items() if "node-exporter" not in on.running]
     if not any(on.healthy for on in seen.nodes.values()):
@@ -110,7 +110,7 @@ def late(wanted: Wanted, seen: Watch) -> list[str]:
     return said
 
 
-class Deploy(Step[Watch, Wanted]):
+class Deploy(Step[MonitoringState, DesiredMonitoring]):
     """Start Prometheus on a manager, an exporter on every node, and one that asks the members.
 
     Raises:
@@ -119,12 +119,12 @@ class Deploy(Step[Watch, Wanted]):
 
     name = "watch"
 
-    def observe(self, book: Book) -> Watch:
+    def observe(self, book: Book) -> MonitoringState:
         client, params = book.engine(require_swarm(book)), book.params
         tags = {node: [image_of(book, name) for name in names] for node, names in image_nodes(params).items()}
         ready = book.ready()
         lacking = missing_images(book.engines(), {node: tags[node] for node in ready})
-        return Watch(
+        return MonitoringState(
             book.fleet.each(lambda host: host.ask(on_node(params), quiet=True), ready),
             {node: found for node, found in lacking.items() if found},
             client.configs(),
@@ -133,10 +133,10 @@ class Deploy(Step[Watch, Wanted]):
             nodes_with(client, watch_stack(params)),
         )
 
-    def want(self, book: Book, seen: Watch) -> Wanted:
+    def want(self, book: Book, seen: MonitoringState) -> DesiredMonitoring:
         return wanted_watch(book)
 
-    def plan(self, wanted: Wanted, seen: Watch) -> list[Change]:
+    def plan(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Change]:
         changes = [
             # Not by the content: until an image is built no one knows it, and a plan would not be the same after that.
             Change(node, Action.IMAGES, tuple(tag.partition("-")[0] for tag in lacking))
@@ -165,7 +165,7 @@ class Deploy(Step[Watch, Wanted]):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
         return changes
 
-    def apply(self, book: Book, wanted: Wanted, seen: Watch, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredMonitoring, seen: MonitoringState, changes: list[Change]) -> None:
         params, manager = wanted.params, require_swarm(book)
         labels = {"swarmbook.galera": params.mariadb_cluster_name}
         with Todo(changes) as todo:
@@ -193,11 +193,13 @@ class Deploy(Step[Watch, Wanted]):
             for change in todo.take(Action.REMOVE_SECRETS):
                 stack.remove_secrets(book, manager, change.things)
 
-    def _wait(self, book: Book, wanted: Wanted) -> None:
+    def _wait(self, book: Book, wanted: DesiredMonitoring) -> None:
         client = book.engine(require_swarm(book))
 
         def done() -> tuple[bool, str]:
-            seen = Watch(book.fleet.each(lambda host: host.ask(on_node(wanted.params), quiet=True), book.ready()))
+            seen = MonitoringState(
+                book.fleet.each(lambda host: host.ask(on_node(wanted.params), quiet=True), book.ready())
+            )
             rolling = [
                 f"{name}: update {service.update}"
                 for name, service in client.stack_services(watch_stack(wanted.params)).items()
@@ -215,7 +217,7 @@ class Deploy(Step[Watch, Wanted]):
             first_s=0.2,
         )
 
-    def verify(self, wanted: Wanted, seen: Watch) -> list[Check]:
+    def verify(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Check]:
         rows = [
             equal("cluster", f"service {watch_service(wanted.params, name)}", "as the file says", "as the file says" if seen.specs.get(name) == spec else "another")
             for name, spec in wanted.specs.items()
@@ -223,7 +225,7 @@ class Deploy(Step[Watch, Wanted]):
         rows.append(equal("cluster", "does not run yet", "none", "; ".join(late(wanted, seen)) or "none"))
         return [*rows, stack.none_replaced(seen.secrets, wanted.secrets)]
 
-    def files(self, book: Book, wanted: Wanted) -> Mapping[str, str]:
+    def files(self, book: Book, wanted: DesiredMonitoring) -> Mapping[str, str]:
         name = watch_stack(wanted.params)
         found = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
         node = next((node for node in book.ready() if len(wanted.images[node]) == len(wanted.tags)), "")
@@ -232,16 +234,16 @@ class Deploy(Step[Watch, Wanted]):
             found |= image_sboms(book.engine(node), tags)
         return found
 
-    def materials(self, book: Book, wanted: Wanted, seen: Watch) -> list[Material]:
+    def materials(self, book: Book, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Material]:
         tags = {node: [wanted.tags[name] for name in wanted.images[node]] for node in seen.nodes}
         return image_materials(book.engines(seen.nodes), tags)
 
-    def assume(self, ahead: Forecast, params: Params, seen: Watch | None) -> Watch:
-        known = seen or Watch({})
+    def assume(self, ahead: Forecast, params: Params, seen: MonitoringState | None) -> MonitoringState:
+        known = seen or MonitoringState({})
         names = image_nodes(params)
         new = [node for node in params.nodes if node not in known.nodes]
-        return Watch(
-            {**known.nodes, **{node: OnNode() for node in new}},
+        return MonitoringState(
+            {**known.nodes, **{node: NodeServices() for node in new}},
             {**known.lacking, **{node: tuple(recipe_of(params, name).tag for name in names[node]) for node in new}},
             known.configs,
             known.secrets,

@@ -24,7 +24,7 @@ from swarmbook.params import Params
 from swarmbook.phases.overlay.discovery import introduce
 from swarmbook.phases.overlay.endpoints import anchor_stack
 
-__all__ = ["Anchored", "Wanted", "anchor", "wanted_anchor"]
+__all__ = ["AnchorState", "DesiredAnchor", "anchor", "wanted_anchor"]
 
 _SERVICE = "anchor"
 #: Ends at once when it is asked to: a shell that waits hears a signal, and ``sleep`` as the first process of a container does not.
@@ -32,7 +32,7 @@ _STAY = 'trap "exit 0" TERM; sleep infinity & wait'
 
 
 @dataclass(frozen=True)
-class Anchored:
+class AnchorState:
     """What there is.
 
     Args:
@@ -45,7 +45,7 @@ class Anchored:
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredAnchor:
     """The service as it should be.
 
     Args:
@@ -64,7 +64,7 @@ class Wanted:
         return str(self.document["services"][_SERVICE]["deploy"]["labels"][stack.SPEC_LABEL])
 
 
-def wanted_anchor(params: Params, cluster: str, image: str) -> Wanted:
+def wanted_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
     """Build the service.
 
     Args:
@@ -94,10 +94,10 @@ def wanted_anchor(params: Params, cluster: str, image: str) -> Wanted:
         "services": {_SERVICE: stack.stamp(cluster, service)},
         "networks": {"overlay": {"external": True, "name": params.overlay_network}},
     }
-    return Wanted(name, tuple(params.nodes), document)
+    return DesiredAnchor(name, tuple(params.nodes), document)
 
 
-class Anchor(Step[Anchored, Wanted]):
+class Anchor(Step[AnchorState, DesiredAnchor]):
     """Keep every node in the overlay network, whatever becomes of what runs on it.
 
     Raises:
@@ -106,20 +106,20 @@ class Anchor(Step[Anchored, Wanted]):
 
     name = "overlay anchor"
 
-    def observe(self, book: Book) -> Anchored:
+    def observe(self, book: Book) -> AnchorState:
         engine, name = book.engine(require_swarm(book)), anchor_stack(book.params.overlay_network)
-        return Anchored(stack.specs(engine, name).get(_SERVICE, ""), nodes_with(engine, name))
+        return AnchorState(stack.specs(engine, name).get(_SERVICE, ""), nodes_with(engine, name))
 
-    def want(self, book: Book, seen: Anchored) -> Wanted:
+    def want(self, book: Book, seen: AnchorState) -> DesiredAnchor:
         return wanted_anchor(book.params, book.cluster.name, image_of(book, "consul"))
 
-    def plan(self, wanted: Wanted, seen: Anchored) -> list[Change]:
+    def plan(self, wanted: DesiredAnchor, seen: AnchorState) -> list[Change]:
         changes = changes_for(wanted.stack, wanted.nodes, seen.prepared)
         if seen.spec != wanted.spec:
             changes.append(Change("cluster", Action.DEPLOY, (f"{wanted.stack}_{_SERVICE}",)))
         return changes
 
-    def apply(self, book: Book, wanted: Wanted, seen: Anchored, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredAnchor, seen: AnchorState, changes: list[Change]) -> None:
         manager = require_swarm(book)
         with Todo(changes) as todo:
             labels = todo.take(Action.LABEL)
@@ -129,7 +129,7 @@ class Anchor(Step[Anchored, Wanted]):
             prepare(book, manager, labels)
         introduce(book, book.params.overlay_network, book.engine(manager))
 
-    def verify(self, wanted: Wanted, seen: Anchored) -> list[Check]:
+    def verify(self, wanted: DesiredAnchor, seen: AnchorState) -> list[Check]:
         said = "as the file says"
         return [
             equal(
@@ -143,11 +143,11 @@ class Anchor(Step[Anchored, Wanted]):
             ),
         ]
 
-    def files(self, book: Book, wanted: Wanted) -> Mapping[str, str]:
+    def files(self, book: Book, wanted: DesiredAnchor) -> Mapping[str, str]:
         return {f"stack-{wanted.stack}.yaml": stack.file(book.cluster.name, wanted.stack, wanted.document)}
 
-    def assume(self, ahead: Forecast, params: Params, seen: Anchored | None) -> Anchored:
-        return replace(seen or Anchored(), prepared=(seen or Anchored()).prepared - ahead.absent)
+    def assume(self, ahead: Forecast, params: Params, seen: AnchorState | None) -> AnchorState:
+        return replace(seen or AnchorState(), prepared=(seen or AnchorState()).prepared - ahead.absent)
 
 
 anchor = Anchor()

@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine, SwarmNode, Task
-from swarmbook.phases.overlay.pings import Carried, pings, read_pings
+from swarmbook.phases.overlay.pings import PingResult, pings, read_pings
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
 
-__all__ = ["Place", "anchor_stack", "from_place", "places_of", "standing"]
+__all__ = ["OverlayEndpoint", "anchor_stack", "from_place", "places_of", "standing"]
 
 
 def anchor_stack(network: str) -> str:
@@ -25,7 +25,7 @@ def anchor_stack(network: str) -> str:
 
 
 @dataclass(frozen=True)
-class Place:
+class OverlayEndpoint:
     """Where a container stands on the network.
 
     Args:
@@ -41,7 +41,7 @@ class Place:
 
 def places_of(
     tasks: Iterable[Task], nodes: Iterable[SwarmNode], network: str
-) -> tuple[dict[str, Place], dict[str, str]]:
+) -> tuple[dict[str, OverlayEndpoint], dict[str, str]]:
     """Find out where a service runs.
 
     Args:
@@ -57,13 +57,13 @@ def places_of(
     for task in tasks:
         node = names.get(task.node, "")
         if task.state == "running" and task.pid and network in task.addresses:
-            there[node] = Place(task.addresses[network], task.container, task.pid)
+            there[node] = OverlayEndpoint(task.addresses[network], task.container, task.pid)
         elif task.why:
             why[node] = task.why
     return there, {node: words for node, words in why.items() if node not in there}
 
 
-def standing(book: Book, network: str, manager: Engine, gone: Collection[str] = ()) -> dict[str, Place]:
+def standing(book: Book, network: str, manager: Engine, gone: Collection[str] = ()) -> dict[str, OverlayEndpoint]:
     """Wait until the anchor runs on every node.
 
     Args:
@@ -79,7 +79,7 @@ def standing(book: Book, network: str, manager: Engine, gone: Collection[str] = 
         WaitTimeout: It does not run on one; says why.
     """
     nodes, names = manager.swarm_nodes(), book.ready()
-    there: dict[str, Place] = {}
+    there: dict[str, OverlayEndpoint] = {}
 
     def look() -> tuple[bool, str]:
         found, why = places_of(manager.tasks(anchor_stack(network)), nodes, network)
@@ -98,7 +98,7 @@ def standing(book: Book, network: str, manager: Engine, gone: Collection[str] = 
     return there
 
 
-def from_place(place: Place, others: Mapping[str, str], mtu: int | None) -> Probe[dict[str, Carried]]:
+def from_place(place: OverlayEndpoint, others: Mapping[str, str], mtu: int | None) -> Probe[dict[str, PingResult]]:
     """Ping others from where a container stands; the container notices nothing of it, unless its node has no ping of its own.
 
     Args:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from swarmbook.ssh.commands import Script, lines, sh
 
-__all__ = ["FITS", "Carried", "Pair", "pings", "read_pings"]
+__all__ = ["FITS", "Pair", "PingResult", "pings", "read_pings"]
 
 #: Bytes of IP's and ICMP's headers.
 _HEADERS = 28
@@ -16,7 +16,7 @@ _SMALL = 64
 
 
 @dataclass(frozen=True)
-class Carried:
+class PingResult:
     """What got from one node's container to another's.
 
     Args:
@@ -31,7 +31,7 @@ class Carried:
 
 
 #: As it should be.
-FITS = Carried(small=True, full=True)
+FITS = PingResult(small=True, full=True)
 
 #: Source, target.
 Pair = tuple[str, str]
@@ -67,7 +67,7 @@ def pings(addresses: Mapping[str, str], mtu: int | None) -> Script:
     return lines(*every, sh("wait"))
 
 
-def read_pings(answer: Iterable[str], targets: Iterable[str]) -> dict[str, Carried]:
+def read_pings(answer: Iterable[str], targets: Iterable[str]) -> dict[str, PingResult]:
     """Read what got through.
 
     Args:
@@ -75,4 +75,4 @@ def read_pings(answer: Iterable[str], targets: Iterable[str]) -> dict[str, Carri
         targets: The nodes that were pinged.
     """
     came = {tuple(line.split()) for line in answer}
-    return {name: Carried(*((name, size) in came for size in ("small", "full", "more"))) for name in targets}
+    return {name: PingResult(*((name, size) in came for size in ("small", "full", "more"))) for name in targets}

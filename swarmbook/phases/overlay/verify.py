@@ -13,8 +13,8 @@ from swarmbook.book.step import look
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.checks import CheckTable, equal
-from swarmbook.phases.overlay.endpoints import Place, anchor_stack, from_place, standing
-from swarmbook.phases.overlay.pings import Carried, Pair
+from swarmbook.phases.overlay.endpoints import OverlayEndpoint, anchor_stack, from_place, standing
+from swarmbook.phases.overlay.pings import Pair, PingResult
 from swarmbook.phases.overlay.step import find_network
 
 __all__ = ["pending", "reach"]
@@ -24,7 +24,7 @@ __all__ = ["pending", "reach"]
 _LOST_S = 10.0
 
 
-def pending(seen: Mapping[Pair, Carried], since: Mapping[Pair, float], now: float) -> list[Pair]:
+def pending(seen: Mapping[Pair, PingResult], since: Mapping[Pair, float], now: float) -> list[Pair]:
     """List what is not decided yet: nothing has passed, or a full packet may only have been lost.
 
     Args:
@@ -74,10 +74,10 @@ def reach(book: Book) -> CheckTable:
     )
 
 
-def _until_decided(book: Book, find: Callable[[], Mapping[str, Place]], mtu: int) -> dict[Pair, Carried]:
+def _until_decided(book: Book, find: Callable[[], Mapping[str, OverlayEndpoint]], mtu: int) -> dict[Pair, PingResult]:
     """Ping in rounds, each time those of which it is not known yet whether they are reached."""
     names = book.ready()
-    seen = {(source, target): Carried() for source in names for target in names if source != target}
+    seen = {(source, target): PingResult() for source in names for target in names if source != target}
     since: dict[Pair, float] = {}
 
     def one_round() -> tuple[bool, str]:
@@ -90,7 +90,7 @@ def _until_decided(book: Book, find: Callable[[], Mapping[str, Place]], mtu: int
         for source, answer in answers.items():
             for target, came in answer.items():
                 before = seen[source, target]
-                seen[source, target] = Carried(before.small or came.small, came.full, came.more)
+                seen[source, target] = PingResult(before.small or came.small, came.full, came.more)
                 if came.small:
                     since.setdefault((source, target), now)
         left = pending(seen, since, now)

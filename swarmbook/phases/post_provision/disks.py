@@ -24,7 +24,7 @@ from swarmbook.render.changes import layers_in_words
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["COMMANDS", "Target", "Wanted", "lay_out", "wanted_disks"]
+__all__ = ["COMMANDS", "DesiredDisks", "Target", "lay_out", "wanted_disks"]
 
 
 #: Seconds for which a named disk may not be there yet.
@@ -49,7 +49,7 @@ class Target:
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredDisks:
     """How every disk should be; no target where the disks are left alone (``storage_layout: existing``)."""
 
     params: Params
@@ -62,7 +62,7 @@ def _named(book: Book) -> dict[str, str]:
     return {node.name: node.disk if chosen == "auto" else chosen for node in book.nodes}
 
 
-class LayOut(Step[Mapping[str, Disk], Wanted]):
+class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
     """Lay out the second disk and mount it at ``/var/lib/docker``.
 
     Raises:
@@ -84,17 +84,17 @@ class LayOut(Step[Mapping[str, Disk], Wanted]):
             return book.fleet.each(left_alone)
         return book.fleet.each(lambda host: _named_disk(host, named[host.name]))
 
-    def want(self, book: Book, seen: Mapping[str, Disk]) -> Wanted:
+    def want(self, book: Book, seen: Mapping[str, Disk]) -> DesiredDisks:
         return wanted_disks(book.params, seen)
 
-    def plan(self, wanted: Wanted, seen: Mapping[str, Disk]) -> list[Change]:
+    def plan(self, wanted: DesiredDisks, seen: Mapping[str, Disk]) -> list[Change]:
         return [
             change
             for name, target in wanted.targets.items()
             for change in _plan(wanted.params, name, target, seen[name])
         ]
 
-    def apply(self, book: Book, wanted: Wanted, seen: Mapping[str, Disk], changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredDisks, seen: Mapping[str, Disk], changes: list[Change]) -> None:
         refuse_unknown(changes, COMMANDS)
         hosts = by_host(changes)
 
@@ -105,7 +105,7 @@ class LayOut(Step[Mapping[str, Disk], Wanted]):
 
         book.fleet.each(one, hosts)
 
-    def verify(self, wanted: Wanted, seen: Mapping[str, Disk]) -> list[Check]:
+    def verify(self, wanted: DesiredDisks, seen: Mapping[str, Disk]) -> list[Check]:
         rows: list[Check] = []
         for name, disk in seen.items():
             if name not in wanted.targets:
@@ -133,7 +133,7 @@ class LayOut(Step[Mapping[str, Disk], Wanted]):
 lay_out = LayOut()
 
 
-def wanted_disks(params: Params, seen: Mapping[str, Disk]) -> Wanted:
+def wanted_disks(params: Params, seen: Mapping[str, Disk]) -> DesiredDisks:
     """Return how the disks should be.
 
     Raises:
@@ -141,8 +141,8 @@ def wanted_disks(params: Params, seen: Mapping[str, Disk]) -> Wanted:
         ForeignData: A disk holds data that is not ours, and its node is not named in ``wipe_disks``.
     """
     if params.storage_layout == "existing":
-        return Wanted(params)
-    return Wanted(params, {name: _target(params, name, disk) for name, disk in seen.items()})
+        return DesiredDisks(params)
+    return DesiredDisks(params, {name: _target(params, name, disk) for name, disk in seen.items()})
 
 
 def _target(params: Params, name: str, disk: Disk) -> Target:

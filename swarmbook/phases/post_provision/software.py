@@ -20,7 +20,7 @@ from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
 
-__all__ = ["System", "Wanted", "packages_on", "system", "wanted_packages"]
+__all__ = ["DesiredSoftware", "System", "packages_on", "system", "wanted_packages"]
 
 #: Lists of packages that are older than this say nothing of updates, seconds.
 _FRESH_S = 3600
@@ -54,7 +54,7 @@ class System:
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredSoftware:
     """What every node should have.
 
     Args:
@@ -82,7 +82,7 @@ class Wanted:
         return ""
 
 
-def wanted_packages(params: Params, seen: Mapping[str, System]) -> Wanted:
+def wanted_packages(params: Params, seen: Mapping[str, System]) -> DesiredSoftware:
     """Return what every node should have.
 
     Raises:
@@ -97,7 +97,7 @@ def wanted_packages(params: Params, seen: Mapping[str, System]) -> Wanted:
         )
         for host, family in families.items()
     }
-    return Wanted(params.system_update, families, packages)
+    return DesiredSoftware(params.system_update, families, packages)
 
 
 def _wall(params: Params) -> tuple[str, ...]:
@@ -164,7 +164,7 @@ def _versions(family: Family, packages: tuple[str, ...]) -> Probe[list[tuple[str
     return Probe(sh("@!{ask} | as versions", ask=family.asks_versions(packages)), read)
 
 
-class Software(Step[Mapping[str, System], Wanted]):
+class Software(Step[Mapping[str, System], DesiredSoftware]):
     """Bring the system up to date (when asked) and install what is missing.
 
     Raises:
@@ -188,10 +188,10 @@ class Software(Step[Mapping[str, System], Wanted]):
 
         return book.fleet.each(one)
 
-    def want(self, book: Book, seen: Mapping[str, System]) -> Wanted:
+    def want(self, book: Book, seen: Mapping[str, System]) -> DesiredSoftware:
         return wanted_packages(book.params, seen)
 
-    def plan(self, wanted: Wanted, seen: Mapping[str, System]) -> list[Change]:
+    def plan(self, wanted: DesiredSoftware, seen: Mapping[str, System]) -> list[Change]:
         changes = []
         for host, system in seen.items():
             if reason := wanted.stale(system):
@@ -200,7 +200,7 @@ class Software(Step[Mapping[str, System], Wanted]):
                 changes.append(Change(host, Action.INSTALL, missing))
         return changes
 
-    def apply(self, book: Book, wanted: Wanted, seen: Mapping[str, System], changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredSoftware, seen: Mapping[str, System], changes: list[Change]) -> None:
         refuse_unknown(changes, {Action.UPDATE: None, Action.INSTALL: None})
         hosts = by_host(changes)
 
@@ -211,7 +211,7 @@ class Software(Step[Mapping[str, System], Wanted]):
 
         book.fleet.each(one, hosts)
 
-    def verify(self, wanted: Wanted, seen: Mapping[str, System]) -> list[Check]:
+    def verify(self, wanted: DesiredSoftware, seen: Mapping[str, System]) -> list[Check]:
         rows = []
         for host, system in seen.items():
             packages, missing = " ".join(wanted.packages[host]), wanted.missing(host, system)
@@ -221,7 +221,7 @@ class Software(Step[Mapping[str, System], Wanted]):
                 rows.append(equal(host, "updates waiting", 0, system.updates))
         return rows
 
-    def materials(self, book: Book, wanted: Wanted, seen: Mapping[str, System]) -> list[Material]:
+    def materials(self, book: Book, wanted: DesiredSoftware, seen: Mapping[str, System]) -> list[Material]:
         def one(host: Host) -> list[Material]:
             family, release = wanted.families[host.name], seen[host.name].release
             there = host.ask(_versions(family, wanted.packages[host.name]), timeout_s=book.params.wait_timeout)

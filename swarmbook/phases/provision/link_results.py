@@ -9,14 +9,14 @@ from typing import NamedTuple
 
 from swarmbook.components.firewall.ports import Port
 
-__all__ = ["Answers", "Heard", "Links", "Try"]
+__all__ = ["Answers", "LinkTest", "Links", "Received"]
 
 #: Rounds in a row that bring nothing new, after which what is left has no answer.
 _FRUITLESS = 2
 
 
 @dataclass(frozen=True)
-class Heard:
+class Received:
     """What of a node reached the others.
 
     Args:
@@ -32,7 +32,7 @@ class Heard:
     tried: Mapping[str, int] = field(default_factory=dict)
 
 
-class Try(NamedTuple):
+class LinkTest(NamedTuple):
     """A connection (tcp), a datagram (udp) or a whole packet (full, port 0) from one node to another.
 
     A tuple, since a hundred nodes have 120,000 of them.
@@ -58,9 +58,9 @@ class Answers:
         split: Whole packets that were too large for the way.
     """
 
-    through: frozenset[Try] = frozenset()
-    refused: frozenset[Try] = frozenset()
-    split: frozenset[Try] = frozenset()
+    through: frozenset[LinkTest] = frozenset()
+    refused: frozenset[LinkTest] = frozenset()
+    split: frozenset[LinkTest] = frozenset()
 
 
 class Links:
@@ -80,19 +80,19 @@ class Links:
     ) -> None:
         self._busy = {(name, *end) for name, ends in busy.items() for end in ends}
         to = {name: self._to(name, listening.get(name, ()), busy.get(name, ())) for name in addresses}
-        self.open: dict[str, set[Try]] = {
+        self.open: dict[str, set[LinkTest]] = {
             name: {one for other in addresses if other != name for one in to[other]} for name in addresses
         }
-        self._unsure: set[tuple[str, Try]] = set()
+        self._unsure: set[tuple[str, LinkTest]] = set()
         self.full: dict[str, dict[str, bool]] = {name: {} for name in addresses}
         self._all = {name: frozenset(tries) for name, tries in self.open.items()}
         self._fruitless = 0
 
     @staticmethod
-    def _to(name: str, listening: Collection[tuple[str, int]], busy: Collection[tuple[str, int]]) -> list[Try]:
+    def _to(name: str, listening: Collection[tuple[str, int]], busy: Collection[tuple[str, int]]) -> list[LinkTest]:
         """Return what every other node tries at one."""
         ends = {*listening, *(end for end in busy if end[0] == "tcp")}
-        return [*(Try(name, protocol, port) for protocol, port in ends), Try(name, "full")]
+        return [*(LinkTest(name, protocol, port) for protocol, port in ends), LinkTest(name, "full")]
 
     def take(self, answers: Mapping[str, Answers], arrived: Mapping[str, Collection[tuple[str, int]]]) -> None:
         """Note what a round brought.
@@ -130,7 +130,7 @@ class Links:
         every = sum(map(len, self._all.values()))
         return f"{every - self.left} of {every} connection tests succeeded"
 
-    def heard(self, name: str, ports: Sequence[Port], mtu: int) -> Heard:
+    def heard(self, name: str, ports: Sequence[Port], mtu: int) -> Received:
         """Return what became of a node's tries."""
         shut: dict[str, set[tuple[str, int]]] = defaultdict(set)
         for one in self.open[name]:
@@ -142,4 +142,4 @@ class Links:
             if other in shut
         }
         sure = Counter(one.to for one in self._all[name] if one.protocol != "full" and (name, one) not in self._unsure)
-        return Heard(closed, self.full[name], mtu, {other: sure[other] for other in self.open if other != name})
+        return Received(closed, self.full[name], mtu, {other: sure[other] for other in self.open if other != name})

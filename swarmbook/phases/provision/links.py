@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.components.firewall.ports import Port
 from swarmbook.model.node import Node
-from swarmbook.phases.provision.link_results import Answers, Heard, Links, Try
+from swarmbook.phases.provision.link_results import Answers, Links, LinkTest, Received
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.fleet import Fleet
 from swarmbook.ssh.hosts import Host
@@ -121,7 +121,7 @@ wait"""
 
 
 def _try(
-    own: str, tries: Sequence[Try], addresses: Mapping[str, str], mtu: int, silence_s: int = _SILENCE_S
+    own: str, tries: Sequence[LinkTest], addresses: Mapping[str, str], mtu: int, silence_s: int = _SILENCE_S
 ) -> Probe[Answers]:
     """Send from one node to the others, all at once.
 
@@ -151,9 +151,9 @@ true""",
     sent = frozenset(tries)
 
     def read(facts: Facts) -> Answers:
-        found: dict[str, set[Try]] = {"through": set(), "refused": set(), "barred": set(), "split": set()}
+        found: dict[str, set[LinkTest]] = {"through": set(), "refused": set(), "barred": set(), "split": set()}
         for said, name, protocol, port in (line.split() for line in facts["tries"] if line):
-            one = Try(name, protocol, number(port, 65535))
+            one = LinkTest(name, protocol, number(port, 65535))
             if one in sent:
                 found[said].add(one)
         # One that is barred on the way has had no answer from the other node.
@@ -223,7 +223,7 @@ def try_links(
     used: Collection[str] = (),
     *,
     timeout_s: float,
-) -> dict[str, Heard]:
+) -> dict[str, Received]:
     """Try every port between every two nodes.
 
     Args:
@@ -243,7 +243,7 @@ def try_links(
         WaitTimeout: The tries still make headway when the time is over.
     """
     if len(nodes) < 2:
-        return {node.name: Heard(mtu=mtu[node.name]) for node in nodes}
+        return {node.name: Received(mtu=mtu[node.name]) for node in nodes}
     addresses = {node.name: node.private_address for node in nodes}
     free = {name: [port for port in ports if port not in busy[name] and name not in used] for name in addresses}
     listeners: dict[str, Listening] = {}

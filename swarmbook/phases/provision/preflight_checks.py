@@ -22,7 +22,7 @@ from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.node import Node
 from swarmbook.params import Params
 from swarmbook.params.kinds import near_name
-from swarmbook.phases.provision.link_results import Heard
+from swarmbook.phases.provision.link_results import Received
 from swarmbook.phases.provision.links import try_links
 from swarmbook.phases.provision.netfilter import netfilter_problems
 from swarmbook.phases.provision.preflight_probe import RESOLVES_S, Facts, about_node
@@ -63,7 +63,9 @@ def held(ports: Iterable[Port], facts: Facts, address: str) -> dict[Port, str]:
     return found
 
 
-def judge(params: Params, nodes: Sequence[Node], seen: Mapping[str, Facts], heard: Mapping[str, Heard]) -> list[Check]:
+def judge(
+    params: Params, nodes: Sequence[Node], seen: Mapping[str, Facts], heard: Mapping[str, Received]
+) -> list[Check]:
     """Compare what was found with what is needed; pure.
 
     Args:
@@ -333,7 +335,7 @@ def _ports(params: Params, node: Node, facts: Facts) -> list[Check]:
     ]
 
 
-def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Heard, later: Collection[str]) -> list[Check]:
+def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Received, later: Collection[str]) -> list[Check]:
     others = {
         other.name: other.private_address for other in nodes if other.name != node.name and other.name not in later
     }
@@ -413,5 +415,5 @@ def preflight(book: Book) -> CheckTable:
         [name for name, facts in seen.items() if facts.ours],
         timeout_s=book.params.wait_timeout,
     )
-    rows = judge(book.params, nodes, seen, {node.name: heard.get(node.name, Heard()) for node in nodes})
+    rows = judge(book.params, nodes, seen, {node.name: heard.get(node.name, Received()) for node in nodes})
     return CheckTable([*rows, *outside_checks(book, before_wall=True)])

@@ -166,7 +166,7 @@ class Machines:
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredMachines:
     """What the provider makes of it.
 
     Args:
@@ -180,7 +180,7 @@ class Wanted:
     pin: Callable[[Node], str]
 
 
-class ProvideMachines(Step[Machines, Wanted]):
+class ProvideMachines(Step[Machines, DesiredMachines]):
     """Get every machine of the parameters running, and write the inventory.
 
     Raises:
@@ -198,7 +198,7 @@ class ProvideMachines(Step[Machines, Wanted]):
         nodes = () if missing else tuple(provider.wait(book.params.nodes))
         return Machines(found, tuple(book.cluster.nodes), nodes, book.cluster.pinned())
 
-    def want(self, book: Book, seen: Machines) -> Wanted:
+    def want(self, book: Book, seen: Machines) -> DesiredMachines:
         provider = provider_for(book)
         changes = provider.plan(book.params.nodes, seen.found)
         if costs_money(book.params) and any(change.action in NEW_NODE for change in changes):
@@ -209,9 +209,9 @@ class ProvideMachines(Step[Machines, Wanted]):
                 else change
                 for change in changes
             ]
-        return Wanted(tuple(book.params.nodes), tuple(changes), book.cluster.pin)
+        return DesiredMachines(tuple(book.params.nodes), tuple(changes), book.cluster.pin)
 
-    def plan(self, wanted: Wanted, seen: Machines) -> list[Change]:
+    def plan(self, wanted: DesiredMachines, seen: Machines) -> list[Change]:
         changes = list(wanted.changes)
         known = {node.name: node for node in seen.inventory}
         for node in seen.nodes:
@@ -222,7 +222,7 @@ class ProvideMachines(Step[Machines, Wanted]):
                 changes.append(Change(node.name, Action.PIN))
         return changes
 
-    def apply(self, book: Book, wanted: Wanted, seen: Machines, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredMachines, seen: Machines, changes: list[Change]) -> None:
         provider = provider_for(book)
         if any(change.action in NEW_NODE for change in changes):
             _require_usable(book, provider)
@@ -232,7 +232,7 @@ class ProvideMachines(Step[Machines, Wanted]):
             _prove(book, [node for node in nodes if node not in seen.inventory])
         book.cluster.save_nodes(nodes, provider.name)
 
-    def verify(self, wanted: Wanted, seen: Machines) -> list[Check]:
+    def verify(self, wanted: DesiredMachines, seen: Machines) -> list[Check]:
         states = {machine.name: machine for machine in seen.found}
         rows = []
         for name in wanted.names:

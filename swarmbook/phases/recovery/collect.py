@@ -11,7 +11,7 @@ from swarmbook.base.errors import HostUnreachable, WaitTimeout
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.images.delivery import image_there
-from swarmbook.phases.recovery.decide import Position, Standing, decide
+from swarmbook.phases.recovery.decide import MemberState, Position, decide
 from swarmbook.phases.recovery.innodb import position_in
 from swarmbook.phases.recovery.probe import standing_on
 from swarmbook.ssh.hosts import Host
@@ -24,7 +24,7 @@ _BY_THEMSELVES_S = 60
 _STARTS_S = 20
 
 
-def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S, *, held: bool = False) -> dict[str, Standing]:
+def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S, *, held: bool = False) -> dict[str, MemberState]:
     """Ask all members where they stand, also those whose node does not answer.
 
     Members of which a server starts, or asks InnoDB, are asked again until they have something to say; where one does not
@@ -38,14 +38,14 @@ def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S, *, held: 
     params = book.params
     began = time.monotonic()
     everyone = list(dict.fromkeys([*params.members(), *params.without]))
-    seen: dict[str, Standing] = {}
+    seen: dict[str, MemberState] = {}
     asked: dict[str, Position] = {}
 
-    def one(host: Host) -> Standing:
+    def one(host: Host) -> MemberState:
         try:
             return host.ask(standing_on(params, host.name), quiet=True)
         except HostUnreachable as error:  # also one that refuses our login
-            return Standing(reached=False, silence=error.what)
+            return MemberState(reached=False, silence=error.what)
 
     def innodb(host: Host) -> Position | None:
         with contextlib.suppress(HostUnreachable):  # the next look says so
@@ -56,7 +56,7 @@ def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S, *, held: 
         for name in everyone:
             if name not in book.fleet.hosts:
                 seen.setdefault(
-                    name, Standing(reached=False, silence="it was unreachable earlier in this run, or was skipped")
+                    name, MemberState(reached=False, silence="it was unreachable earlier in this run, or was skipped")
                 )
         seen.update(book.fleet.each(one, [name for name in params.members() if name in book.fleet.hosts]))
         # They are asked no more in this run, and no one waits for them to hold the cluster's lease.
@@ -88,7 +88,7 @@ def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S, *, held: 
     return {name: seen[name] for name in everyone}
 
 
-def _resume_unattended(members: Mapping[str, Standing]) -> bool:
+def _resume_unattended(members: Mapping[str, MemberState]) -> bool:
     """Tell whether the members are going to form a primary component without help."""
     if any(each.supervised for each in members.values()):
         return bool(decide(members, {}).chosen) and not any(each.held for each in members.values())

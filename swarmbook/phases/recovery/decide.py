@@ -12,11 +12,11 @@ from dataclasses import dataclass, field
 from swarmbook.agent.history import NOTHING, Condition, Data, Fork, Position, choose, parted
 from swarmbook.base.text import many, subject
 
-__all__ = ["Loss", "Position", "Standing", "Verdict", "decide", "loss_of", "overrule"]
+__all__ = ["Loss", "MemberState", "Position", "Verdict", "decide", "loss_of", "overrule"]
 
 
 @dataclass(frozen=True)
-class Standing:
+class MemberState:
     """The state of one member.
 
     Args:
@@ -109,7 +109,7 @@ class Verdict:
     loss: Loss | None = None
 
 
-def decide(members: Mapping[str, Standing], known: Mapping[str, Position], preferred: str = "") -> Verdict:
+def decide(members: Mapping[str, MemberState], known: Mapping[str, Position], preferred: str = "") -> Verdict:
     """Choose the member from which the cluster can continue without loss.
 
     Example:
@@ -138,7 +138,7 @@ def decide(members: Mapping[str, Standing], known: Mapping[str, Position], prefe
     return _continues(members, choice.best, f"no other member has more than its {best}")
 
 
-def overrule(members: Mapping[str, Standing], known: Mapping[str, Position], name: str) -> Verdict:
+def overrule(members: Mapping[str, MemberState], known: Mapping[str, Position], name: str) -> Verdict:
     """Continue from the member that an operator has chosen, and count what is lost.
 
     Args:
@@ -157,7 +157,7 @@ def overrule(members: Mapping[str, Standing], known: Mapping[str, Position], nam
     return _continues(members, name, f"chosen by the operator; {loss} will be lost: {loss.why}", loss)
 
 
-def loss_of(members: Mapping[str, Standing], known: Mapping[str, Position], name: str) -> Loss:
+def loss_of(members: Mapping[str, MemberState], known: Mapping[str, Position], name: str) -> Loss:
     """Count the transactions that are lost if the cluster continues from a member.
 
     Args:
@@ -191,7 +191,7 @@ def loss_of(members: Mapping[str, Standing], known: Mapping[str, Position], name
     )
 
 
-def _continues(members: Mapping[str, Standing], chosen: str, why: str, loss: Loss | None = None) -> Verdict:
+def _continues(members: Mapping[str, MemberState], chosen: str, why: str, loss: Loss | None = None) -> Verdict:
     own = members[chosen].position
     assert own is not None
     behind = {

@@ -15,7 +15,7 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import of_service, service_name
 from swarmbook.components.galera.positions import kept_positions
 from swarmbook.params import Params
-from swarmbook.phases.recovery.decide import Position, Standing
+from swarmbook.phases.recovery.decide import MemberState, Position
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, number
 
@@ -41,7 +41,7 @@ docker exec "$c" cat /run/galera/startup.json 2>/dev/null | as report
 """
 
 
-def standing_on(params: Params, node: str) -> Probe[Standing]:
+def standing_on(params: Params, node: str) -> Probe[MemberState]:
     """Ask where the member on a node stands.
 
     Args:
@@ -52,7 +52,7 @@ def standing_on(params: Params, node: str) -> Probe[Standing]:
     return Probe(script, read_standing)
 
 
-def read_standing(facts: Facts) -> Standing:
+def read_standing(facts: Facts) -> MemberState:
     """Read where a member stands from the facts of :func:`standing_on`.
 
     Raises:
@@ -62,7 +62,9 @@ def read_standing(facts: Facts) -> Standing:
     state = dict(each.split(" ", 1) for each in facts["state"] if each)
     view = min(number(next((each for each in facts["view"] if each), "0")), _MOST_MEMBERS)
     wsrep, report = (_json("".join(facts.get(name, ()))) for name in ("wsrep", "report"))
-    seen = Standing(data="data" in there, supervised=bool(report), view=view, forks=read_forks(facts.get("forks", ())))
+    seen = MemberState(
+        data="data" in there, supervised=bool(report), view=view, forks=read_forks(facts.get("forks", ()))
+    )
     serves = wsrep.get("cluster_status") == "Primary" and wsrep.get("ready") is True
     if serves or wsrep.get("connected") is True:
         return replace(seen, position=_live(wsrep), serves=serves, survives=not serves)

@@ -19,7 +19,7 @@ from swarmbook.components.preconditions import require_swarm
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.phases.recovery.collect import look_around
-from swarmbook.phases.recovery.decide import Position, Standing, Verdict, decide, loss_of, overrule
+from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, decide, loss_of, overrule
 from swarmbook.phases.recovery.probe import known_positions, standing_on
 from swarmbook.ssh.commands import sh
 
@@ -38,11 +38,11 @@ class Outage:
         known: The last position of each that was recorded while it served.
     """
 
-    members: Mapping[str, Standing]
+    members: Mapping[str, MemberState]
     known: Mapping[str, Position] = field(default_factory=dict)
 
 
-def in_words(member: Standing) -> str:
+def in_words(member: MemberState) -> str:
     """Describe a member's state."""
     if not member.reached:
         return "its node does not answer" + (f": {member.silence}" if member.silence else "")
@@ -276,7 +276,7 @@ def _serves(book: Book, names: list[str], limit_s: float | None = None) -> None:
     )
 
 
-def _served(members: Mapping[str, Standing]) -> dict[str, tuple[str, int]]:
+def _served(members: Mapping[str, MemberState]) -> dict[str, tuple[str, int]]:
     return {
         name: (member.position.uuid, member.position.seqno)
         for name, member in members.items()

@@ -11,7 +11,7 @@ from swarmbook.phases.restore.install import REACHED
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line, number, word
 
-__all__ = ["Place", "place_on", "read_place"]
+__all__ = ["DataDirectory", "place_on", "read_place"]
 
 #: More schemas than this are counted, and not named.
 _NAMED = 40
@@ -19,7 +19,7 @@ _MOST = 10_000
 
 
 @dataclass(frozen=True)
-class Place:
+class DataDirectory:
     """A member's data folder on its node.
 
     Args:
@@ -60,7 +60,7 @@ df --output=avail -B1 "$p" | tail -n 1 | tr -d ' ' | as free
 """
 
 
-def place_on(params: Params, node: str) -> Probe[Place]:
+def place_on(params: Params, node: str) -> Probe[DataDirectory]:
     """Ask what lies on a node.
 
     Args:
@@ -71,7 +71,7 @@ def place_on(params: Params, node: str) -> Probe[Place]:
     return Probe(sh(_SCRIPT, folder=data_folder(params), mark=RESTORED, to=REACHED, running=running), read_place)
 
 
-def read_place(facts: Facts) -> Place:
+def read_place(facts: Facts) -> DataDirectory:
     """Read the facts of :func:`place_on`.
 
     Raises:
@@ -82,7 +82,7 @@ def read_place(facts: Facts) -> Place:
     if len(names) > _MOST:
         raise ValueError(f"too many schemas: {len(names)}")
     named = (*names[:_NAMED], *([f"and {len(names) - _NAMED} more"] if len(names) > _NAMED else []))
-    return Place(
+    return DataDirectory(
         "folder" in there,
         "data" in there,
         "founded" in there,

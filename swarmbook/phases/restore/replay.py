@@ -11,14 +11,14 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, SwarmbookError, UsageError, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
-from swarmbook.components.backup.binlog import Held, Reader
+from swarmbook.components.backup.binlog import Reader, StreamContents
 from swarmbook.components.backup.fetch import AT, BACKUP_SETTINGS, MYSQL, container, removed, segment
 from swarmbook.components.backup.last_transaction import last_transaction
 from swarmbook.components.backup.restic import Restic
 from swarmbook.components.backup.temporary_server import LOGIN, started
 from swarmbook.model.archive import number_of
 from swarmbook.model.gtids import ahead_of, number_in
-from swarmbook.model.pitr import Part, Way, Why, shown
+from swarmbook.model.pitr import Obstacle, Part, RestorePlan, shown
 from swarmbook.params import Params
 from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script, sh
@@ -26,7 +26,7 @@ from swarmbook.ssh.compression import UNPACK, packed
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe
 
-__all__ = ["APPROXIMATE", "LOGS_FOLDER", "Reached", "replay"]
+__all__ = ["APPROXIMATE", "LOGS_FOLDER", "ReplayPosition", "replay"]
 
 #: In the restored data, until they are replayed: a name that a server takes for no schema.
 LOGS_FOLDER = ".replay"
@@ -45,7 +45,7 @@ _STOP_S = 600
 
 
 @dataclass(frozen=True)
-class Reached:
+class ReplayPosition:
     """How far a replay has come.
 
     Args:
@@ -63,7 +63,9 @@ class Reached:
         return f"GTID {self.gtid}{at}" + (f"; left out from GTID {self.beyond} on" if self.beyond else "")
 
 
-def replay(book: Book, restic: Restic, node: str, way: Way, image: str, name: str, folder: str) -> Reached:
+def replay(
+    book: Book, restic: Restic, node: str, way: RestorePlan, image: str, name: str, folder: str
+) -> ReplayPosition:
     """Replay what the way to a moment wants on the data in a folder of a node.
 
     Args:
@@ -115,7 +117,7 @@ def recovered(params: Params, name: str, folder: str, image: str) -> Probe[str]:
     return Probe(sh("@!{asked} | as position", asked=asked), read)
 
 
-def _require_base(params: Params, host: Host, way: Way, image: str, name: str, folder: str) -> int:
+def _require_base(params: Params, host: Host, way: RestorePlan, image: str, name: str, folder: str) -> int:
     """Confirm that the data is at the position in the backup's tags, and return the last number that it had used.
 
     That number is above the backup's GTID if the last statements before the backup logged nothing.
@@ -144,11 +146,11 @@ class _Fetched:
 
 
 def _fetch(
-    book: Book, restic: Restic, host: Host, way: Way, used: int, image: str, name: str, folder: str
-) -> tuple[list[_Fetched], Reached]:
+    book: Book, restic: Restic, host: Host, way: RestorePlan, used: int, image: str, name: str, folder: str
+) -> tuple[list[_Fetched], ReplayPosition]:
     """Bring the logs onto the node, as far as the moment."""
     base = way.parts[0].after if way.parts else 0
-    reached = Reached(f"{way.source}-{base}" if way.parts else way.base.gtid)
+    reached = ReplayPosition(f"{way.source}-{base}" if way.parts else way.base.gtid)
     found: list[_Fetched] = []
     latest = None if way.base.token else way.base.ended + _CLOCK_ERROR
     for index, part in enumerate(way.parts):
@@ -174,7 +176,7 @@ def _fetch(
         latest = None
         if held.reached:
             found.append(_Fetched(f"{AT}/{inner}", held.files, part.after, held.reached[0], held.others))
-            reached = Reached(f"{way.source}-{held.reached[0]}", held.reached[1])
+            reached = ReplayPosition(f"{way.source}-{held.reached[0]}", held.reached[1])
             if part.piece.since is None and held.reached[0] == part.through:
                 latest = held.reached[1] + _LOG_ERROR
         if held.beyond:
@@ -188,7 +190,7 @@ def extracted(folder: str) -> Script:
     return sh("@!{unpack} | tar --extract --ignore-zeros --file=- --directory=@{to}", unpack=UNPACK, to=folder)
 
 
-def _require_one_line(way: Way, part: Part, held: Held, latest: datetime | None) -> None:
+def _require_one_line(way: RestorePlan, part: Part, held: StreamContents, latest: datetime | None) -> None:
     """Refuse a segment that does not continue what has been restored so far.
 
     Args:
@@ -199,7 +201,7 @@ def _require_one_line(way: Way, part: Part, held: Held, latest: datetime | None)
             recovery, so a later start reveals a different transaction with the same number.
     """
     if ahead := ahead_of(held.followed, way.base.known):
-        seen = f"{Why.STANDBY.value} (GTID {ahead})"
+        seen = f"{Obstacle.STANDBY.value} (GTID {ahead})"
     elif latest and held.joint and held.joint > latest:
         seen = f"GTID {way.source}-{part.after} identifies two different transactions, because a recovery discarded commits"
     else:
@@ -214,7 +216,7 @@ def _require_one_line(way: Way, part: Part, held: Held, latest: datetime | None)
     )
 
 
-def _apply(book: Book, host: Host, way: Way, logs: list[_Fetched], image: str, name: str, folder: str) -> None:
+def _apply(book: Book, host: Host, way: RestorePlan, logs: list[_Fetched], image: str, name: str, folder: str) -> None:
     """Start a server on the data, have it execute the logs, see how far it has come, and stop it."""
     work = f"{AT}/{LOGS_FOLDER}"
     # It writes a log itself: in that its own numbers can be read. What is lost in a crash is done again from the beginning.

@@ -8,6 +8,7 @@ from functools import partial
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError
+from swarmbook.base.text import typed
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
@@ -28,19 +29,24 @@ from swarmbook.components.galera.members import running_of, service_name
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
-from swarmbook.model.archive import Piece
+from swarmbook.model.archive import Segment
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.pitr import Refusal, Way, read_moment, way_to
+from swarmbook.model.pitr import Obstacle, RecoveryTarget, Refusal, RestorePlan, read_moment, way_to
 from swarmbook.model.snapshots import Snapshot, chosen
 from swarmbook.params import Params
 from swarmbook.phases.restore.install import NEW, mark_of, put_in_place
-from swarmbook.phases.restore.probe import Place, place_on
-from swarmbook.phases.restore.replay import APPROXIMATE, Reached, replay
-from swarmbook.phases.restore.target_errors import out_of_reach
+from swarmbook.phases.restore.probe import DataDirectory, place_on
+from swarmbook.phases.restore.replay import APPROXIMATE, ReplayPosition, replay
 from swarmbook.ssh.commands import sh
 
-__all__ = ["restore", "snapshots"]
+__all__ = ["out_of_reach", "restore", "snapshots"]
+
+_NEAREST = {
+    Obstacle.NO_BACKUP: "the earliest point",
+    Obstacle.NO_GTID: "the earliest point",
+    Obstacle.AMBIGUOUS: "that earlier history",
+}
 
 _CONTAINER = "swarmbook-restore"
 #: Seconds in which members may stop: the grace that their service gives them, and some more.
@@ -48,7 +54,7 @@ _STOP_S = 240
 
 
 @dataclass(frozen=True)
-class Seen:
+class RestoreState:
     """What is restored, and what it replaces.
 
     Args:
@@ -61,13 +67,13 @@ class Seen:
         way: How the moment is reached, where one is meant; or why it cannot be.
     """
 
-    places: Mapping[str, Place]
+    places: Mapping[str, DataDirectory]
     snapshot: Snapshot | None = None
     snapshots: int = 0
     services: tuple[str, ...] = ()
     lacking: tuple[str, ...] = ()
     repository: str = ""
-    way: Way | Refusal | None = None
+    way: RestorePlan | Refusal | None = None
 
     @property
     def first(self) -> str:
@@ -76,7 +82,7 @@ class Seen:
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredRestore:
     """What may be restored.
 
     Args:
@@ -102,7 +108,7 @@ def _found(book: Book) -> Contents:
     return contents_of(book, required=True) or Contents()
 
 
-def _index_of(book: Book, piece: Piece) -> bytes:
+def _index_of(book: Book, piece: Segment) -> bytes:
     with book.cluster.untouched():
         return read_segment(repository_of(book), piece, Reader(piece.source)).index
 
@@ -113,7 +119,7 @@ def snapshots(book: Book) -> Table:
     return snapshots_table([one for one in _found(book).snapshots if one.complete])
 
 
-class Restore(Step[Seen, Wanted]):
+class Restore(Step[RestoreState, DesiredRestore]):
     """Put a backup in the place of the database; 07 founds the cluster from it.
 
     Raises:
@@ -128,13 +134,13 @@ class Restore(Step[Seen, Wanted]):
     def hosts(self, book: Book) -> int:
         return len(book.params.members())
 
-    def observe(self, book: Book) -> Seen:
+    def observe(self, book: Book) -> RestoreState:
         params, manager = book.params, require_swarm(book)
         found, owner = _found(book), _owner(book)
         way = None
         if params.restore_to:
             way = way_to(read_moment(params.restore_to), found.snapshots, found.pieces, owner, partial(_index_of, book))
-        if isinstance(way, Way):
+        if isinstance(way, RestorePlan):
             snapshot: Snapshot | None = way.base
         else:
             snapshot = chosen(found.snapshots, params.restore_snapshot, owner)
@@ -146,7 +152,7 @@ class Restore(Step[Seen, Wanted]):
         places = book.fleet.each(lambda host: host.ask(place_on(params, host.name)), members)
         specs = stack.specs(book.engine(manager), params.mariadb_cluster_name)
         lacking = nodes_without_image(book.engines(members), image_of(book, "galera"))
-        return Seen(
+        return RestoreState(
             places,
             snapshot,
             len(found.snapshots),
@@ -156,17 +162,17 @@ class Restore(Step[Seen, Wanted]):
             way,
         )
 
-    def want(self, book: Book, seen: Seen) -> Wanted:
-        return Wanted(book.params, _owner(book), data_folder(book.params), image_of(book, "galera"))
+    def want(self, book: Book, seen: RestoreState) -> DesiredRestore:
+        return DesiredRestore(book.params, _owner(book), data_folder(book.params), image_of(book, "galera"))
 
-    def plan(self, wanted: Wanted, seen: Seen) -> list[Change]:
+    def plan(self, wanted: DesiredRestore, seen: RestoreState) -> list[Change]:
         snapshot = _meant(wanted, seen)
         if _is_in_place(seen, mark_of(snapshot, wanted.params.restore_to)):
             return []
         places = seen.places.items()
         replaced = {name: place.replaced for name, place in places}
         # The server that replays logs writes as much again.
-        logs = 2 * seen.way.size if isinstance(seen.way, Way) else 0
+        logs = 2 * seen.way.size if isinstance(seen.way, RestorePlan) else 0
         require_room({name: place.free - logs for name, place in places}, snapshot, replaced)
         first = seen.first
         changes = [Change(first, Action.IMAGES, ("MariaDB's image",))] if first in seen.lacking else []
@@ -176,7 +182,7 @@ class Restore(Step[Seen, Wanted]):
             if not place.folder and name == first
         ]
         changes.append(Change(first, Action.FETCH, (snapshot.short, snapshot.owner, snapshot.position)))
-        if isinstance(seen.way, Way):
+        if isinstance(seen.way, RestorePlan):
             things = str(read_moment(wanted.params.restore_to)), str(len(seen.way.parts))
             changes.append(Change(first, Action.REPLAY, (*things, APPROXIMATE) if seen.way.before else things))
         changes += [Change("cluster", Action.REMOVE_MEMBER, (service,)) for service in seen.services]
@@ -188,7 +194,7 @@ class Restore(Step[Seen, Wanted]):
         ]
         return [*changes, Change(first, Action.PUT_IN_PLACE, (snapshot.short,))]
 
-    def apply(self, book: Book, wanted: Wanted, seen: Seen, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredRestore, seen: RestoreState, changes: list[Change]) -> None:
         snapshot = _meant(wanted, seen)
         with Todo(changes) as todo:
             ensure_images(book, {change.host: ["galera"] for change in todo.take(Action.IMAGES)})
@@ -198,9 +204,9 @@ class Restore(Step[Seen, Wanted]):
             for change in todo.take(Action.FETCH):
                 image, new = image_of(book, "galera"), f"{wanted.folder}/{NEW}"
                 fetch(book, repository_of(book), change.host, snapshot, image, _CONTAINER, new)
-            reached: Reached | None = None
+            reached: ReplayPosition | None = None
             for change in todo.take(Action.REPLAY):
-                assert isinstance(seen.way, Way)
+                assert isinstance(seen.way, RestorePlan)
                 new = f"{wanted.folder}/{NEW}"
                 reached = replay(
                     book, repository_of(book), change.host, seen.way, image_of(book, "galera"), _CONTAINER, new
@@ -214,7 +220,7 @@ class Restore(Step[Seen, Wanted]):
                 gtid = reached.gtid if reached else snapshot.gtid
                 put_in_place(book, change.host, mark, str(reached) if reached else "", gtid)
 
-    def verify(self, wanted: Wanted, seen: Seen) -> list[Check]:
+    def verify(self, wanted: DesiredRestore, seen: RestoreState) -> list[Check]:
         snapshot = seen.snapshot
         rows = [Check("here", "the snapshot", "complete", in_words(snapshot) if snapshot else "none", snapshot is not None)]  # fmt: skip
         for name, place in seen.places.items():
@@ -229,7 +235,7 @@ class Restore(Step[Seen, Wanted]):
                 rows.append(equal(name, "data in place", "of the snapshot", there))
                 if wanted.params.restore_to:
                     rows.append(Check(name, "replayed up to", str(read_moment(wanted.params.restore_to)), place.reached or "nothing", bool(place.reached)))  # fmt: skip
-                if isinstance(seen.way, Way) and seen.way.before:
+                if isinstance(seen.way, RestorePlan) and seen.way.before:
                     rows.append(Check(name, "precision", "one second", APPROXIMATE, True))
             else:
                 rows.append(
@@ -241,7 +247,7 @@ class Restore(Step[Seen, Wanted]):
         running = [name for name, place in seen.places.items() if place.running]
         return [*rows, equal("cluster", "members that run", "none, until 07", ", ".join(running) or "none, until 07")]
 
-    def forecast(self, ahead: Forecast, seen: Seen, changes: list[Change]) -> None:
+    def forecast(self, ahead: Forecast, seen: RestoreState, changes: list[Change]) -> None:
         if seen.snapshot is not None:
             ahead.restored = (seen.first, mark_of(seen.snapshot, ""))
 
@@ -249,7 +255,7 @@ class Restore(Step[Seen, Wanted]):
 restore = Restore()
 
 
-def _meant(wanted: Wanted, seen: Seen) -> Snapshot:
+def _meant(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
     """Return the snapshot that is meant.
 
     Raises:
@@ -282,7 +288,7 @@ def _meant(wanted: Wanted, seen: Seen) -> Snapshot:
     return snapshot
 
 
-def _is_in_place(seen: Seen, mark: str) -> bool:
+def _is_in_place(seen: RestoreState, mark: str) -> bool:
     """Tell whether there is nothing left to do but what 07 does."""
     others = any(place.data for name, place in seen.places.items() if name != seen.first)
     return seen.places[seen.first].mark == mark and not seen.services and not others
@@ -320,4 +326,30 @@ def _set_aside(book: Book, name: str, aside: str) -> None:
             folder=data_folder(book.params),
             aside=aside,
         )
+    )
+
+
+def out_of_reach(refusal: Refusal, moment: RecoveryTarget, owner: str, repository: str) -> UsageError:
+    """Build the error for a target that cannot be restored.
+
+    Args:
+        refusal: The reason.
+        moment: The target.
+        owner: The cluster and database.
+        repository: Where the archive is.
+    """
+    gap = refusal.why is Obstacle.GAP
+    then = "swarmbook archive PARAMS" if refusal.why is Obstacle.UNRECORDED else "swarmbook backup PARAMS"
+    if refusal.nearest:
+        which = _NEAREST.get(refusal.why, "the latest point before it")
+        then = f"to restore {which}: swarmbook restore PARAMS --to {typed(refusal.nearest)}"
+    if refusal.why in (Obstacle.AFTER_THE_END, Obstacle.AMBIGUOUS):
+        then = f"if the cluster is running, run swarmbook archive PARAMS and try again; {then}"
+    return UsageError(
+        f"{moment} is {'after a gap in' if gap else 'outside'} the archive; nothing was changed",
+        where=repository,
+        wanted=f"a backup of {owner}, and every transaction from that backup to the target",
+        seen=f"missing: GTID {refusal.gap}" if gap else refusal.why.value,
+        next=then,
+        code=Code.MOMENT_BEHIND_GAP if gap else Code.MOMENT_OUTSIDE,
     )

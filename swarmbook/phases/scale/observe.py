@@ -18,11 +18,11 @@ from swarmbook.providers import provider_for
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, name
 
-__all__ = ["Extent", "extent_of", "listing", "raft_peers"]
+__all__ = ["Topology", "extent_of", "listing", "raft_peers"]
 
 
 @dataclass(frozen=True)
-class Extent:
+class Topology:
     """What there is, of nodes that the parameters name and of those that they name no longer.
 
     Args:
@@ -85,7 +85,7 @@ def raft_peers(book: Book, name: str) -> dict[str, bool]:
     return {str(peer["Node"]): peer["Voter"] is True for peer in found}
 
 
-def extent_of(book: Book) -> Extent:
+def extent_of(book: Book) -> Topology:
     """Ask what there is.
 
     Args:
@@ -117,7 +117,7 @@ def extent_of(book: Book) -> Extent:
         server = next((n for n in stay if n in swarm and swarm[n].labels.get("consul") == "server"), None)
         wanted = {*book.params.members(), *book.params.without}
         stale = frozenset[str]().union(*(own_secrets(book.params, name) for name in {*leaving, *specs} - wanted))
-        return Extent(
+        return Topology(
             leaving,
             swarm,
             {name: members.get(name) for name in specs},

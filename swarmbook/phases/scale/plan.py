@@ -10,12 +10,12 @@ from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.health import Role
 from swarmbook.params import Params
-from swarmbook.phases.scale.observe import Extent
+from swarmbook.phases.scale.observe import Topology
 
 __all__ = ["checks", "demoted", "plan_scale", "strays"]
 
 
-def strays(params: Params, seen: Extent) -> list[str]:
+def strays(params: Params, seen: Topology) -> list[str]:
     """List the nodes with a member that should have none any more.
 
     Args:
@@ -26,7 +26,7 @@ def strays(params: Params, seen: Extent) -> list[str]:
     return [name for name in seen.members if name not in wanted]
 
 
-def demoted(params: Params, seen: Extent) -> list[str]:
+def demoted(params: Params, seen: Topology) -> list[str]:
     """List the managers that should be none any more.
 
     Args:
@@ -37,7 +37,7 @@ def demoted(params: Params, seen: Extent) -> list[str]:
     return [name for name, node in seen.swarm.items() if node.role is Role.MANAGER and name not in wanted]
 
 
-def plan_scale(params: Params, seen: Extent) -> list[Change]:
+def plan_scale(params: Params, seen: Topology) -> list[Change]:
     """Plan how nodes leave: the member first, then Consul's agent, the manager, the node, last its machine.
 
     Args:
@@ -73,7 +73,7 @@ def plan_scale(params: Params, seen: Extent) -> list[Change]:
     return changes
 
 
-def _refuse(params: Params, seen: Extent) -> None:
+def _refuse(params: Params, seen: Topology) -> None:
     for name, stacks in seen.strangers.items():
         raise WorldError(
             f"{name} also runs a member of {', '.join(stacks)}",
@@ -108,7 +108,7 @@ def _refuse(params: Params, seen: Extent) -> None:
         )
 
 
-def checks(params: Params, seen: Extent) -> list[Check]:
+def checks(params: Params, seen: Topology) -> list[Check]:
     """Check that the cluster reaches no further than the parameters say.
 
     Args:

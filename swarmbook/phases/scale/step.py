@@ -20,7 +20,7 @@ from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
-from swarmbook.phases.scale.observe import Extent, extent_of, listing, raft_peers
+from swarmbook.phases.scale.observe import Topology, extent_of, listing, raft_peers
 from swarmbook.phases.scale.plan import checks, plan_scale
 from swarmbook.providers import provider_for
 from swarmbook.ssh.commands import sh
@@ -29,7 +29,7 @@ from swarmbook.ssh.fleet import fan_out
 __all__ = ["shrink"]
 
 
-class Shrink(Step[Extent, Params]):
+class Shrink(Step[Topology, Params]):
     """Let nodes, members and managers go that the parameters do not name any more.
 
     Raises:
@@ -39,26 +39,26 @@ class Shrink(Step[Extent, Params]):
 
     name = "shrink"
 
-    def observe(self, book: Book) -> Extent:
+    def observe(self, book: Book) -> Topology:
         return extent_of(book)
 
-    def want(self, book: Book, seen: Extent) -> Params:
+    def want(self, book: Book, seen: Topology) -> Params:
         return book.params
 
-    def plan(self, wanted: Params, seen: Extent) -> list[Change]:
+    def plan(self, wanted: Params, seen: Topology) -> list[Change]:
         return plan_scale(wanted, seen)
 
-    def apply(self, book: Book, wanted: Params, seen: Extent, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: Params, seen: Topology, changes: list[Change]) -> None:
         whole = book.over([*(node.name for node in book.nodes), *(n for n in seen.leaving if n not in seen.gone)])
         try:
             _Leaving(book, whole, seen).apply(changes)
         finally:
             whole.close()
 
-    def verify(self, wanted: Params, seen: Extent) -> list[Check]:
+    def verify(self, wanted: Params, seen: Topology) -> list[Check]:
         return checks(wanted, seen)
 
-    def forecast(self, ahead: Forecast, seen: Extent, changes: list[Change]) -> None:
+    def forecast(self, ahead: Forecast, seen: Topology, changes: list[Change]) -> None:
         if changes:
             ahead.unknown = "what is left is looked at when these have left"
 
@@ -84,7 +84,7 @@ class _Leaving:
         seen: What there was.
     """
 
-    def __init__(self, book: Book, whole: Book, seen: Extent) -> None:
+    def __init__(self, book: Book, whole: Book, seen: Topology) -> None:
         self._book, self._whole, self._seen = book, whole, seen
         self._params = book.params
         self._manager = require_swarm(book)

@@ -12,13 +12,12 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WorldError
 from swarmbook.base.text import typed
 from swarmbook.book.book import Book
-from swarmbook.components.galera.agents import Says, agents_of, writer_among
-from swarmbook.components.galera.members import service_name
+from swarmbook.components.galera.agents import AgentStatus, agents_of, writer_among
+from swarmbook.components.galera.members import service_name, statement
 from swarmbook.components.galera.replication_source import Source, gtid_number, login_at, source_of
 from swarmbook.components.galera.users import Login, logins_of
 from swarmbook.model.gtids import number_in
 from swarmbook.params import Params
-from swarmbook.phases.endpoint.election import statement
 from swarmbook.phases.standby.probe import Member, Row, member_on
 from swarmbook.ssh.hosts import Host
 
@@ -44,7 +43,7 @@ class Side:
         domain: Of its own transactions' GTIDs.
     """
 
-    says: Mapping[str, Says]
+    says: Mapping[str, AgentStatus]
     members: Mapping[str, Member]
     domain: int
 
@@ -154,7 +153,7 @@ def side_of(book: Book, domain: int) -> tuple[Side, str]:
     """
     agents = _tolerant(book, lambda host: host.ask(agents_of(book.params, host.name), quiet=True))
     asked = _tolerant(book, lambda host: host.ask(member_on(book.params, host.name), quiet=True))
-    says = {node: one for node, one in agents.items() if isinstance(one, Says)}
+    says = {node: one for node, one in agents.items() if isinstance(one, AgentStatus)}
     members = {node: one for node, one in asked.items() if isinstance(one, Member)}
     silent = {node: one for node, one in asked.items() if node not in members}
     why = "; ".join(f"{node}: {getattr(one, 'what', 'no member serves')}" for node, one in silent.items())

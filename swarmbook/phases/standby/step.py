@@ -9,23 +9,22 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.text import typed
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.book.step import Step
-from swarmbook.components.galera.members import member_name
+from swarmbook.book.step import Step, look
+from swarmbook.components.galera.members import member_name, statement
 from swarmbook.components.galera.replication_source import gtid_number, login_at
 from swarmbook.components.galera.users import Login
 from swarmbook.model.change import Action, Change, Todo
-from swarmbook.model.checks import Check, equal
+from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.gtids import number_in
 from swarmbook.params import Params
-from swarmbook.phases.endpoint.election import statement
 from swarmbook.phases.standby.pair import Pair, Side, away, look_at, put_row, side_of
 from swarmbook.phases.standby.probe import Row, others
 
-__all__ = ["follow"]
+__all__ = ["follow", "lag"]
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredReplication:
     """How it is to be followed: the row, and the login at the source."""
 
     params: Params
@@ -75,7 +74,7 @@ def _joined(*lists: str) -> str:
     return ",".join(each for each in lists if each)
 
 
-class Follow(Step[Pair, Wanted]):
+class Follow(Step[Pair, DesiredReplication]):
     """Have the member that holds the writer's place follow the other cluster; all members are fenced.
 
     Raises:
@@ -93,14 +92,14 @@ class Follow(Step[Pair, Wanted]):
     def observe(self, book: Book) -> Pair:
         return look_at(book)
 
-    def want(self, book: Book, seen: Pair) -> Wanted:
+    def want(self, book: Book, seen: Pair) -> DesiredReplication:
         name, subject = login_at(book.params)
         hosts = " ".join(seen.source.hosts())
         takes_over = book.params.takeover != "no"
         row = Row(seen.source.owner, hosts, name)
-        return Wanted(book.params, row, Login(subject=f"/CN={subject}", schema=""), takes_over)
+        return DesiredReplication(book.params, row, Login(subject=f"/CN={subject}", schema=""), takes_over)
 
-    def plan(self, wanted: Wanted, seen: Pair) -> list[Change]:
+    def plan(self, wanted: DesiredReplication, seen: Pair) -> list[Change]:
         row = seen.row
         if wanted.takes_over:
             return []
@@ -127,7 +126,7 @@ class Follow(Step[Pair, Wanted]):
             changes.append(Change("cluster", Action.FOLLOW, followed, because=f"behind GTID {start}"))
         return changes
 
-    def apply(self, book: Book, wanted: Wanted, seen: Pair, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredReplication, seen: Pair, changes: list[Change]) -> None:
         assert seen.there is not None
         with Todo(changes) as todo:
             for change in todo.take(Action.SOURCE_LOGIN):
@@ -139,7 +138,7 @@ class Follow(Step[Pair, Wanted]):
                 put_row(book, seen.here, row)
         self._wait(book, wanted)
 
-    def _wait(self, book: Book, wanted: Wanted) -> None:
+    def _wait(self, book: Book, wanted: DesiredReplication) -> None:
         def done() -> tuple[bool, str]:
             here, _ = side_of(book, gtid_number(book.params))
             holder = here.says.get(here.holder(wanted.params))
@@ -157,7 +156,7 @@ class Follow(Step[Pair, Wanted]):
             first_s=0.2,
         )
 
-    def verify(self, wanted: Wanted, seen: Pair) -> list[Check]:
+    def verify(self, wanted: DesiredReplication, seen: Pair) -> list[Check]:
         if wanted.takes_over:
             return [Check("cluster", "follows", "until it takes over", _followed(seen), True)]
         here = seen.here
@@ -190,3 +189,34 @@ def _let_in(book: Book, seen: Pair, there: Side, name: str, subject: str) -> Non
     node = next(iter(there.members))
     with away(book, seen.source) as other, other.cluster.lock(f"{book.phase}: login of the standby"):
         other.fleet[node].run(statement(there.says[node].container, sql))
+
+
+@look(hosts=lambda book: len(book.params.members()))
+def lag(book: Book) -> Table:
+    """Show what the source has committed, and what of it has arrived and been applied here."""
+    pair = look_at(book)
+    here, there, domain = pair.here, pair.there, pair.source.domain
+    holder = here.holder(book.params)
+    replica = here.says[holder].replica if holder in here.says else None
+    row = pair.row
+    follows = (
+        "nothing was followed yet"
+        if row is None
+        else "took over"
+        if not row.wanted
+        else "follows"
+        if row.hosts
+        else "fenced: the other one took over"
+    )
+    committed = there.own if there is not None else None
+    rows = [
+        [pair.source.owner, "serves" if there is not None else f"does not answer: {pair.why}"],
+        ["its last transaction", f"{domain}-{domain}-{committed}" if committed is not None else "unknown"],
+        ["this cluster", follows],
+        ["of it, applied here", str(pair.arrived)],
+        ["not here yet", "unknown" if committed is None or row is None else str(max(0, committed - pair.arrived))],
+        ["followed on", f"{holder}: {replica.state}" if replica is not None else "no member"],
+        ["behind, as the replica counts", f"{replica.seconds} s" if replica is not None and replica.seconds is not None else "unknown"],
+        ["what keeps it", replica.error if replica is not None and replica.error else "nothing"],
+    ]  # fmt: skip
+    return Table(["", "now"], rows)

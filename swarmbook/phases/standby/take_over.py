@@ -26,7 +26,7 @@ BEHIND_S = 30
 
 
 @dataclass(frozen=True)
-class Wanted:
+class DesiredPromotion:
     """Whether it is to take over, and how; and who is to wait for it: ``CLUSTER/DATABASE`` of the standby."""
 
     params: Params
@@ -34,7 +34,7 @@ class Wanted:
     owner: str
 
 
-class TakeOver(Step[Pair, Wanted]):
+class TakeOver(Step[Pair, DesiredPromotion]):
     """Make the standby the cluster that takes the writes; its source is fenced first, or given up.
 
     Raises:
@@ -52,10 +52,12 @@ class TakeOver(Step[Pair, Wanted]):
     def observe(self, book: Book) -> Pair:
         return look_at(book)
 
-    def want(self, book: Book, seen: Pair) -> Wanted:
-        return Wanted(book.params, book.params.takeover, f"{book.cluster.name}/{book.params.mariadb_cluster_name}")
+    def want(self, book: Book, seen: Pair) -> DesiredPromotion:
+        return DesiredPromotion(
+            book.params, book.params.takeover, f"{book.cluster.name}/{book.params.mariadb_cluster_name}"
+        )
 
-    def plan(self, wanted: Wanted, seen: Pair) -> list[Change]:
+    def plan(self, wanted: DesiredPromotion, seen: Pair) -> list[Change]:
         if wanted.how == "no" or (seen.row is not None and not seen.row.wanted):
             return []
         source = seen.source.owner
@@ -91,7 +93,7 @@ class TakeOver(Step[Pair, Wanted]):
             )
         return [*changes, Change("cluster", Action.TAKE_OVER, (source, wanted.how), Word.PROMOTE, because)]
 
-    def apply(self, book: Book, wanted: Wanted, seen: Pair, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: DesiredPromotion, seen: Pair, changes: list[Change]) -> None:
         source, row = seen.source, seen.row
         assert row is not None
         with Todo(changes) as todo:
@@ -116,7 +118,7 @@ class TakeOver(Step[Pair, Wanted]):
             first_s=0.1,
         )
 
-    def verify(self, wanted: Wanted, seen: Pair) -> list[Check]:
+    def verify(self, wanted: DesiredPromotion, seen: Pair) -> list[Check]:
         here, row = seen.here, seen.row
         if row is None or row.wanted:
             return [
@@ -148,7 +150,7 @@ def _waits_for(there: Side, owner: str) -> bool:
     return row is not None and row.wanted and row.source == owner
 
 
-def _require_close(wanted: Wanted, seen: Pair) -> None:
+def _require_close(wanted: DesiredPromotion, seen: Pair) -> None:
     """Refuse to fence a source that this standby could not soon stand in for."""
     source, there, here = seen.source.owner, seen.there, seen.here
     if there is None:
@@ -176,7 +178,7 @@ def _require_close(wanted: Wanted, seen: Pair) -> None:
         )
 
 
-def _switch(book: Book, seen: Pair, wanted: Wanted, fences: bool) -> None:
+def _switch(book: Book, seen: Pair, wanted: DesiredPromotion, fences: bool) -> None:
     """Fence the source, and wait for all that it has committed; where that does not come, it takes writes again."""
     assert seen.there is not None
     with away(book, seen.source) as other, other.cluster.lock(f"{book.phase}: {wanted.owner} takes over"):
@@ -216,7 +218,7 @@ def _fenced(other: Book, seen: Pair) -> int:
     return int(last)
 
 
-def _arrived(book: Book, domain: int, last: int, wanted: Wanted) -> None:
+def _arrived(book: Book, domain: int, last: int, wanted: DesiredPromotion) -> None:
     """Wait until a number is here, and all that was received is applied."""
 
     def done() -> tuple[bool, str]:

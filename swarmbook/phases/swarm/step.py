@@ -18,9 +18,8 @@ from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.host.ownership import claim, record_new_swarm
 from swarmbook.components.swarm.autolock import lock
-from swarmbook.components.swarm.join_tokens import NEW_JOIN_TOKENS
 from swarmbook.components.swarm.probe import LOCAL, Local
-from swarmbook.components.swarm.state import Swarm, gone, late, observe
+from swarmbook.components.swarm.state import NEW_JOIN_TOKENS, Swarm, gone, late, observe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
 from swarmbook.model.health import Role

@@ -9,23 +9,23 @@ from swarmbook.book.book import Book
 from swarmbook.model.checks import Check
 from swarmbook.ssh.identities import in_words
 from swarmbook.ssh.keys import fingerprint, public_part
-from swarmbook.ssh.routes import Asked, Way, identities_of
+from swarmbook.ssh.routes import Route, RouteSettings, identities_of
 
 __all__ = ["key_checks", "ways_of"]
 
 
-def ways_of(book: Book) -> dict[str, Way]:
+def ways_of(book: Book) -> dict[str, Route]:
     """Find the way to each host of the parameters.
 
     Raises:
         UsageError: The SSH configuration does not say it.
     """
     p = book.params
-    asked = Asked(book.cluster.root, p.ssh_config, p.ssh_key_file, p.ssh_agent, p.ssh_jump)
+    asked = RouteSettings(book.cluster.root, p.ssh_config, p.ssh_key_file, p.ssh_agent, p.ssh_jump)
     return asked.ways(p.hosts)
 
 
-def _steps(name: str, way: Way) -> Iterator[tuple[str, Way]]:
+def _steps(name: str, way: Route) -> Iterator[tuple[str, Route]]:
     yield name, way
     if way.jump is not None:
         yield from _steps("the jump host", way.jump)

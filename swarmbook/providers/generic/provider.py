@@ -32,7 +32,7 @@ from swarmbook.ssh.keys import scan_host_key
 from swarmbook.ssh.login_errors import NO_GREETING
 from swarmbook.ssh.logins import Login
 from swarmbook.ssh.probe import Facts, Probe, address
-from swarmbook.ssh.routes import Way, identities_of
+from swarmbook.ssh.routes import Route, identities_of
 
 __all__ = ["GenericProvider"]
 
@@ -44,7 +44,7 @@ ip -4 route get 192.0.2.1 2>/dev/null | sed -n 's/.* src \\([0-9.]*\\).*/\\1/p' 
 
 
 @dataclass(frozen=True)
-class About:
+class HostInfo:
     """What a host says about itself.
 
     Args:
@@ -58,14 +58,14 @@ class About:
     source: tuple[str, ...] = ()
 
 
-def _about(said: Facts) -> About:
+def _about(said: Facts) -> HostInfo:
     id = "".join(said["id"]).strip()
     if id and not re.fullmatch(r"[0-9a-f]{32}", id):
         raise ValueError(f"invalid machine ID: {id[:80]!r}")
-    return About(id, tuple(address(line) for line in said["has"]), tuple(address(line) for line in said["source"]))
+    return HostInfo(id, tuple(address(line) for line in said["has"]), tuple(address(line) for line in said["source"]))
 
 
-ABOUT: Probe[About] = Probe(_ASK, _about)
+ABOUT: Probe[HostInfo] = Probe(_ASK, _about)
 #: What the book puts on every node, the first from 03 on and the second in 02; 90 takes them away.
 _OURS = ("/etc/swarmbook", "/etc/swarmbook-wall")
 
@@ -90,7 +90,7 @@ class GenericProvider(Provider):
     # -- what the parameters and the inventory say -------------------------------------------------------------
 
     @functools.cached_property
-    def _ways(self) -> dict[str, Way]:
+    def _ways(self) -> dict[str, Route]:
         return ways_of(self._book)
 
     def _known(self) -> dict[str, Node]:
@@ -243,7 +243,7 @@ class GenericProvider(Provider):
         return replace(node, id=about.id[:12], private_address=private)
 
     @staticmethod
-    def _identities(way: Way, name: str, known: Node | Jump | None) -> list[Identity]:
+    def _identities(way: Route, name: str, known: Node | Jump | None) -> list[Identity]:
         """Return the keys to try; first the one that was accepted before."""
         found = identities_of(way, name)
         return sorted(found, key=lambda each: known is None or each != known.identity)
@@ -267,7 +267,7 @@ class GenericProvider(Provider):
                 host.close()
 
     @contextlib.contextmanager
-    def _gateway(self, way: Way | None, known: Jump | None) -> Iterator[tuple[Jump | None, Any]]:
+    def _gateway(self, way: Route | None, known: Jump | None) -> Iterator[tuple[Jump | None, Any]]:
         """Yield a jump host, and its open transport; twice None where there is none.
 
         Args:
@@ -305,7 +305,7 @@ class GenericProvider(Provider):
             error.next = f"test the connection: ssh -p {login.end.port} {login.user}@{login.end.host}; if the address is wrong, correct hosts or ssh_jump{', or the entry in ' + self._book.params.ssh_config if self._book.params.ssh_config else ''}"
             raise
 
-    def _ask(self, host: Host, login: Login) -> About:
+    def _ask(self, host: Host, login: Login) -> HostInfo:
         about = host.ask(ABOUT)
         if not about.id:
             raise WorldError(
@@ -318,7 +318,7 @@ class GenericProvider(Provider):
             )
         return about
 
-    def _private_address(self, name: str, login: Login, about: About, known: Node | None) -> str:
+    def _private_address(self, name: str, login: Login, about: HostInfo, known: Node | None) -> str:
         """Return the address at which the other nodes reach a host.
 
         It is what the parameters say, else what it was, else the address it is known by, else what it sends from.

@@ -14,7 +14,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.docker.api import Engine
-from swarmbook.docker.containers import Containers, ContainerSpec, Done
+from swarmbook.docker.containers import Containers, ContainerSpec, ExecResult
 from swarmbook.model.health import MachineState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.providers.lab.privileges import wanted_privileges, without_all
@@ -223,7 +223,7 @@ class Machines:
         """Give a machine its power back; it is as it was, and boots."""
         self._containers.start(self.container(name))
 
-    def run(self, name: str, command: Sequence[str]) -> Done:
+    def run(self, name: str, command: Sequence[str]) -> ExecResult:
         """Run a command in a machine, as root."""
         return self._containers.run(self.container(name), command)
 

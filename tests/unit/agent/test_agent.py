@@ -8,12 +8,12 @@ import pytest
 
 from swarmbook.agent import agent as module
 from swarmbook.agent.agent import Agent, _is_able
-from swarmbook.agent.election import Memory, Place, Row, Seen
+from swarmbook.agent.election import MemberId, Memory, Observation, Row
 from swarmbook.agent.evs_timeouts import SETTLED_S
 from swarmbook.agent.polling import CALM_S, FRESH_S
-from swarmbook.agent.status import Word
+from swarmbook.agent.status import Status
 
-A, B, C, D = (Place(f"id-{name}", f"galera-{name}") for name in "abcd")
+A, B, C, D = (MemberId(f"id-{name}", f"galera-{name}") for name in "abcd")
 
 
 @pytest.fixture
@@ -35,8 +35,8 @@ def agent() -> Agent:
     return one
 
 
-def seen(*, asked: str = "", synced: bool = True) -> Seen:
-    return Seen(A, True, synced, not synced, False, (A, B, C, D), Row(1, A, asked), True)
+def seen(*, asked: str = "", synced: bool = True) -> Observation:
+    return Observation(A, True, synced, not synced, False, (A, B, C, D), Row(1, A, asked), True)
 
 
 def test_who_has_no_address_is_not_able() -> None:
@@ -67,7 +67,7 @@ def test_one_that_is_not_calm_is_enough_to_stay_patient(asked: list[str], monkey
 def test_one_that_is_asked_for_another_cluster_is_not_right() -> None:
     """A member's address may be given to a member of another cluster on the same network, and that one's HAProxy asks on."""
     one = agent()
-    one.word = Word(writer=200, reader=200, at=time.monotonic())
+    one.word = Status(writer=200, reader=200, at=time.monotonic())
     assert one.answer("/writer") == one.answer("/writer", "galera") == (200, "starting")
     assert one.answer("/writer", "galera-two")[0] == one.answer("/reader", "shop")[0] == 503
 
@@ -76,7 +76,7 @@ def test_one_that_has_not_looked_for_a_while_does_not_know() -> None:
     """HAProxy cuts the sessions of a member that says it is not the writer; one that is short of CPU still is."""
     one = agent()
     assert one.answer("/writer")[0] == one.answer("/reader")[0] == 504
-    one.word = Word(writer=200, reader=200, at=time.monotonic() - FRESH_S - 0.1)
+    one.word = Status(writer=200, reader=200, at=time.monotonic() - FRESH_S - 0.1)
     assert one.answer("/writer")[0] == one.answer("/reader")[0] == 504
 
 
@@ -87,7 +87,7 @@ def test_answers_are_delayed_only_while_the_report_is_fresh_and_unchanged(monkey
 
     def report(after, **fields):
         now[0] += after
-        one.word = Word(reader=200, at=now[0], **fields)
+        one.word = Status(reader=200, at=now[0], **fields)
         return one._may_hold("/writer")
 
     assert [report(0), report(CALM_S + 1), report(0.1, asked="galera-b"), report(CALM_S + 1, asked="galera-b")] == [
@@ -131,6 +131,6 @@ def test_an_evicted_server_is_not_fenced(monkeypatch: pytest.MonkeyPatch, status
 def test_readers_avoid_the_writer_and_stay_on_a_donor(writer, synced, others_read, code):
     one = agent()
     one._others_read = others_read
-    one._speak(Seen(A, True, synced, not synced, writer != A, (A, B), Row(1, writer), True))
+    one._speak(Observation(A, True, synced, not synced, writer != A, (A, B), Row(1, writer), True))
     assert one.answer("/reader", "galera")[0] == code
     assert one.answer("/reader")[0] == (200 if synced else 503), "other agents ask whether it is Synced"

@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 from swarmbook.agent import agent, peers
 from swarmbook.agent.history import Condition, Data, Position
 from swarmbook.agent.startup import Decision, Report, State
-from swarmbook.agent.status import Word
+from swarmbook.agent.status import Status
 
 UUID = "11111111-2222-3333-4444-555555555555"
 TICKET = "aaaaaaaa-2222-3333-4444-555555555555"
@@ -45,11 +45,11 @@ def test_a_report_reaches_the_other_members_unchanged(member):
 
 
 def test_the_server_overrides_the_state_that_the_supervisor_published(member):
-    member.word = Word(reader=200, primary=True, component="Primary", history=TICKET)
+    member.word = Status(reader=200, primary=True, component="Primary", history=TICKET)
     assert read(json.loads(member.answer("/")[1])) == replace(
         RESUMING, state=State.PRIMARY, history=TICKET, synced=True
     )
-    member.word = Word(component="non-Primary")
+    member.word = Status(component="non-Primary")
     assert read(json.loads(member.answer("/")[1])) == replace(RESUMING, state=State.NON_PRIMARY)
 
 

@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 from swarmbook.agent import consul as module
-from swarmbook.agent.consul import Announcer, Check, Consul, checks
-from swarmbook.state.pki import Authority, Use
+from swarmbook.agent.consul import Check, Consul, Registration, checks
+from swarmbook.state.pki import CertificateAuthority, KeyUsage
 
 SERVES = {"fresh": True, "state": "Synced", "primary": True, "members": 3, "term": 0, "writer": False, "reads": True}
 ABOUT = {
@@ -84,7 +84,7 @@ class Forgetful:
 
 def test_what_is_new_is_told_at_once_and_the_rest_before_silence_counts(capfd: pytest.CaptureFixture[str]) -> None:
     consul = Forgetful()
-    announcer = Announcer(consul.put, ABOUT)
+    announcer = Registration(consul.put, ABOUT)
     announcer.tell([Check("", "critical", "starts")], 0.0)
     assert consul.known == {"galera-sw1": "critical"}
     consul.paths.clear()
@@ -145,8 +145,8 @@ class Agent(http.server.BaseHTTPRequestHandler):
 
 @pytest.fixture
 def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[http.server.ThreadingHTTPServer]:
-    authority = Authority(tmp_path, "consul CA")
-    leaf = authority.leaf("sw1", ["sw1", "127.0.0.1"], Use.PEER, life=timedelta(days=1), renew=timedelta(0))
+    authority = CertificateAuthority(tmp_path, "consul CA")
+    leaf = authority.leaf("sw1", ["sw1", "127.0.0.1"], KeyUsage.PEER, life=timedelta(days=1), renew=timedelta(0))
     (tmp_path / "chain.pem").write_bytes(leaf.key + leaf.certificate)
     (tmp_path / "token").write_text("a-token\n")
     monkeypatch.setattr(module, "_AUTHORITY", authority.file)

@@ -15,25 +15,25 @@ from swarmbook.agent.election import (
     WISH_S,
     Action,
     Decision,
+    MemberId,
     Memory,
-    Place,
+    Observation,
     Row,
-    Seen,
     decide,
 )
-from swarmbook.agent.replica import Following
+from swarmbook.agent.replica import ReplicationSource
 
-A, B, C = (Place(f"id-{name}", f"galera-{name}") for name in "abc")
+A, B, C = (MemberId(f"id-{name}", f"galera-{name}") for name in "abc")
 ALL = (A, B, C)
-NO_ONE = Place("", "")
-FAR = Following("far/galera", (), "", "")
+NO_ONE = MemberId("", "")
+FAR = ReplicationSource("far/galera", (), "", "")
 
 
-def seen(me: Place, writer: Place | None, **changes: object) -> Seen:
+def seen(me: MemberId, writer: MemberId | None, **changes: object) -> Observation:
     """A Synced member of three, with everything read; the writer is open, the others are fenced."""
     row = Row(7, writer) if writer is not None else None
     defaults = {"primary": True, "synced": True, "read_only": me != writer, "view": ALL, "row": row, "current": True}
-    return Seen(me, **{**defaults, **changes})  # type: ignore[arg-type]
+    return Observation(me, **{**defaults, **changes})  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize(
@@ -80,14 +80,14 @@ def seen(me: Place, writer: Place | None, **changes: object) -> Seen:
         (seen(B, A, view=(B, C)), Memory(stopping=True, absent=(7, 0.0)), Action.NOTHING),
         (seen(B, A, view=()), Memory(absent=(7, 0.0)), Action.NOTHING),
         # It came back, by the same name and as another one: no one gives the place back.
-        (seen(Place("id-a2", A.name), A, view=(Place("id-a2", A.name), B, C)), Memory(absent=(7, 0.0)), Action.CLAIM),
-        (seen(Place("id-a2", A.name), B, view=(Place("id-a2", A.name), B, C)), Memory(absent=(7, 0.0)), Action.NOTHING),
+        (seen(MemberId("id-a2", A.name), A, view=(MemberId("id-a2", A.name), B, C)), Memory(absent=(7, 0.0)), Action.CLAIM),
+        (seen(MemberId("id-a2", A.name), B, view=(MemberId("id-a2", A.name), B, C)), Memory(absent=(7, 0.0)), Action.NOTHING),
         # A donor claims when everyone else had a turn.
         (seen(B, A, view=(B, C), synced=False, donor=True), Memory(absent=(7, 99.9 - GRACE_S)), Action.NOTHING),
         (seen(B, A, view=(B, C), synced=False, donor=True), Memory(absent=(7, 99.9 - GRACE_S - 3 * CLAIM_S)), Action.CLAIM),
     ],
 )  # fmt: skip
-def test_what_an_agent_does(what: Seen, memory: Memory, action: Action) -> None:
+def test_what_an_agent_does(what: Observation, memory: Memory, action: Action) -> None:
     assert decide(what, memory, 100.0).action is action
 
 
@@ -105,7 +105,7 @@ def test_to_whom_the_place_goes() -> None:
 class Server:
     """A member: what it has applied of the row, and what its agent knows."""
 
-    place: Place
+    place: MemberId
     read_only: bool = True
     applied: int = 0  # how many of the component's versions of the row
     up: bool = True
@@ -126,20 +126,20 @@ class World:
     def open(self) -> list[str]:
         return [name for name in sorted(self.component) if not self.servers[name].read_only]
 
-    def view(self) -> tuple[Place, ...]:
+    def view(self) -> tuple[MemberId, ...]:
         return tuple(self.servers[name].place for name in sorted(self.component))
 
-    def look(self, name: str, *, causal: bool = False) -> Seen:
+    def look(self, name: str, *, causal: bool = False) -> Observation:
         server = self.servers[name]
         primary = name in self.component
         if causal and primary:
             server.applied, server.current = len(self.rows), True
         row = self.rows[server.applied - 1] if server.applied else None
-        return Seen(
+        return Observation(
             server.place, primary, synced=primary, read_only=server.read_only, view=self.view() if primary else (), row=row, current=server.current
         )  # fmt: skip
 
-    def certify(self, name: str, term: int, to: Place) -> None:
+    def certify(self, name: str, term: int, to: MemberId) -> None:
         """An UPDATE for one term, from a member of the component: the first one wins, wherever it was applied yet."""
         if name in self.component and self.rows[-1].term == term:
             if not any(place.uuid == to.uuid for place in self.view()):
@@ -188,7 +188,7 @@ class World:
         self.component -= {name}
         for server in self.servers.values():
             server.current = False
-        self.servers[name] = Server(Place(f"{name}-{serial}", f"galera-{name}"), applied=old.applied)
+        self.servers[name] = Server(MemberId(f"{name}-{serial}", f"galera-{name}"), applied=old.applied)
 
 
 NAMES = ["a", "b", "c"]
@@ -207,7 +207,7 @@ EVENT = st.one_of(
 @settings(max_examples=400, deadline=None)
 @given(st.lists(EVENT, max_size=80))
 def test_there_are_never_two_writers(events: list[tuple[str, object]]) -> None:
-    servers = {name: Server(Place(f"{name}-0", f"galera-{name}"), applied=1) for name in NAMES}
+    servers = {name: Server(MemberId(f"{name}-0", f"galera-{name}"), applied=1) for name in NAMES}
     world = World(servers, set(NAMES), [Row(1, servers["a"].place)])
     terms = [1]
     for serial, (kind, what) in enumerate(events, 1):
@@ -241,7 +241,7 @@ def test_there_are_never_two_writers(events: list[tuple[str, object]]) -> None:
 @settings(max_examples=100, deadline=None)
 @given(st.sets(st.sampled_from(NAMES), min_size=2), st.lists(st.sampled_from(NAMES), max_size=6))
 def test_where_there_is_a_component_there_is_a_writer_soon(left: set[str], before: list[str]) -> None:
-    servers = {name: Server(Place(f"{name}-0", f"galera-{name}"), applied=1) for name in NAMES}
+    servers = {name: Server(MemberId(f"{name}-0", f"galera-{name}"), applied=1) for name in NAMES}
     world = World(servers, set(NAMES), [Row(1, servers["a"].place)])
     for name in before:
         world.turn(name)
@@ -254,7 +254,7 @@ def test_where_there_is_a_component_there_is_a_writer_soon(left: set[str], befor
 
 
 def test_no_one_takes_the_place_back() -> None:
-    servers = {name: Server(Place(f"{name}-0", f"galera-{name}"), applied=1) for name in NAMES}
+    servers = {name: Server(MemberId(f"{name}-0", f"galera-{name}"), applied=1) for name in NAMES}
     world = World(servers, set(NAMES), [Row(1, servers["a"].place)])
 
     def go_on() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from swarmbook.agent.client import Client, Trouble
+from swarmbook.agent.client import Client, ServerError
 from swarmbook.agent.events import Event, Events, to_record, to_restore
 from swarmbook.components.galera.events import run_once
 
@@ -59,12 +59,12 @@ def test_restoring_is_repeated_after_a_timeout(monkeypatch):
     def ask(_, *statements):
         if "ALTER DEFINER" in statements[-1]:
             attempts.append(statements)
-            raise Trouble("no answer in time")
+            raise ServerError("no answer in time")
         return [["61", "65", "100", "ENABLED" if "swarmbook_events" in statements[0] else UNKNOWN]]
 
     monkeypatch.setattr(Client, "ask", ask)
     events = Events(print)
     for _ in range(2):
-        with pytest.raises(Trouble):
+        with pytest.raises(ServerError):
             events.keep()
     assert len(attempts) == 2

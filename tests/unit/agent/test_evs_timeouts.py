@@ -13,7 +13,7 @@ from swarmbook.agent.evs_timeouts import (
     PATIENT,
     QUICK,
     SETTLED_S,
-    Patience,
+    TimeoutPolicy,
     Timeouts,
     statements,
 )
@@ -21,7 +21,7 @@ from swarmbook.agent.evs_timeouts import (
 
 def looks(network: str, seen: list[tuple[float, str, bool]]) -> list[tuple[float, float]]:
     """What is set and when, if all that is due is set at once: seconds, and the suspicion's."""
-    patience, found = Patience(network), []
+    patience, found = TimeoutPolicy(network), []
     for now, view, calm in seen:
         if (due := patience.due(view, calm, now, MOST)) is not None:
             patience.is_set(due)
@@ -40,7 +40,7 @@ def test_what_is_slow_or_the_readers_own_is_left_alone(network: str) -> None:
 
 
 def test_it_waits_for_the_others() -> None:
-    patience = Patience("fast")
+    patience = TimeoutPolicy("fast")
     patience.due("one", True, 0.0, 3)
     assert patience.due("one", True, SETTLED_S, 3) == QUICK["fast"]
     patience.put_off(SETTLED_S)
@@ -49,7 +49,7 @@ def test_it_waits_for_the_others() -> None:
 
 
 def test_a_connection_that_has_ended_makes_a_quick_group_quicker_and_no_other() -> None:
-    patience = Patience("lan")
+    patience = TimeoutPolicy("lan")
     patience.due("one", True, 0.0, 3)
     assert patience.due("one", True, SETTLED_S - 1, 3, True) is None, "one that changes is patient"
     assert patience.due("one", True, SETTLED_S, 3, True) == QUICK["lan"], "one step after the other"
@@ -63,7 +63,7 @@ def test_a_connection_that_has_ended_makes_a_quick_group_quicker_and_no_other() 
 
 @given(st.lists(st.tuples(st.floats(0.05, 30.0), st.sampled_from("ab"), st.booleans()), max_size=60))
 def test_never_quick_within_the_time_of_a_change(steps: list[tuple[float, str, bool]]) -> None:
-    patience, now, changed, view, quick = Patience("lan"), 0.0, 0.0, "", False
+    patience, now, changed, view, quick = TimeoutPolicy("lan"), 0.0, 0.0, "", False
     for step, new, calm in steps:
         now += step
         if new != view or not calm:
@@ -76,7 +76,7 @@ def test_never_quick_within_the_time_of_a_change(steps: list[tuple[float, str, b
 
 @pytest.mark.parametrize("network", list(QUICK))
 def test_a_large_group_is_never_quick_and_is_so_again_when_it_is_small(network: str) -> None:
-    patience, found = Patience(network), []
+    patience, found = TimeoutPolicy(network), []
     for now in range(60):
         if (due := patience.due("large" if now < 30 else "small", True, float(now), MOST + (now < 30))) is not None:
             patience.is_set(due)
@@ -85,7 +85,7 @@ def test_a_large_group_is_never_quick_and_is_so_again_when_it_is_small(network: 
 
 
 def test_a_part_of_a_large_group_stays_as_patient_until_it_serves() -> None:
-    patience = Patience("lan")
+    patience = TimeoutPolicy("lan")
     patience.is_set(LARGE)
     assert patience.due("part", False, 0.0, 1) is None
     assert patience.due("part", True, 1.0, 1) == PATIENT

@@ -6,11 +6,11 @@ import socket
 import threading
 import time
 
-from swarmbook.agent.http_server import ASKS_S, Heard, Server, cluster_of
+from swarmbook.agent.http_server import ASKS_S, Pollers, Server, cluster_of
 
 
 def test_everyone_who_asks_has_asked_twice() -> None:
-    heard = Heard()
+    heard = Pollers()
     assert heard.all_since(100.0), "no one asks"
     heard.note("a", 99.9)
     heard.note("b", 99.95)
@@ -24,7 +24,7 @@ def test_everyone_who_asks_has_asked_twice() -> None:
 
 
 def test_it_is_waited_for_and_not_for_ever() -> None:
-    heard = Heard()
+    heard = Pollers()
     heard.note("silent", time.monotonic())
     began = time.monotonic()
     heard.wait(0.05)
@@ -35,7 +35,7 @@ def test_it_is_waited_for_and_not_for_ever() -> None:
 
 
 def test_who_asks_for_the_writer_is_noted() -> None:
-    heard, said = Heard(), {"/writer": (404, "leaving"), "/reader": (200, "Synced")}
+    heard, said = Pollers(), {"/writer": (404, "leaving"), "/reader": (200, "Synced")}
     listener = socket.create_server(("127.0.0.1", 0))
     server = Server(lambda path, _: said[path], heard, lambda _: True)
     threading.Thread(target=server.serve, args=(listener,), daemon=True).start()
@@ -51,7 +51,7 @@ def test_who_asks_for_the_writer_is_noted() -> None:
 def test_a_poller_waits_for_a_change_and_others_are_answered_at_once(monkeypatch):
     monkeypatch.setattr("swarmbook.agent.http_server.HOLD_S", 3600)
     said = [503]
-    server = Server(lambda *_: (said[0], ""), Heard(), lambda _: True)
+    server = Server(lambda *_: (said[0], ""), Pollers(), lambda _: True)
     listener = socket.create_server(("127.0.0.1", 0))
     threading.Thread(target=server.serve, args=(listener,), daemon=True).start()
     with socket.create_connection(listener.getsockname(), timeout=60) as poller:
@@ -65,7 +65,7 @@ def test_a_poller_waits_for_a_change_and_others_are_answered_at_once(monkeypatch
 
 
 def test_a_poller_is_answered_without_a_change_too():
-    server = Server(lambda *_: (200, ""), Heard(), lambda _: True)
+    server = Server(lambda *_: (200, ""), Pollers(), lambda _: True)
     listener = socket.create_server(("127.0.0.1", 0))
     threading.Thread(target=server.serve, args=(listener,), daemon=True).start()
     with socket.create_connection(listener.getsockname(), timeout=60) as poller:

@@ -12,13 +12,13 @@ from swarmbook.agent.replica import (
     ADD_HISTORY,
     EVERY_S,
     RETRY_S,
-    Follower,
-    Following,
+    ReplicaControl,
+    ReplicationSource,
     highest,
     read_following,
     read_replica,
 )
-from swarmbook.agent.status import Word, metrics
+from swarmbook.agent.status import Status, metrics
 
 ROW = ["following", "lab/galera", "10.0.0.1:3306 10.0.0.2:3306", "standby_7", "7-7-0,5-5-3", "1"]
 SAID = """*************************** 1. row ***************************
@@ -52,7 +52,7 @@ class World:
         self.pos = ["", ""]
         self.history: str | None = ""
         self.source = status(OLD)
-        self.follower = Follower(self.ask, lambda _: None, lambda: self.says, lambda *_: lambda: self.source)
+        self.follower = ReplicaControl(self.ask, lambda _: None, lambda: self.says, lambda *_: lambda: self.source)
         self.now = 0.0
 
     def run(self, seconds: float) -> None:
@@ -77,18 +77,20 @@ class World:
         return [found[1] for each in self.asked if (found := re.search(r"gtid_slave_pos = '([^']*)'", each))]
 
 
-def following() -> Following:
+def following() -> ReplicationSource:
     found = read_following(ROW)
     assert found is not None
     return found
 
 
 def test_the_row_is_read_and_held_to_what_it_may_be() -> None:
-    assert following() == Following("lab/galera", (("10.0.0.1", 3306), ("10.0.0.2", 3306)), "standby_7", "7-7-0,5-5-3")
+    assert following() == ReplicationSource(
+        "lab/galera", (("10.0.0.1", 3306), ("10.0.0.2", 3306)), "standby_7", "7-7-0,5-5-3"
+    )
     assert read_following([*ROW[:-1], "0"]) is None, "it took over"
     assert read_following(ROW[:-1]) is None
     bad = read_following(["following", "a'b", "x'; DROP:1 10.0.0.2:3306", "u'", "7-7-1'", "1"])
-    assert bad == Following("ab", (("10.0.0.2", 3306),), "u", "")
+    assert bad == ReplicationSource("ab", (("10.0.0.2", 3306),), "u", "")
 
 
 def test_what_the_server_says_of_its_replica() -> None:
@@ -181,7 +183,7 @@ def test_it_stops_where_it_has_not_to_run() -> None:
     world.follower.look(None, serves=True, holds=True, now=3.0)
     assert world.asked[-2:] == ["STOP SLAVE;", "RESET SLAVE ALL;"]
     assert world.follower.replica is None
-    waits = Following("lab/galera", (), "", "")
+    waits = ReplicationSource("lab/galera", (), "", "")
     world.asked.clear()
     world.follower.look(waits, serves=True, holds=True, now=9.0)
     assert not world.asked, "one that is only fenced follows no one"
@@ -202,8 +204,8 @@ def test_the_highest_of_each_domain(one: list[tuple[int, int, int]], two: list[t
 
 @pytest.mark.parametrize(("replica", "shown"), [(said(), True), (said(sql="No", behind="NULL"), False)])
 def test_prometheus_is_given_it(replica: str, shown: bool) -> None:
-    text = metrics(Word(follows="lab/galera", replica=read_replica(replica)), False, True, True)
+    text = metrics(Status(follows="lab/galera", replica=read_replica(replica)), False, True, True)
     assert "swarmbook_member_follows 1" in text
     assert f"swarmbook_member_replica_runs {int(shown)}" in text
     assert ("swarmbook_member_replica_behind_seconds 2" in text) is shown
-    assert "follows" not in metrics(Word(), True, True, True)
+    assert "follows" not in metrics(Status(), True, True, True)

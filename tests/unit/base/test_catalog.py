@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from swarmbook.base.catalog import Known, find, known, recognise
+from swarmbook.base.catalog import CatalogEntry, find, known, recognise
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import (
     CommandFailed,
@@ -37,7 +37,7 @@ def test_there_are_enough_of_them_in_good_shape() -> None:
 
 
 @pytest.mark.parametrize("failure", known(), ids=FAILURES)
-def test_each_is_made_to_happen_by_a_test_that_sees_its_section_named(failure: Known, root: Path) -> None:
+def test_each_is_made_to_happen_by_a_test_that_sees_its_section_named(failure: CatalogEntry, root: Path) -> None:
     path, _, name = failure.test.partition("::")
     source = (root / path).read_text()
     function = next(node for node in ast.parse(source).body if isinstance(node, ast.FunctionDef) and node.name == name)

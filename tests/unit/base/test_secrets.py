@@ -48,7 +48,7 @@ from swarmbook.model.names import keep_names
 from swarmbook.model.phases import PHASES
 from swarmbook.params import load_params
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.pki import Authority, Use
+from swarmbook.state.pki import CertificateAuthority, KeyUsage
 from swarmbook.testing.errors import raises
 
 
@@ -191,8 +191,8 @@ def test_a_cluster_s_later_secrets_and_keys_are_known(home: Path) -> None:
     cluster.register_secrets()
     resolve("late", "generate", cluster.folder / "secrets", lambda: "made-by-a-kernel")
     secrets._known.clear()  # another process made it
-    authority = Authority(cluster.folder / "pki" / "consul", "test CA")
-    leaf = authority.leaf("sw1", ["sw1"], Use.PEER, life=timedelta(days=3), renew=timedelta(days=1))
+    authority = CertificateAuthority(cluster.folder / "pki" / "consul", "test CA")
+    leaf = authority.leaf("sw1", ["sw1"], KeyUsage.PEER, life=timedelta(days=3), renew=timedelta(days=1))
     private = "".join(line for line in leaf.key.decode().splitlines() if "---" not in line)[:92]
     assert mask("x made-by-a-kernel y") == f"x {MASK} y"
     assert mask(leaf.certificate.decode()) == leaf.certificate.decode()

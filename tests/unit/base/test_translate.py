@@ -206,7 +206,7 @@ WITHIN = {
     "swarmbook.net.http": "called by the adapters",
     "swarmbook.net.tls": "called by the adapters",
     "swarmbook.state.cluster": "a lock on a file",
-    "swarmbook.ssh.transport": "called by access.hosts",
+    "swarmbook.ssh.hosts": "called by access.hosts",
     "swarmbook.ssh.compression": "unpacks what comes to access.hosts; its caller says what is wrong with it",
     "swarmbook.inventory.ansible": "reads a text; called by inventories.reading",
     "swarmbook.inventory.terraform": "reads a text; called by inventories.reading",

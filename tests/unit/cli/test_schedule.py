@@ -16,16 +16,16 @@ from click.testing import CliRunner
 from swarmbook.cli import main
 from swarmbook.model.checks import Check
 from swarmbook.record.outcome import is_news
-from swarmbook.render.schedule import EVERY, Watch, cron_line, units
+from swarmbook.render.schedule import EVERY, Schedule, cron_line, units
 from swarmbook.state.cluster import Cluster
 
 GOOD = Check("sw1", "mounted", "yes", "yes", True)
 BAD = Check("sw2", "mounted", "yes", "no", False)
 
 
-def watch(every: str, folder: str = "/srv/book of ours/100%", cluster: str = "lab") -> Watch:
+def watch(every: str, folder: str = "/srv/book of ours/100%", cluster: str = "lab") -> Schedule:
     home = Path(folder)
-    return Watch(cluster, home / "params" / "it's $HOME.yaml", home, Path("/opt/venv/bin/swarmbook"), every)
+    return Schedule(cluster, home / "params" / "it's $HOME.yaml", home, Path("/opt/venv/bin/swarmbook"), every)
 
 
 def times(field: str, most: int) -> list[int]:
@@ -53,7 +53,7 @@ def test_crons_command_is_what_was_meant(tmp_path: Path) -> None:
     program = tmp_path / "swarmbook"
     program.write_text(f'#!/bin/sh\n{{ pwd; echo "$SWARMBOOK_HOME"; for w; do echo "$w"; done; }} > {seen}\n')
     program.chmod(0o755)
-    line = cron_line(Watch("lab", folder / "it's $HOME.yaml", folder, program, "1h")).split(" ", 5)[5]
+    line = cron_line(Schedule("lab", folder / "it's $HOME.yaml", folder, program, "1h")).split(" ", 5)[5]
     assert "%" not in line.replace("\\%", "")  # crontab(5): one that stands alone ends the command
     subprocess.run(["sh", "-c", line.replace("\\%", "%")], check=True)
     assert seen.read_text().splitlines() == [
@@ -159,7 +159,7 @@ def test_systemd_takes_them(tmp_path: Path) -> None:
     program = tmp_path / "swarmbook"
     program.write_text("#!/bin/sh\n")
     program.chmod(0o755)
-    made = units(Watch("lab", tmp_path / "it's.yaml", tmp_path, program, "1h"))
+    made = units(Schedule("lab", tmp_path / "it's.yaml", tmp_path, program, "1h"))
     for name, text in made.items():
         (tmp_path / name).write_text(text)
     subprocess.run(

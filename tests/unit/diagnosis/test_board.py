@@ -12,7 +12,7 @@ import pytest
 
 from swarmbook.diagnosis import board, shared_poll
 from swarmbook.diagnosis.board import Board, cards, watch
-from swarmbook.diagnosis.shared_poll import Page, SharedLook
+from swarmbook.diagnosis.shared_poll import Page, SharedPoll
 from swarmbook.diagnosis.status import Row, row_of, status_table
 from swarmbook.model.health import Agent, Component, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.params import Params
@@ -143,7 +143,7 @@ def test_it_looks_again_puts_up_with_errors_and_stops(home: Path, tmp_path: Path
         ask=ask,
         first_s=0.01,
         slowest_s=0.02,
-        shared=SharedLook("lab", tmp_path),
+        shared=SharedPoll("lab", tmp_path),
     )
     it.start()
     assert done.wait(10)
@@ -165,7 +165,7 @@ def test_boards_of_one_cluster_look_once_for_all(tmp_path: Path) -> None:
         assert before is None
         return made
 
-    one, other, stranger = SharedLook("lab", tmp_path), SharedLook("lab", tmp_path), SharedLook("lab2", tmp_path)
+    one, other, stranger = SharedPoll("lab", tmp_path), SharedPoll("lab", tmp_path), SharedPoll("lab2", tmp_path)
     with one._turn() as ours:
         assert ours and other.take(look) is None, "one is looking just now"
     assert one.take(look) == made and other.take(look) == made and len(asked) == 1
@@ -174,7 +174,7 @@ def test_boards_of_one_cluster_look_once_for_all(tmp_path: Path) -> None:
 
 
 def test_one_that_stands_still_does_not_stop_the_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    one, other = SharedLook("lab", tmp_path), SharedLook("lab", tmp_path)
+    one, other = SharedPoll("lab", tmp_path), SharedPoll("lab", tmp_path)
     made = Page("<p>", "well", "well", [], time.time(), 60.0)
     with one._turn():
         assert other.take(lambda before: made) is None
@@ -184,18 +184,18 @@ def test_one_that_stands_still_does_not_stop_the_others(tmp_path: Path, monkeypa
 
 def test_nothing_is_shared_where_other_users_may_write(tmp_path: Path) -> None:
     """They could show us HTML of theirs, or hold the lock for ever."""
-    shared, asked = SharedLook("lab", tmp_path), []
+    shared, asked = SharedPoll("lab", tmp_path), []
     foreign = Page("<p>theirs", "theirs", "theirs", [], time.time(), 60.0)
     assert shared.take(lambda before: foreign) == foreign
     tmp_path.chmod(0o777)
     made = replace(foreign, html="<p>ours")
-    with SharedLook("lab", tmp_path)._turn():
+    with SharedPoll("lab", tmp_path)._turn():
         assert shared.take(lambda before: (asked.append(before), made)[1]) == made
     assert asked == [None]
 
 
 def test_a_page_is_good_for_as_long_as_it_says(tmp_path: Path) -> None:
-    shared = SharedLook("lab", tmp_path)
+    shared = SharedPoll("lab", tmp_path)
     old = Page("<p>", "old", "old", [], time.time() - 10, 5.0)
     assert shared.take(lambda before: old) == old
     seen: list[Page | None] = []
@@ -211,7 +211,7 @@ def test_what_was_well_before_anyone_watched_counts_no_more(home: Path, tmp_path
         Cluster("lab"),
         lambda page, text: None,
         ask=lambda: [BARE],
-        shared=SharedLook("lab", tmp_path),
+        shared=SharedPoll("lab", tmp_path),
     )
     before = Page("", "", "", [["sw1", "engine"]], time.time(), 1.0)
     assert "✘ inactive" in it._page(before).text
@@ -220,7 +220,7 @@ def test_what_was_well_before_anyone_watched_counts_no_more(home: Path, tmp_path
 
 @pytest.mark.parametrize("content", ["", "{", "[]", '{"html": 1}', "null"])
 def test_a_file_that_is_none_of_ours_counts_as_none(content: str, tmp_path: Path) -> None:
-    shared = SharedLook("lab", tmp_path)
+    shared = SharedPoll("lab", tmp_path)
     shared._file.write_text(content)
     made = Page("<p>", "well", "well", [], time.time(), 60.0)
     assert shared.take(lambda before: made) == made

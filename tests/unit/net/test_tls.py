@@ -17,26 +17,26 @@ import requests
 from swarmbook.docker.api import connect
 from swarmbook.model.node import Endpoint
 from swarmbook.net.tls import NamedAdapter, NamedContext
-from swarmbook.state.pki import Authority, Leaf, Purpose, Use, operator
+from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, operator
 
 DAY = timedelta(days=1)
 #: As what the book has each purpose's certificates shown.
 USES = {
-    Purpose.ENGINE: Use.SERVER,
-    Purpose.CONSUL: Use.PEER,
-    Purpose.REPLICATION: Use.PEER,
-    Purpose.DATABASE: Use.SERVER,
+    Purpose.ENGINE: KeyUsage.SERVER,
+    Purpose.CONSUL: KeyUsage.PEER,
+    Purpose.REPLICATION: KeyUsage.PEER,
+    Purpose.DATABASE: KeyUsage.SERVER,
 }
 
 
 @pytest.fixture(scope="module")
-def authorities(tmp_path_factory: pytest.TempPathFactory) -> dict[Purpose, Authority]:
+def authorities(tmp_path_factory: pytest.TempPathFactory) -> dict[Purpose, CertificateAuthority]:
     folder = tmp_path_factory.mktemp("pki")
-    return {purpose: Authority(folder / purpose.value, f"{purpose.value} CA") for purpose in Purpose}
+    return {purpose: CertificateAuthority(folder / purpose.value, f"{purpose.value} CA") for purpose in Purpose}
 
 
 @pytest.fixture(scope="module")
-def leaves(authorities: dict[Purpose, Authority]) -> dict[Purpose, Leaf]:
+def leaves(authorities: dict[Purpose, CertificateAuthority]) -> dict[Purpose, Leaf]:
     return {
         purpose: authorities[purpose].leaf("sw1", ["sw1", "10.9.0.1"], use, life=DAY, renew=timedelta(0))
         for purpose, use in USES.items()
@@ -78,14 +78,16 @@ def serve(tmp_path: Path) -> Serve:
     return serving
 
 
-def get(port: int, name: str, authority: Authority, leaf: Leaf | None = None) -> str:
+def get(port: int, name: str, authority: CertificateAuthority, leaf: Leaf | None = None) -> str:
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(authority.file)
         session.mount("https://", NamedAdapter(NamedContext.of(name, authority.bundle, leaf)))
         return session.get(f"https://127.0.0.1:{port}/", timeout=30).text
 
 
-def test_the_name_is_held_to(serve: Serve, authorities: dict[Purpose, Authority], leaves: dict[Purpose, Leaf]) -> None:
+def test_the_name_is_held_to(
+    serve: Serve, authorities: dict[Purpose, CertificateAuthority], leaves: dict[Purpose, Leaf]
+) -> None:
     """Behind 127.0.0.1, where tunnels and published ports of all nodes are."""
     consul = authorities[Purpose.CONSUL]
     with serve(leaves[Purpose.CONSUL]) as port:
@@ -104,7 +106,7 @@ def test_the_name_is_held_to(serve: Serve, authorities: dict[Purpose, Authority]
                         context.wrap_socket(raw, server_hostname="127.0.0.1")
 
 
-def test_the_worlds_authorities_count_for_nothing(authorities: dict[Purpose, Authority]) -> None:
+def test_the_worlds_authorities_count_for_nothing(authorities: dict[Purpose, CertificateAuthority]) -> None:
     context = NamedContext.of("sw1", authorities[Purpose.CONSUL].bundle)
     assert context.verify_mode is ssl.CERT_REQUIRED and context.check_hostname
     assert len(context.get_ca_certs()) == 1
@@ -112,7 +114,7 @@ def test_the_worlds_authorities_count_for_nothing(authorities: dict[Purpose, Aut
 
 @pytest.mark.parametrize("shown", list(USES), ids=lambda purpose: purpose.value)
 def test_no_certificate_of_the_cluster_opens_an_engine(
-    shown: Purpose, serve: Serve, authorities: dict[Purpose, Authority], leaves: dict[Purpose, Leaf]
+    shown: Purpose, serve: Serve, authorities: dict[Purpose, CertificateAuthority], leaves: dict[Purpose, Leaf]
 ) -> None:
     """The engines' own neither: they are a server's. Before, any opened all."""
     engines = authorities[Purpose.ENGINE]
@@ -126,7 +128,11 @@ def test_no_certificate_of_the_cluster_opens_an_engine(
     ("shown", "at"), [pair for pair in itertools.product(USES, USES) if pair[0] is not pair[1]], ids=str
 )
 def test_no_server_passes_for_one_of_another_purpose(
-    shown: Purpose, at: Purpose, serve: Serve, authorities: dict[Purpose, Authority], leaves: dict[Purpose, Leaf]
+    shown: Purpose,
+    at: Purpose,
+    serve: Serve,
+    authorities: dict[Purpose, CertificateAuthority],
+    leaves: dict[Purpose, Leaf],
 ) -> None:
     with serve(leaves[shown]) as port, pytest.raises(requests.exceptions.SSLError):
         get(port, "sw1", authorities[at])

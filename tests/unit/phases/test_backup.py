@@ -30,25 +30,25 @@ from swarmbook.components.backup.mbstream import Broken, Reader
 from swarmbook.components.backup.repository import PASSWORD, contents_of, place_of_backups, remember
 from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.backup.source import source_among
-from swarmbook.components.galera.agents import Says
-from swarmbook.model.archive import Piece
+from swarmbook.components.galera.agents import AgentStatus
+from swarmbook.model.archive import Segment
 from swarmbook.model.archive import tags_of as tags_of_piece
 from swarmbook.model.change import Action, Change, Word
-from swarmbook.model.pitr import Part, Refusal, Way, Why
+from swarmbook.model.pitr import Obstacle, Part, Refusal, RestorePlan
 from swarmbook.model.snapshots import Snapshot, chosen, kept_by, read_snapshots, tags_of
 from swarmbook.params import Params
-from swarmbook.phases.backup.restore_test import Read, compared, read_tables
-from swarmbook.phases.backup.step import Backups, Take
+from swarmbook.phases.backup.restore_test import TableReport, compared, read_tables
+from swarmbook.phases.backup.step import Backups, TakeBackup
 from swarmbook.phases.provision.step import _folder
 from swarmbook.phases.restore.install import mark_of
-from swarmbook.phases.restore.probe import Place
+from swarmbook.phases.restore.probe import DataDirectory
 from swarmbook.phases.restore.replay import command
-from swarmbook.phases.restore.step import Restore, Seen, Wanted
+from swarmbook.phases.restore.step import DesiredRestore, Restore, RestoreState
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.channel import Flow, Output
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import Fleet
-from swarmbook.ssh.framing import Marked, Strained
+from swarmbook.ssh.framing import Frame, FrameFilter
 from swarmbook.testing.errors import raises
 
 NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=timezone.utc)
@@ -143,8 +143,8 @@ def test_what_is_no_stream_is_refused(junk: bytes) -> None:
 def test_a_commands_own_bytes_are_strained_from_what_its_login_says(
     own: bytes, size: int, before: bytes, after: bytes
 ) -> None:
-    marked, got = Marked("swarmbook-0123456789abcdef"), bytearray()
-    strained = Strained(marked, got.extend)
+    marked, got = Frame("swarmbook-0123456789abcdef"), bytearray()
+    strained = FrameFilter(marked, got.extend)
     whole = before + b"swarmbook-0123456789abcdef-in\n" + marked.begins + own + marked.ends + after
     for at in range(0, len(whole), size):
         strained(whole[at : at + size])
@@ -256,7 +256,7 @@ def test_what_is_kept() -> None:
 
 
 def test_from_which_member() -> None:
-    reader, joins = Says("c", reader=True, state="Synced"), Says("c", state="Joiner")
+    reader, joins = AgentStatus("c", reader=True, state="Synced"), AgentStatus("c", state="Joiner")
     says = {"sw1": reader, "sw2": reader, "sw3": reader}
     assert source_among(says, 3, "sw3") == "sw2"
     assert source_among(says, 3, "") == "sw3"
@@ -273,7 +273,7 @@ def backups(*snapshots: Snapshot, **other: Any) -> Backups:
 
 
 def test_what_a_backup_does() -> None:
-    plan = Take().plan
+    plan = TakeBackup().plan
     assert [change.action for change in plan(Params(), backups(there=False))] == [
         Action.MAKE_REPOSITORY,
         Action.BACKUP,
@@ -290,7 +290,7 @@ def test_what_a_backup_does() -> None:
 
 def test_what_is_checked_after_a_backup() -> None:
     def failed(seen: Backups) -> list[str]:
-        return [check.name for check in Take().verify(Params(), seen) if not check.ok]
+        return [check.name for check in TakeBackup().verify(Params(), seen) if not check.ok]
 
     assert failed(backups(one(1))) == []
     assert failed(backups(one(-1))) == ["the backup"]
@@ -341,28 +341,30 @@ def test_what_a_trial_has_read() -> None:
 
 
 def test_checksums_are_compared_where_they_are_the_applications() -> None:
-    trial = Read({}, {"app.t": "1", "app.u": "2", "mysql.user": "3"})
-    assert compared(trial, Read({}, {"app.t": "1", "app.u": "2", "mysql.user": "4", "swarmbook.writer": "5"})) == (
+    trial = TableReport({}, {"app.t": "1", "app.u": "2", "mysql.user": "3"})
+    assert compared(
+        trial, TableReport({}, {"app.t": "1", "app.u": "2", "mysql.user": "4", "swarmbook.writer": "5"})
+    ) == (
         2,
         [],
     )
-    assert compared(trial, Read({}, {"app.t": "1", "app.v": "2"})) == (1, ["app.u", "app.v"])
+    assert compared(trial, TableReport({}, {"app.t": "1", "app.v": "2"})) == (1, ["app.u", "app.v"])
 
 
 # -- 27 ------------------------------------------------------------------------------------------------------------------
 
-ROOM = Place(folder=True, free=1 << 40)
+ROOM = DataDirectory(folder=True, free=1 << 40)
 DATA = replace(ROOM, data=True, databases=("app", "mysql"))
 FOLDER = "/var/lib/docker/volumes/galera-data/_data"
 
 
-def planned(seen: Seen, **params: Any) -> list[Change]:
-    return Restore().plan(Wanted(Params(**params), "lab/galera", FOLDER), seen)
+def planned(seen: RestoreState, **params: Any) -> list[Change]:
+    return Restore().plan(DesiredRestore(Params(**params), "lab/galera", FOLDER), seen)
 
 
 def test_a_restore_lists_all_that_it_replaces() -> None:
     places = {"sw1": DATA, "sw2": replace(DATA, founded=True, replaced=2), "sw3": ROOM}
-    changes = planned(Seen(places, one(7), 1, ("galera_sw1", "galera_sw2", "galera_sw3")))
+    changes = planned(RestoreState(places, one(7), 1, ("galera_sw1", "galera_sw2", "galera_sw3")))
     assert [(change.host, change.action.value, change.word) for change in changes] == [
         ("sw2", "fetch", None),
         ("cluster", "remove-member", None), ("cluster", "remove-member", None), ("cluster", "remove-member", None),
@@ -377,38 +379,44 @@ def test_a_restore_lists_all_that_it_replaces() -> None:
 
 
 def test_a_restore_into_nothing_asks_for_no_word() -> None:
-    changes = planned(Seen({"sw1": Place(free=1 << 40), "sw2": Place(free=1 << 40)}, one(7), 1, lacking=("sw1",)))
+    changes = planned(
+        RestoreState(
+            {"sw1": DataDirectory(free=1 << 40), "sw2": DataDirectory(free=1 << 40)}, one(7), 1, lacking=("sw1",)
+        )
+    )
     assert [change.action.value for change in changes] == ["images", "make-folder", "fetch", "put-in-place"]
     assert not any(change.word for change in changes)
 
 
 def test_a_restore_that_is_in_place_is_left_to_07() -> None:
     here = replace(DATA, founded=True, mark=one(7).id)
-    assert planned(Seen({"sw1": here, "sw2": ROOM}, one(7), 1)) == []
-    assert planned(Seen({"sw1": here, "sw2": DATA}, one(7), 1)), "a kill in between: another one has its data still"
-    assert planned(Seen({"sw1": here, "sw2": ROOM}, one(7), 1, ("galera_sw1",))), "a member would start"
-    assert planned(Seen({"sw1": here, "sw2": ROOM}, one(8), 1)), "of another snapshot"
+    assert planned(RestoreState({"sw1": here, "sw2": ROOM}, one(7), 1)) == []
+    assert planned(RestoreState({"sw1": here, "sw2": DATA}, one(7), 1)), (
+        "a kill in between: another one has its data still"
+    )
+    assert planned(RestoreState({"sw1": here, "sw2": ROOM}, one(7), 1, ("galera_sw1",))), "a member would start"
+    assert planned(RestoreState({"sw1": here, "sw2": ROOM}, one(8), 1)), "of another snapshot"
 
 
 def test_what_is_not_restored() -> None:
     with raises(Code.SNAPSHOT_UNKNOWN):
-        planned(Seen({"sw1": DATA}, None, 0))
+        planned(RestoreState({"sw1": DATA}, None, 0))
     with raises(Code.SNAPSHOT_OF_ANOTHER, "other/galera"):
-        planned(Seen({"sw1": DATA}, one(7, cluster="other"), 1))
+        planned(RestoreState({"sw1": DATA}, one(7, cluster="other"), 1))
     with raises(Code.SNAPSHOT_OF_ANOTHER_SERIES, "MariaDB 11.8", "mariadb_version: '11.8'"):
-        planned(Seen({"sw1": DATA}, one(7), 1), mariadb_version="10.11")
-    assert planned(Seen({"sw1": DATA}, one(7, server="10.11.14-MariaDB"), 1), mariadb_version="10.11")
-    assert planned(Seen({"sw1": DATA}, one(7, server=""), 1)), "it was made before the version was noted"
+        planned(RestoreState({"sw1": DATA}, one(7), 1), mariadb_version="10.11")
+    assert planned(RestoreState({"sw1": DATA}, one(7, server="10.11.14-MariaDB"), 1), mariadb_version="10.11")
+    assert planned(RestoreState({"sw1": DATA}, one(7, server=""), 1)), "it was made before the version was noted"
     small = replace(DATA, free=needed(one(7)) - 1, replaced=1)
     with raises(Code.RESTORE_NO_ROOM, "sw2", "replaced-1"):
-        planned(Seen({"sw1": DATA, "sw2": small}, one(7), 1))
+        planned(RestoreState({"sw1": DATA, "sw2": small}, one(7), 1))
 
 
 def test_a_moment_is_replayed_before_anything_is_touched() -> None:
     base = one(7, gtid="7-7-10")
-    piece = Piece("f" * 64, NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 1 << 20)
-    way = Way(base, "7-7", (Part(piece, 10, 15),))
-    seen = Seen({"sw1": replace(DATA, founded=True), "sw2": ROOM}, base, 1, ("galera_sw1",), way=way)
+    piece = Segment("f" * 64, NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 1 << 20)
+    way = RestorePlan(base, "7-7", (Part(piece, 10, 15),))
+    seen = RestoreState({"sw1": replace(DATA, founded=True), "sw2": ROOM}, base, 1, ("galera_sw1",), way=way)
     changes = planned(seen, restore_to="7-7-15")
     assert [change.action.value for change in changes] == [
         "fetch",
@@ -428,17 +436,17 @@ def test_a_moment_is_replayed_before_anything_is_touched() -> None:
 
 
 def test_a_moment_that_cannot_be_had_is_refused_with_the_nearest_one() -> None:
-    seen = Seen({"sw1": DATA}, one(7), 1, repository="/b")
-    gap = Refusal(Why.GAP, "2030-01-02 00:00:00 UTC, GTID 7-7-12", "7-7-13 to 7-7-20")
+    seen = RestoreState({"sw1": DATA}, one(7), 1, repository="/b")
+    gap = Refusal(Obstacle.GAP, "2030-01-02 00:00:00 UTC, GTID 7-7-12", "7-7-13 to 7-7-20")
     with raises(Code.MOMENT_BEHIND_GAP, "7-7-13 to 7-7-20", f"--to '{gap.nearest}'"):
         planned(replace(seen, way=gap), restore_to="7-7-30")
-    for why in set(Why) - {Why.GAP}:
+    for why in set(Obstacle) - {Obstacle.GAP}:
         with raises(Code.MOMENT_OUTSIDE, why.value, gap.nearest):
             planned(replace(seen, way=replace(gap, why=why)), restore_to="2030-01-01 00:00:00")
 
 
 def test_the_plan_warns_of_an_approximate_cut() -> None:
-    seen = Seen({"sw1": DATA}, one(7), 1, way=Way(one(7), "7-7", (), NOW))
+    seen = RestoreState({"sw1": DATA}, one(7), 1, way=RestorePlan(one(7), "7-7", (), NOW))
     assert "WARNING" in sentence(planned(seen, restore_to="2030-01-02 03:04:05")[1])
 
 
@@ -492,7 +500,7 @@ def test_a_snapshot_is_there_when_it_is_whole_and_not_before(repository: Restic)
 
 def test_pieces_of_the_archive_lie_beside_backups(repository: Restic) -> None:
     repository.make()
-    piece = Piece("", NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 9, 20)
+    piece = Segment("", NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 9, 20)
     for tags, file in ((tags_of_piece(piece), "binlogs.tar"), (tags_of(one(1)), FILE)):
         with repository.intake("lab", tags, file) as intake:
             intake.write(b"logs")

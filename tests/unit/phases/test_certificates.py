@@ -7,16 +7,16 @@ from datetime import timedelta
 
 from swarmbook.book.book import Book
 from swarmbook.phases.certificates import checks, summary
-from swarmbook.state.pki import Purpose, Use
+from swarmbook.state.pki import KeyUsage, Purpose
 
 
 def test_what_has_ended_is_said_so(open_book: Callable[..., Book]) -> None:
     book = open_book("05")
     authority = book.authority(Purpose.CONSUL)
     assert summary(book.cluster) == "consul its CA 1,824 days"
-    authority.leaf("sw1", ["sw1"], Use.PEER, life=timedelta(days=10, hours=1), renew=timedelta(0))
+    authority.leaf("sw1", ["sw1"], KeyUsage.PEER, life=timedelta(days=10, hours=1), renew=timedelta(0))
     assert summary(book.cluster) == "consul 10 days, its CA 1,824 days"
-    authority.leaf("sw2", ["sw2"], Use.PEER, life=timedelta(minutes=-1), renew=timedelta(days=-9))
+    authority.leaf("sw2", ["sw2"], KeyUsage.PEER, life=timedelta(minutes=-1), renew=timedelta(days=-9))
     assert summary(book.cluster) == (
         "consul expired within the last day, its CA 1,824 days. To renew the expired certificates: swarmbook run PARAMS"
     )
@@ -27,7 +27,11 @@ def test_what_a_run_should_have_renewed_fails(open_book: Callable[..., Book]) ->
     authority = book.authority(Purpose.CONSUL)
     for name, days in {"sw1": 20, "sw2": 10, "sw3": 0, "gone": 0}.items():
         authority.leaf(
-            name, [name], Use.PEER, life=timedelta(days=days, minutes=-1 if days == 0 else 1), renew=timedelta(days=-99)
+            name,
+            [name],
+            KeyUsage.PEER,
+            life=timedelta(days=days, minutes=-1 if days == 0 else 1),
+            renew=timedelta(days=-99),
         )
     found = {check.host: check for check in checks(book, [Purpose.CONSUL], book.params.nodes)}
     assert list(found) == ["cluster", "sw1", "sw2", "sw3"], "what is left of a node that is no more is in no one's way"

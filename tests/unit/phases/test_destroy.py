@@ -21,14 +21,14 @@ from swarmbook.phases.destroy import destroy
 from swarmbook.phases.destroy import step as module
 from swarmbook.phases.destroy.commands import COMMANDS, _empty
 from swarmbook.phases.destroy.plan import plan_destroy, refuse_blind, refuse_mounted, refuse_taken
-from swarmbook.phases.destroy.probe import Remains, remains_on
+from swarmbook.phases.destroy.probe import Installation, remains_on
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
 
-SEEN = Remains(
+SEEN = Installation(
     services=("galera_sw1",),
     up=True,
     swarm=True,
@@ -49,7 +49,7 @@ SEEN = Remains(
 )
 
 
-def commands(action: Action, *things: str, remains: Remains = SEEN) -> list[str]:
+def commands(action: Action, *things: str, remains: Installation = SEEN) -> list[str]:
     return [str(command) for command in COMMANDS[action](Change("sw1", action, things, Word.DESTROY), remains)]
 
 
@@ -101,13 +101,13 @@ def test_what_is_emptied_is_named() -> None:
 
 @pytest.mark.parametrize("before", [EngineBefore.RUNNING, EngineBefore.HELD, None])
 def test_an_engine_that_cannot_be_asked_is_not_taken_for_an_empty_one(before: EngineBefore | None) -> None:
-    down = Remains(files=("/etc/docker/swarmbook", "/etc/swarmbook"), before=before)
+    down = Installation(files=("/etc/docker/swarmbook", "/etc/swarmbook"), before=before)
     with pytest.raises(WorldError, match="cannot be listed; nothing was removed"):
         refuse_blind("sw1", down)
     refuse_blind("sw1", replace(down, up=True))
     refuse_blind("sw1", replace(down, before=EngineBefore.ABSENT))
     refuse_blind("sw1", replace(down, files=("/etc/swarmbook",)))  # killed after it was set back
-    refuse_blind("sw1", Remains())
+    refuse_blind("sw1", Installation())
 
 
 def test_nothing_is_emptied_across_a_mount() -> None:
@@ -186,7 +186,7 @@ def test_only_what_was_planned_is_run(home: Path) -> None:
         Change("cluster", Action.REMOVE_SERVICES, ("galera_sw1",), Word.DESTROY),
         Change("sw1", Action.REMOVE_VOLUMES, ("galera-data",), Word.DESTROY),
     ]
-    destroy.apply(book, None, {"sw1": SEEN, "sw2": Remains(up=True), "sw3": Remains()}, changes)
+    destroy.apply(book, None, {"sw1": SEEN, "sw2": Installation(up=True), "sw3": Installation()}, changes)
     service, volume = fleet["sw1"].ran
     assert service == "docker service rm galera_sw1 >/dev/null"
     assert volume == "docker volume rm -f galera-data >/dev/null"

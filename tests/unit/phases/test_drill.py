@@ -16,10 +16,10 @@ from hypothesis import strategies as st
 from swarmbook.base.errors import UsageError
 from swarmbook.params import Params
 from swarmbook.phases.drill.faults import FAULTS
-from swarmbook.phases.drill.lab import Stage
+from swarmbook.phases.drill.lab import DrillLab
 from swarmbook.phases.drill.run import Result
 from swarmbook.phases.drill.step import result_checks
-from swarmbook.phases.drill.timeline import Look, detected, overlap, whole
+from swarmbook.phases.drill.timeline import Sample, detected, overlap, whole
 from swarmbook.workload.tally import Commit
 from tools.drills.page import page, rows
 
@@ -27,13 +27,13 @@ ROOT = Path(__file__).resolve().parents[3]
 MACHINE = {"cores": 2, "memory_gib": 23.5, "kernel": "6.18"}
 
 
-def fine(*moments: float, size: int = 3) -> list[Look]:
-    return [Look(at, "Synced", size) for at in moments]
+def fine(*moments: float, size: int = 3) -> list[Sample]:
+    return [Sample(at, "Synced", size) for at in moments]
 
 
 def test_the_first_other_member_that_sees_it_detects_it() -> None:
     looks = {
-        "sw1": [*fine(0, 1), Look(2.5), *fine(9)],
+        "sw1": [*fine(0, 1), Sample(2.5), *fine(9)],
         "sw2": [*fine(0, 1, 2), *fine(4, size=2)],
         "sw3": [*fine(0, 1), *fine(3.5, size=2)],
     }
@@ -43,19 +43,19 @@ def test_the_first_other_member_that_sees_it_detects_it() -> None:
 
 
 def test_where_all_were_hit_any_of_them_detects_it() -> None:
-    looks = {"sw1": [*fine(0), Look(2)], "sw2": [*fine(0), Look(1), Look(3, "Initialized", 0)]}
+    looks = {"sw1": [*fine(0), Sample(2)], "sw2": [*fine(0), Sample(1), Sample(3, "Initialized", 0)]}
     assert detected(looks, ["sw1", "sw2"], 0.5) == 2.5
 
 
 def test_whole_is_the_last_time_that_it_became_so() -> None:
     looks = {
-        "sw1": [*fine(1, 2), Look(3), *fine(4, 5), Look(6, "Joined", 3), *fine(7, 8)],
+        "sw1": [*fine(1, 2), Sample(3), *fine(4, 5), Sample(6, "Joined", 3), *fine(7, 8)],
         "sw2": fine(1, 2, 3, 4, 5, 6, 7, 8),
-        "sw3": [*fine(1, 2), Look(3, "Synced", 2), *fine(4, 5, 6, 7)],
+        "sw3": [*fine(1, 2), Sample(3, "Synced", 2), *fine(4, 5, 6, 7)],
     }
     assert whole(looks, 2.0) == 5.0
     assert whole(looks, 7.0) == 0.0
-    assert whole({**looks, "sw2": [*looks["sw2"], Look(9)]}, 2.0) is None
+    assert whole({**looks, "sw2": [*looks["sw2"], Sample(9)]}, 2.0) is None
     assert whole({**looks, "sw2": fine(1)}, 2.0) is None, "no word since the fault is no good word"
 
 
@@ -64,7 +64,7 @@ def test_whole_is_the_last_time_that_it_became_so() -> None:
     st.integers(0, 12),
 )
 def test_after_whole_nothing_was_otherwise(said: list[tuple[str, int]], at: int) -> None:
-    looks = {"sw1": [Look(number, *one) for number, one in enumerate(said)]}
+    looks = {"sw1": [Sample(number, *one) for number, one in enumerate(said)]}
     found = whole(looks, at)
     after = [look for look in looks["sw1"] if look.at >= at]
     if found is None:
@@ -135,7 +135,7 @@ def test_only_labs_are_broken() -> None:
         params=SimpleNamespace(provider="softlayer", cluster="shop"), cluster=SimpleNamespace(name="shop")
     )
     with pytest.raises(UsageError, match="only on lab clusters") as caught:
-        Stage(book, random.Random(1))
+        DrillLab(book, random.Random(1))
     assert "provider: softlayer" in str(caught.value) and "swarmbook drill params/lab.yaml" in str(caught.value)
 
 

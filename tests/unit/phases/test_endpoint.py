@@ -18,7 +18,7 @@ from swarmbook.cli.run import _numbers
 from swarmbook.components.endpoint import switch
 from swarmbook.components.endpoint.haproxy import haproxy_cfg
 from swarmbook.components.firewall.ports import Users, wanted_ports
-from swarmbook.components.galera.agents import Says, read_says, writer_among
+from swarmbook.components.galera.agents import AgentStatus, read_says, writer_among
 from swarmbook.diagnosis.endpoint import role_of
 from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params
@@ -69,12 +69,17 @@ def test_sessions_are_cut_when_no_connection_can_be_on_its_way_any_more() -> Non
 
 
 def test_without_an_election_only_a_synced_member_may_be_called_fenced() -> None:
-    assert role_of(None) == "" and role_of(Says("", reader=False, read_only=True)) == "", "one that waits is just that"
-    assert (
-        role_of(Says("", reader=True, read_only=True)) == "fenced"
-        and role_of(Says("", reader=True, read_only=False)) == ""
+    assert role_of(None) == "" and role_of(AgentStatus("", reader=False, read_only=True)) == "", (
+        "one that waits is just that"
     )
-    assert role_of(Says("", term=3, read_only=True)) == "fenced" and role_of(Says("", term=3, writer=True)) == "writer"
+    assert (
+        role_of(AgentStatus("", reader=True, read_only=True)) == "fenced"
+        and role_of(AgentStatus("", reader=True, read_only=False)) == ""
+    )
+    assert (
+        role_of(AgentStatus("", term=3, read_only=True)) == "fenced"
+        and role_of(AgentStatus("", term=3, writer=True)) == "writer"
+    )
 
 
 def test_the_services_are_known_by_two_names() -> None:
@@ -103,11 +108,11 @@ def test_the_wall_lets_clients_in_where_a_port_is_published() -> None:
 
 
 def test_who_the_writer_is() -> None:
-    old = Says("c", reader=True, term=3, writer_is="shop-n1")
-    new = Says("c", reader=True, term=4, writer_is="shop-n3")
+    old = AgentStatus("c", reader=True, term=3, writer_is="shop-n1")
+    new = AgentStatus("c", reader=True, term=4, writer_is="shop-n3")
     assert writer_among(SHOP, {"n1": old, "n3": new}) == "n3", "the newest that anyone knows"
-    assert writer_among(SHOP, {"n1": Says("c", reader=True), "n3": Says("c", reader=True)}) == ""
-    assert writer_among(SHOP, {"n1": Says("c", term=5)}) == "", "the place is free"
+    assert writer_among(SHOP, {"n1": AgentStatus("c", reader=True), "n3": AgentStatus("c", reader=True)}) == ""
+    assert writer_among(SHOP, {"n1": AgentStatus("c", term=5)}) == "", "the place is free"
 
 
 def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
@@ -141,9 +146,9 @@ def test_what_is_refused(line: str, said: str, tmp_path: object) -> None:
 def test_a_switch_that_went_elsewhere_is_not_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
     """The member became the writer and lost it again between two looks: the term says so."""
 
-    def says(writer: str, term: int) -> dict[str, Says]:
+    def says(writer: str, term: int) -> dict[str, AgentStatus]:
         return {
-            node: Says(node, node == writer, True, node != writer, "Synced", term, f"galera-{writer}")
+            node: AgentStatus(node, node == writer, True, node != writer, "Synced", term, f"galera-{writer}")
             for node in ("sw1", "sw2", "sw3")
         }
 
@@ -158,9 +163,9 @@ def test_a_switch_that_went_elsewhere_is_not_waited_for(monkeypatch: pytest.Monk
 def test_a_wish_that_the_writer_dropped_is_not_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
     """Seen in CI: one question that found no answer, the wish was gone, and the command waited 300 s for nothing."""
 
-    def says(asked: str | None) -> dict[str, Says]:
+    def says(asked: str | None) -> dict[str, AgentStatus]:
         return {
-            node: Says(node, node == "sw1", True, node != "sw1", "Synced", 4, "galera-sw1", asked if node == "sw1" else "")
+            node: AgentStatus(node, node == "sw1", True, node != "sw1", "Synced", 4, "galera-sw1", asked if node == "sw1" else "")
             for node in ("sw1", "sw2", "sw3")
         }  # fmt: skip
 
@@ -183,7 +188,9 @@ def test_an_agent_of_an_older_image_says_nothing_of_a_wish() -> None:
 
 def test_members_that_elect_another_writer_are_asked_again() -> None:
     """As after a restore: what was elected is in the data, and holds for no member that is there."""
-    writer = Says("c1", writer=True, reader=True, read_only=False, state="Synced", term=4, writer_is="galera-sw1")
+    writer = AgentStatus(
+        "c1", writer=True, reader=True, read_only=False, state="Synced", term=4, writer_is="galera-sw1"
+    )
     before = replace(writer, writer=False, reader=False, term=3)
     host = Host("sw1", before, before, writer)
     params = Params(nodes=["sw1"], swarm_managers=1)

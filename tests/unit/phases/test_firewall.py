@@ -10,12 +10,11 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.components.firewall import outside
-from swarmbook.components.firewall.nftables import Wall, rules_for, sum_of
+from swarmbook.components.firewall.nftables import FirewallState, rules_for, sum_of
 from swarmbook.components.firewall.ports import Port, Users, wanted_ports
 from swarmbook.model.node import Endpoint, Jump, Node
 from swarmbook.params import Params
-from swarmbook.phases.firewall.step import wanted_walls
-from swarmbook.phases.firewall.verify import stands
+from swarmbook.phases.firewall.step import stands, wanted_walls
 
 ON = Params(firewall="always", nodes=["sw1", "sw2"], swarm_managers=1, mariadb_port=3306)
 
@@ -86,7 +85,7 @@ def test_this_computer_is_let_in_where_it_reaches_ports_without_ssh() -> None:
 
 
 def test_what_another_database_has_written_is_kept() -> None:
-    seen = {"sw1": Wall(databases={3307: ("10.1.0.0/16",), 3306: ("0.0.0.0/0",)})}
+    seen = {"sw1": FirewallState(databases={3307: ("10.1.0.0/16",), 3306: ("0.0.0.0/0",)})}
     wanted = wanted_walls(ON.view("03"), NODES, seen)
     assert wanted.clients == {3306: tuple(ON.mariadb_clients), 3307: ("10.1.0.0/16",)}
     assert all("# database 3307: 10.1.0.0/16\n" in text for text in wanted.rules.values())
@@ -95,13 +94,13 @@ def test_what_another_database_has_written_is_kept() -> None:
 @pytest.mark.parametrize(
     ("wall", "seen"),
     [
-        (Wall(loaded=True, intact=True, boots=True), "stands"),
-        (Wall(), "not loaded; to repair it: swarmbook run PARAMS --only 03"),
-        (Wall(loaded=True, boots=True), "modified manually; to repair it: swarmbook run PARAMS --only 03"),
-        (Wall(loaded=True, intact=True), "not loaded at boot; to repair it: swarmbook run PARAMS --only 03"),
+        (FirewallState(loaded=True, intact=True, boots=True), "stands"),
+        (FirewallState(), "not loaded; to repair it: swarmbook run PARAMS --only 03"),
+        (FirewallState(loaded=True, boots=True), "modified manually; to repair it: swarmbook run PARAMS --only 03"),
+        (FirewallState(loaded=True, intact=True), "not loaded at boot; to repair it: swarmbook run PARAMS --only 03"),
     ],
 )
-def test_a_wall_that_does_not_stand_is_reported(wall: Wall, seen: str) -> None:
+def test_a_wall_that_does_not_stand_is_reported(wall: FirewallState, seen: str) -> None:
     check = stands("sw1", wall)
     assert (check.seen, check.ok) == (seen, seen == "stands")
 

@@ -14,7 +14,7 @@ import pytest
 import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmbook.agent.status import Word, metrics
+from swarmbook.agent.status import Status, metrics
 from swarmbook.base.codes import Code
 from swarmbook.cli.run import _numbers
 from swarmbook.components.ca_rotation import alarm_days
@@ -26,9 +26,9 @@ from swarmbook.diagnosis.status import Row
 from swarmbook.model.health import Component, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params
-from swarmbook.phases.monitoring.access import Admitted, Known, Wanted, admit, statements
+from swarmbook.phases.monitoring.access import AccessState, AccountState, DesiredAccess, admit, statements
 from swarmbook.phases.monitoring.charts import PICTURES
-from swarmbook.phases.monitoring.step import OnNode, Watch, late
+from swarmbook.phases.monitoring.step import MonitoringState, NodeServices, late
 from swarmbook.phases.monitoring.verify import wanted_targets
 from swarmbook.render.curves import Curve, curves
 from swarmbook.testing.errors import raises
@@ -128,21 +128,25 @@ def test_the_login_may_do_nothing() -> None:
 
 
 def test_who_is_let_in_already_is_not_let_in_again() -> None:
-    wanted = Wanted("*A", ())
-    assert admit.plan(wanted, Admitted(Known("c", "*A"))) == []
-    (change,) = admit.plan(wanted, Admitted(Known("c", "*B")))
+    wanted = DesiredAccess("*A", ())
+    assert admit.plan(wanted, AccessState(AccountState("c", "*A"))) == []
+    (change,) = admit.plan(wanted, AccessState(AccountState("c", "*B")))
     assert change.things[0] == "swarmbook_watch"
     assert "*" not in "".join(change.things), "a plan holds no hash"
-    assert [check.ok for check in admit.verify(wanted, Admitted(Known("c", "*B")))] == [False]
+    assert [check.ok for check in admit.verify(wanted, AccessState(AccountState("c", "*B")))] == [False]
 
 
 def test_what_does_not_run_yet() -> None:
-    def seen(**nodes: OnNode) -> Watch:
-        return Watch(nodes)
+    def seen(**nodes: NodeServices) -> MonitoringState:
+        return MonitoringState(nodes)
 
-    whole = OnNode("n1", frozenset({"node-exporter", "mysqld-exporter", "prometheus"}), True)
-    assert late(None, seen(n1=whole, n2=OnNode("n2", frozenset({"node-exporter"})))) == []  # type: ignore[arg-type]
-    assert late(None, seen(n1=OnNode())) == ["n1: no node-exporter", "Prometheus is not ready", "no mysqld-exporter"]  # type: ignore[arg-type]
+    whole = NodeServices("n1", frozenset({"node-exporter", "mysqld-exporter", "prometheus"}), True)
+    assert late(None, seen(n1=whole, n2=NodeServices("n2", frozenset({"node-exporter"})))) == []  # type: ignore[arg-type]
+    assert late(None, seen(n1=NodeServices())) == [
+        "n1: no node-exporter",
+        "Prometheus is not ready",
+        "no mysqld-exporter",
+    ]  # type: ignore[arg-type]
 
 
 def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
@@ -178,7 +182,7 @@ def test_what_a_prometheus_says_is_cut_to_a_line() -> None:
 def test_the_agent_says_it_for_prometheus(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "ends").write_text('swarmbook_certificate_end_seconds{purpose="database"} 1800000000\n')
     monkeypatch.setattr("swarmbook.agent.status.CERTIFICATES", str(tmp_path / "ends"))
-    word = Word(writer=200, reader=200, read_only=False, primary=True, term=7)
+    word = Status(writer=200, reader=200, read_only=False, primary=True, term=7)
 
     def read(text: str) -> dict[str, float]:
         return {

@@ -20,7 +20,7 @@ from swarmbook.params import Params
 from swarmbook.render.changes import plan_text, sentence
 from swarmbook.ssh.keys import generate_key
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.pki import Purpose, Use
+from swarmbook.state.pki import KeyUsage, Purpose
 from tests.unit.steps import MAKE, made_step
 
 NOTHING = Path(__file__).parents[1] / "plans-from-nothing.yaml"
@@ -219,7 +219,7 @@ def test_the_folder_is_left_as_it_is(cluster: Cluster) -> None:
         assert cluster.secret("one").reveal() == kept
         other = cluster.secret("two").reveal()
         Book("03", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster).leaf(
-            Purpose.CONSUL, "sw1", ["x"], Use.PEER
+            Purpose.CONSUL, "sw1", ["x"], KeyUsage.PEER
         )
         aside = cluster.pki_folder.parent
         assert (aside / "pki" / "consul" / "sw1.key").exists() and aside.stat().st_mode & 0o077 == 0

@@ -25,10 +25,10 @@ from swarmbook.components.consul.tokens import Token
 from swarmbook.components.engine.api import api_names
 from swarmbook.components.engine.probe import Engine
 from swarmbook.components.engine.settings import drop_in_for, merge_settings, settings_for
-from swarmbook.components.firewall.nftables import FILES, Wall, sum_of
-from swarmbook.components.galera.agents import Says
+from swarmbook.components.firewall.nftables import FILES, FirewallState, sum_of
+from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.components.galera.probe import Galera, Member, Position, Wsrep
-from swarmbook.components.galera.stack import Parts
+from swarmbook.components.galera.stack import GaleraStack
 from swarmbook.components.host.disk_probe import Disk
 from swarmbook.components.monitoring import services
 from swarmbook.components.swarm import stack
@@ -41,18 +41,18 @@ from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
 from swarmbook.phases import destroy, endpoint, galera, monitoring
 from swarmbook.phases.consul import step as consul
-from swarmbook.phases.destroy.probe import Remains
+from swarmbook.phases.destroy.probe import Installation
 from swarmbook.phases.endpoint import step as front
 from swarmbook.phases.engine import step as engine
 from swarmbook.phases.firewall import step as walls
 from swarmbook.phases.monitoring import step as watching
 from swarmbook.phases.overlay import step as overlay
 from swarmbook.phases.post_provision import disks, software
-from swarmbook.phases.scale.observe import Extent
+from swarmbook.phases.scale.observe import Topology
 from swarmbook.phases.scale.plan import plan_scale
 from swarmbook.phases.swarm import step as swarm
 from swarmbook.render.changes import sentence
-from swarmbook.state.pki import Authority, Leaf, Use
+from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf
 from tests.purity import no_side_effects
 
 PLANS = Path(__file__).parents[1] / "plans"
@@ -168,18 +168,18 @@ def test_packages(file: Path) -> None:
 
 
 @pytest.fixture(scope="session")
-def pki(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., tuple[Authority, Leaf]]:
+def pki(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., tuple[CertificateAuthority, Leaf]]:
     """An authority by name, and a leaf of it for a node's engine."""
     folder = tmp_path_factory.mktemp("pki")
 
     def make(
         node: Node, authority: str = "ours", days: int = 365, names: list[str] | None = None
-    ) -> tuple[Authority, Leaf]:
-        ca = Authority(folder / authority, "swarmbook lab CA")
+    ) -> tuple[CertificateAuthority, Leaf]:
+        ca = CertificateAuthority(folder / authority, "swarmbook lab CA")
         return ca, ca.leaf(
             f"{node.name}-{days}-{len(names or [])}",
             api_names(node) if names is None else names,
-            Use.SERVER,
+            KeyUsage.SERVER,
             life=timedelta(days=days),
             renew=timedelta(0),
         )
@@ -188,7 +188,7 @@ def pki(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., tuple[Authori
 
 
 @pytest.mark.parametrize("file", cases("engine"))
-def test_engine(file: Path, node: MakeNode, pki: Callable[..., tuple[Authority, Leaf]]) -> None:
+def test_engine(file: Path, node: MakeNode, pki: Callable[..., tuple[CertificateAuthority, Leaf]]) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         leaves, seen = {}, {}
         for name, raw in case["observed"].items():
@@ -341,7 +341,7 @@ def test_walls(file: Path, node: MakeNode) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         nodes = [node(name) for name in params.nodes]
         there = {
-            name: Wall(databases={port: tuple(of) for port, of in raw.pop("databases", {}).items()})
+            name: FirewallState(databases={port: tuple(of) for port, of in raw.pop("databases", {}).items()})
             for name, raw in case["observed"].items()
         }
         wanted = walls.wanted_walls(params, nodes, there)
@@ -357,7 +357,7 @@ def test_walls(file: Path, node: MakeNode) -> None:
                     "files": FILES,
                 }
                 state = {**whole, **state}
-            seen[name] = Wall(
+            seen[name] = FirewallState(
                 **{key: tuple(value) if isinstance(value, list) else value for key, value in state.items()}
             )
         return partial(walls.build.plan, wanted, seen)
@@ -373,7 +373,7 @@ def test_galera(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = case["observed"]
         services = {name: stack.stamp("lab", {"image": name}) for name in observed["members"]}
-        made = Parts(params, "lab", services, {"galera-consul-token-1": b"-"}, ("galera-settings-1", ""), {})
+        made = GaleraStack(params, "lab", services, {"galera-consul-token-1": b"-"}, ("galera-settings-1", ""), {})
         members = {}
         for name, raw in observed["members"].items():
             listed = sorted(f"galera-{each}" for each in (*observed["members"], *observed.get("left_out", ())))
@@ -415,7 +415,7 @@ def test_galera(file: Path) -> None:
 @pytest.mark.parametrize("file", cases("election"))
 def test_election(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
-        seen = {name: Says(f"c{name}", **raw) for name, raw in case["observed"].items()}
+        seen = {name: AgentStatus(f"c{name}", **raw) for name, raw in case["observed"].items()}
         return partial(endpoint.elect.plan, params, seen)
 
     check(file, "20", prepare)
@@ -449,7 +449,7 @@ def test_watch(file: Path) -> None:
         tags = {name: f"swarmbook/{name}:1-2" for name in ("exporters", "prometheus")}
         secrets = {part: f"galera-watch-{part}-aaaaaaaaaa" for part in ("reads", "registers", "my-cnf")}
         configs = {part: f"galera-watch-{part}-0" for part in ("prometheus", "rules", "ca")}
-        wanted = services.Wanted(
+        wanted = services.DesiredMonitoring(
             params,
             services.document(params, "lab", tags, secrets, configs),
             dict.fromkeys(configs.values(), "text"),
@@ -480,7 +480,7 @@ def test_watch(file: Path) -> None:
 def test_destroy(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         remains = {
-            name: Remains(
+            name: Installation(
                 **{
                     key: tuple(value) if isinstance(value, list) else EngineBefore(value) if key == "before" else value
                     for key, value in (raw or {}).items()
@@ -493,7 +493,7 @@ def test_destroy(file: Path) -> None:
     check(file, "90", prepare)
 
 
-def extent(raw: Mapping[str, Any]) -> Extent:
+def extent(raw: Mapping[str, Any]) -> Topology:
     """What there is as a case tells it: `swarm` gives a node's role and its Consul agent, `members` a member's state."""
     nodes = {}
     for name, words in raw["swarm"].items():
@@ -505,7 +505,7 @@ def extent(raw: Mapping[str, Any]) -> Extent:
         wsrep = Wsrep(state, "Primary", True, len(raw["members"]), "u")
         members[name] = Member(running=True, healthy=state == "Synced", spec="s", wsrep=wsrep) if state else None
     peers = frozenset(raw.get("peers", [name for name, node in nodes.items() if node.labels.get("consul") == "server"]))
-    return Extent(
+    return Topology(
         tuple(raw.get("leaving", ())), nodes, members, raw.get("strangers", {}), peers,
         tuple((name, thing) for name, things in raw.get("parts", {}).items() for thing in things),
         tuple(raw.get("secrets", ())), tuple(raw.get("gone", ())),

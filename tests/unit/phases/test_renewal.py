@@ -15,7 +15,7 @@ from swarmbook.book.book import Book
 from swarmbook.phases import renewal
 from swarmbook.phases.renewal import LATE, Holder, renew
 from swarmbook.ssh.probe import Refused
-from swarmbook.state.pki import Purpose, Use, end_of
+from swarmbook.state.pki import KeyUsage, Purpose, end_of
 
 VOLUME = "/var/lib/docker/volumes/galera-data/_data"
 AGENT, MEMBER = Holder(renewal.AGENT), Holder(VOLUME, "galera")
@@ -28,11 +28,11 @@ def book(open_book: Callable[..., Book]) -> Book:
     book = open_book("03", nodes=["sw1", "sw2", "sw4", "b-sw4"])
     ended, never = timedelta(minutes=-5), timedelta(days=-99)
     for node in book.params.nodes:
-        book.authority(Purpose.CONSUL).leaf(node, [node, "consul"], Use.PEER, life=ended, renew=never)
+        book.authority(Purpose.CONSUL).leaf(node, [node, "consul"], KeyUsage.PEER, life=ended, renew=never)
         book.authority(Purpose.REPLICATION).leaf(
-            f"galera-{node}", [f"galera-{node}"], Use.PEER, life=ended, renew=never
+            f"galera-{node}", [f"galera-{node}"], KeyUsage.PEER, life=ended, renew=never
         )
-        book.authority(Purpose.DATABASE).leaf(f"galera-{node}", ["galera"], Use.SERVER, life=ended, renew=never)
+        book.authority(Purpose.DATABASE).leaf(f"galera-{node}", ["galera"], KeyUsage.SERVER, life=ended, renew=never)
     return book
 
 
@@ -49,7 +49,7 @@ def test_each_gets_its_own_again(book: Book) -> None:
     assert member.keys() == {"cert.pem", "key.pem", "server_cert.pem", "server_key.pem"}
     assert end_of(agent["cert.pem"]) > NOW + timedelta(days=360)
     # 04 and 07 find the same ones in the cluster's folder, and have nothing to replace.
-    leaf = book.leaf(Purpose.CONSUL, "sw1", ["sw1", "consul"], Use.PEER)
+    leaf = book.leaf(Purpose.CONSUL, "sw1", ["sw1", "consul"], KeyUsage.PEER)
     assert leaf.certificate == agent["cert.pem"]
 
 
@@ -73,7 +73,7 @@ def _answer(agent: bytes = b"", members: str = "") -> str:
 
 def test_what_lies_beside_the_data_counts(book: Book) -> None:
     probe = renewal._ends("")
-    leaf = book.authority(Purpose.REPLICATION).sign("x", ["x"], Use.PEER, timedelta(days=9))
+    leaf = book.authority(Purpose.REPLICATION).sign("x", ["x"], KeyUsage.PEER, timedelta(days=9))
     assert probe.answer(_answer(), "sw1") == {}
     found = probe.answer(_answer(leaf.certificate, f"{VOLUME} 1700000000 "), "sw1")
     assert found == {AGENT: end_of(leaf.certificate), MEMBER: datetime.fromtimestamp(1700000000, timezone.utc)}

@@ -9,17 +9,17 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, WorldError
-from swarmbook.components.galera.agents import Replica, Says
+from swarmbook.components.galera.agents import AgentStatus, Replica
 from swarmbook.components.galera.replication_source import Source, gtid_number, login_at
 from swarmbook.components.galera.users import Login
 from swarmbook.model.change import Action, Word
 from swarmbook.params import Params
 from swarmbook.phases.standby.pair import Pair, Side
 from swarmbook.phases.standby.probe import Member, Row, read_member
+from swarmbook.phases.standby.step import DesiredReplication as Following
 from swarmbook.phases.standby.step import Follow, start_of
-from swarmbook.phases.standby.step import Wanted as Following
 from swarmbook.phases.standby.take_over import BEHIND_S, TakeOver
-from swarmbook.phases.standby.take_over import Wanted as Taking
+from swarmbook.phases.standby.take_over import DesiredPromotion as Taking
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
@@ -37,8 +37,8 @@ LOGIN = Login(subject=f"/CN={SUBJECT}")
 FOLLOWS = Row(OWNER, "", NAME, f"{A}-{A}-5")
 
 
-def says(**changes: object) -> Says:
-    return replace(Says("c" * 64, reader=True, state="Synced", term=3, writer_is="galera-n1"), **changes)  # type: ignore[arg-type]
+def says(**changes: object) -> AgentStatus:
+    return replace(AgentStatus("c" * 64, reader=True, state="Synced", term=3, writer_is="galera-n1"), **changes)  # type: ignore[arg-type]
 
 
 def pair(*, row: Row | None = None, origin: str = "", here: str = "", there: str | None = f"{A}-{A}-9,100007-{A}-2", **more: object) -> Pair:  # fmt: skip

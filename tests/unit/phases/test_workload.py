@@ -17,16 +17,17 @@ from swarmbook.cli.run import BUILD, _numbers
 from swarmbook.cli.workload import words
 from swarmbook.components.workload.connections import Direct, ThroughSsh, login_of, of_role
 from swarmbook.components.workload.folder import claimed, keep_figures, last, made
+from swarmbook.components.workload.run import _rows, figures_table, picture
 from swarmbook.model.phases import PHASES, Kind
 from swarmbook.params import Params
-from swarmbook.phases.workload.step import _rows, _who, figures_table, picture
+from swarmbook.phases.workload.step import _who
 from swarmbook.testing.errors import raises
 from swarmbook.workload.accounts import TOTAL
 from swarmbook.workload.oracle import Verdict
 from swarmbook.workload.session import Failed, Session
-from swarmbook.workload.tally import Commit, Read, Seen
+from swarmbook.workload.tally import Commit, Counters, Read
 
-SEEN = Seen(
+SEEN = Counters(
     10.0,
     tuple(Commit(at / 10, 0.02, at == 50) for at in [*range(20), *range(50, 100)]),
     (Read(1.0, True, TOTAL), Read(2.0, False, TOTAL)),
@@ -54,9 +55,9 @@ def test_it_says_what_comes_first(home: Path) -> None:
 
 
 def test_a_line_says_how_it_is() -> None:
-    assert words(Seen(0.0)) == "0 s · 0 commits · 0 per second · writer none"
+    assert words(Counters(0.0)) == "0 s · 0 commits · 0 per second · writer none"
     assert words(SEEN) == "10 s · 70 commits · 10 per second · p95 latency 20 ms · writer galera-sw2"
-    assert words(Seen(12.0, SEEN.commits, (), SEEN.met)).endswith("writer galera-sw2 · no commit for 2.1 s")
+    assert words(Counters(12.0, SEEN.commits, (), SEEN.met)).endswith("writer galera-sw2 · no commit for 2.1 s")
 
 
 def test_the_figures_and_the_picture_say_the_same() -> None:

@@ -107,7 +107,7 @@ def test_a_typed_word_is_one_word_to_a_shell(path: str) -> None:
 @pytest.mark.parametrize(("limit", "code"), [(64, 3), (255, 3), (256, 0), (1024, 0)])
 def test_too_few_open_files_are_named_and_a_low_soft_limit_is_raised(limit: int, code: int) -> None:
     script = (
-        "import resource, sys; from swarmbook.base.limits import allow_open_files; from swarmbook.base.errors import WorldError\n"
+        "import resource, sys; from swarmbook.base.process import allow_open_files; from swarmbook.base.errors import WorldError\n"
         "try:\n    allow_open_files()\nexcept WorldError as error:\n    print(error); sys.exit(3)\nprint(resource.getrlimit(resource.RLIMIT_NOFILE)[0])"
     )
     hard = f"ulimit -Sn 64; ulimit -Hn {limit};"

@@ -12,7 +12,7 @@ from swarmbook.book.book import Book
 from swarmbook.params import Params
 from swarmbook.providers.softlayer.api import SoftLayerApi
 from swarmbook.providers.softlayer.provider import SoftLayerProvider
-from swarmbook.providers.softlayer.simulator import Cloud, MemoryMachines, Rehearsal
+from swarmbook.providers.softlayer.simulator import Cloud, MemoryMachines, Simulator
 from swarmbook.ssh.keys import generate_key
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.provider import ProviderContract, World
@@ -68,7 +68,7 @@ class TestSoftLayer(ProviderContract):
 
             return unharmed
 
-        with Rehearsal(cloud) as rehearsal:
+        with Simulator(cloud) as rehearsal:
             yield World(
                 make, stop, lambda name, nodes: Cluster(name, tmp_path).save_nodes(nodes, "softlayer"), stranger
             )

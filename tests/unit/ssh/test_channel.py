@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from swarmbook.ssh.channel import TooMuch, _Answer
+from swarmbook.ssh.channel import OutputTooLarge, _Answer
 
 
 class Dead:
@@ -17,7 +17,7 @@ class Dead:
 
 
 @pytest.mark.parametrize(
-    ("late", "most", "wanted"), [(True, 100, TimeoutError), (False, 3, TooMuch)], ids=["late", "too much"]
+    ("late", "most", "wanted"), [(True, 100, TimeoutError), (False, 3, OutputTooLarge)], ids=["late", "too much"]
 )
 def test_a_stream_of_a_transport_that_has_died_keeps_what_went_wrong_first(
     late: bool, most: int, wanted: type[Exception]

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.ssh.routes import Asked, Way
+from swarmbook.ssh.routes import Route, RouteSettings
 from swarmbook.testing.errors import raises
 
 CONFIG = """\
@@ -97,8 +97,8 @@ def config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return file
 
 
-def asked(file: Path) -> Asked:
-    return Asked(file.parent, str(file))
+def asked(file: Path) -> RouteSettings:
+    return RouteSettings(file.parent, str(file))
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -127,7 +127,7 @@ def test_it_is_read_as_ssh_reads_it(config: Path, name: str) -> None:
     assert not Path("/tmp/never").exists()
 
 
-def hops(way: Way | None) -> list[str]:
+def hops(way: Route | None) -> list[str]:
     return [] if way is None else [*hops(way.jump), str(way.login)]
 
 
@@ -138,12 +138,12 @@ def test_jump_hosts_have_entries_of_their_own(config: Path) -> None:
     assert hops(ways["n3"]) == ["ops@203.0.113.1:2201", "last@db3.db.example.com:23"]
     assert hops(ways["n4"]) == ["me@10.0.0.11:2222"], "what the parameters say goes before"
     assert f"db2 in {config}, line 8" in str(ways["n1"]) and "by way of ops@203.0.113.1:2201" in str(ways["n1"])
-    one = Asked(config.parent, str(config), jump="bastion").ways(["n1=db1", "n2=two-hops"])
+    one = RouteSettings(config.parent, str(config), jump="bastion").ways(["n1=db1", "n2=two-hops"])
     assert all(hops(way)[:-1] == ["ops@203.0.113.1:2201"] for way in one.values())
 
 
 def test_without_a_configuration_nothing_is_looked_up(config: Path) -> None:
-    ways = Asked(config.parent, key="~/.ssh/key", jump="x@j:24").ways(["n1=db1", "n2=a@[fd00::1]:23"])
+    ways = RouteSettings(config.parent, key="~/.ssh/key", jump="x@j:24").ways(["n1=db1", "n2=a@[fd00::1]:23"])
     assert [str(way) for way in ways.values()] == ["root@db1:22 by way of x@j:24", "a@fd00::1:23 by way of x@j:24"]
     assert [each.value for each in ways["n1"].files] == [str(config.parent / "key")]
 
@@ -182,7 +182,7 @@ def test_what_cannot_be_known_is_refused_by_line(config: Path, case: str) -> Non
     first = first.format(config=config, folder=config.parent / "conf.d")
     config.write_text(f"{first}\n{CONFIG.replace('Include conf.d/*.conf', '')}")
     with raises(Code.SSH_CONFIG_UNCLEAR, words) as caught:
-        Asked(config.parent, str(config), agent="SSH_AUTH_SOCK").way(name)
+        RouteSettings(config.parent, str(config), agent="SSH_AUTH_SOCK").way(name)
     assert caught.value.next
     assert number == 0 or f"{config}, line {number}" in str(caught.value.where)
 

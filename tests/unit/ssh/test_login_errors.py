@@ -20,9 +20,9 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.ssh import lease
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.commands import sh
-from swarmbook.ssh.framing import Marked, Stage
+from swarmbook.ssh.framing import Frame, Stage
 from swarmbook.ssh.hosts import Host
-from swarmbook.ssh.identities import Tries
+from swarmbook.ssh.identities import KeySequence
 from swarmbook.ssh.keys import generate_key
 from swarmbook.ssh.lease import Lease
 from swarmbook.ssh.login_errors import key_refused, not_root, runs_nothing
@@ -124,7 +124,7 @@ def test_noise_before_a_lease_and_before_an_engine(
         def recv(self, most: int) -> bytes:
             return self._pieces.pop(0) if self._pieces else b""
 
-    begins = Marked("m").begins
+    begins = Frame("m").begins
     for pieces, passed in (
         ((b"noise", b" and m-r", b"oot\nHTTP/1.1 ", b"200 OK"), b"HTTP/1.1 200 OK"),
         ((b"m-root\n", b"HTTP"), b"HTTP"),
@@ -155,11 +155,11 @@ def test_noise_before_a_lease_and_before_an_engine(
     ],
 )
 def test_what_is_a_commands_own(out: str, err: str, stage: Stage, own: tuple[str, str]) -> None:
-    assert Marked("m").own(Output(1, out, err)) == (stage, Output(1, *own))
+    assert Frame("m").own(Output(1, out, err)) == (stage, Output(1, *own))
 
 
 def test_no_mark_is_used_twice() -> None:
-    assert len({Marked().mark for _ in range(50)}) == 50
+    assert len({Frame().mark for _ in range(50)}) == 50
 
 
 # -- who turns someone away -----------------------------------------------------------------------------------------------
@@ -191,7 +191,7 @@ def test_a_login_that_runs_nothing_of_ours(
 
 
 def test_a_user_who_may_not_become_root() -> None:
-    marked = Marked("m")
+    marked = Frame("m")
     stage, said = marked.own(Output(1, "welcome\nm-in\n", "noise\nm-in\nsudo: a password is required\n"))
     error = not_root("sw1", "deploy", END, said)
     assert stage is Stage.NOT_ROOT and error.code is Code.SUDO_ASKS
@@ -207,7 +207,7 @@ def test_a_user_who_may_not_become_root() -> None:
     ],
 )
 def test_what_a_server_says_when_it_lets_nobody_in(banner: str, code: Code, words: str) -> None:
-    error = key_refused("sw1", "deploy", END, Tries("deploy", [Identity()], Path("/keys/id")), banner, "password")
+    error = key_refused("sw1", "deploy", END, KeySequence("deploy", [Identity()], Path("/keys/id")), banner, "password")
     assert error.code is code and words in str(error) and banner.strip() in (error.seen or "")
     assert isinstance(error, LoginRefused) is (code is not Code.LOGIN_NOT_YET) and isinstance(error, HostUnreachable)
 

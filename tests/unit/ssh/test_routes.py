@@ -20,13 +20,13 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.phases import provision
 from swarmbook.providers.generic import provider as generic
-from swarmbook.providers.generic.provider import About, GenericProvider
+from swarmbook.providers.generic.provider import GenericProvider, HostInfo
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.identities import held_by, in_words, print_of
 from swarmbook.ssh.keys import public_beside, public_part
-from swarmbook.ssh.routes import Asked, identities_of
+from swarmbook.ssh.routes import RouteSettings, identities_of
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 from tests.unit.sshd import SSHD, Server
@@ -100,7 +100,9 @@ def provider(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., G
     monkeypatch.setenv("HOME", str(tmp_path))
     ask = GenericProvider._ask
     monkeypatch.setattr(
-        GenericProvider, "_ask", lambda self, host, login: (ask(self, host, login), About("f" * 32, ("127.0.0.1",)))[1]
+        GenericProvider,
+        "_ask",
+        lambda self, host, login: (ask(self, host, login), HostInfo("f" * 32, ("127.0.0.1",)))[1],
     )
 
     def make(config: str = "", **params: Any) -> GenericProvider:
@@ -257,7 +259,7 @@ def test_no_key_at_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     with raises(Code.SSH_AGENT_LACKS_KEY, "no SSH agent was found", 'eval "$(ssh-agent)"'):
         held_by("SSH_AUTH_SOCK")
-    way = Asked(tmp_path).way("a.example")
+    way = RouteSettings(tmp_path).way("a.example")
     with pytest.raises(UsageError, match="no usable SSH key was found for n1"):
         identities_of(way, "n1")
 

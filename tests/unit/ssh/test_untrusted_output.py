@@ -35,8 +35,8 @@ from swarmbook.diagnosis.logs import _sections
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
-from swarmbook.phases.overlay.endpoints import Place
-from swarmbook.phases.provision.link_results import Try
+from swarmbook.phases.overlay.endpoints import OverlayEndpoint
+from swarmbook.phases.provision.link_results import LinkTest
 from swarmbook.ssh import hosts
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
@@ -90,14 +90,14 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.galera.replication_source:followed_by": [("galera_sw1",)],
     "swarmbook.phases.standby.probe:member_on": [(Params(), "sw1")],
     "swarmbook.phases.scale.observe:_stacks": [("sw1", "galera")],
-    "swarmbook.phases.overlay.endpoints:from_place": [(Place("10.200.0.2", "a" * 64, 4242), {"sw2": "10.200.0.3"}, 1450)],
+    "swarmbook.phases.overlay.endpoints:from_place": [(OverlayEndpoint("10.200.0.2", "a" * 64, 4242), {"sw2": "10.200.0.3"}, 1450)],
     "swarmbook.phases.overlay.step:links": [("10.0.0.1",)],
     "swarmbook.phases.overlay.step:network_named": [("backend",)],
     "swarmbook.components.host.disk_probe:second_disk": [("",), ("/dev/sdb",)],
     "swarmbook.phases.post_provision.software:packages_on": [(Params(packages=["tmux"]),), (Params(system_update=True),)],
     "swarmbook.phases.post_provision.software:_versions": [(FAMILIES["debian"], ("tmux",)), (FAMILIES["rhel"], ("tmux",))],
     "swarmbook.phases.provision.links:_listen": [("10.0.0.1", PORTS)],
-    "swarmbook.phases.provision.links:_try": [("sw1", [Try("sw2", "tcp", 2377), Try("sw2", "udp", 4789), Try("sw2", "full")], {"sw2": "10.0.0.2"}, 1500)],
+    "swarmbook.phases.provision.links:_try": [("sw1", [LinkTest("sw2", "tcp", 2377), LinkTest("sw2", "udp", 4789), LinkTest("sw2", "full")], {"sw2": "10.0.0.2"}, 1500)],
     "swarmbook.phases.provision.links:_arrived": [("/run/swarmbook-preflight-abc123",)],
     "swarmbook.phases.provision.links:_clear": [("/run/swarmbook-preflight-abc123",)],
     "swarmbook.phases.provision.preflight_probe:about_node": [(["sw2"],)],

@@ -14,7 +14,7 @@ from swarmbook.cli.session import _preflight
 from swarmbook.params import Params
 from swarmbook.phases import provision
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.pki import Authority, Use
+from swarmbook.state.pki import CertificateAuthority, KeyUsage
 from swarmbook.testing.errors import raises
 
 PARAMS = Params(nodes=["sw1", "sw2"], swarm_managers=1)
@@ -23,7 +23,7 @@ PARAMS = Params(nodes=["sw1", "sw2"], swarm_managers=1)
 @pytest.mark.parametrize(("folder", "name"), [("secrets", "galera-password"), ("pki", "database/authority.json")])
 def test_a_lost_secret_is_not_replaced(cluster: Cluster, folder: str, name: str) -> None:
     cluster.secret("galera-password")
-    Authority(cluster.pki_folder / "database", "CA")
+    CertificateAuthority(cluster.pki_folder / "database", "CA")
     cluster.note_generated()
     _preflight(PARAMS, cluster, ["07"])
     shutil.rmtree(cluster.folder / folder)
@@ -38,11 +38,11 @@ def test_a_lost_secret_is_not_replaced(cluster: Cluster, folder: str, name: str)
 @pytest.mark.parametrize("lost", ["ca-1.key", "ca-1.pem", "authority.json"])
 def test_a_ca_that_has_issued_certificates_is_not_replaced(tmp_path: Path, lost: str) -> None:
     folder = tmp_path / "database"
-    Authority(folder, "CA").leaf("sw1", ["sw1"], Use.CLIENT, life=timedelta(days=2), renew=timedelta(0))
+    CertificateAuthority(folder, "CA").leaf("sw1", ["sw1"], KeyUsage.CLIENT, life=timedelta(days=2), renew=timedelta(0))
     (folder / lost).unlink()
     before = {file: file.read_bytes() for file in folder.iterdir()}
     with raises(Code.SECRET_LOST, "pki/database"):
-        Authority(folder, "CA")
+        CertificateAuthority(folder, "CA")
     assert {file: file.read_bytes() for file in folder.iterdir()} == before
 
 

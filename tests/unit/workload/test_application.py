@@ -28,11 +28,11 @@ from swarmbook.workload.accounts import (
 )
 from swarmbook.workload.application import Application
 from swarmbook.workload.figures import columns, figures, gaps, percentile, writers
-from swarmbook.workload.journal import Journal, Keeper, file_of, journals, read
+from swarmbook.workload.journal import Journal, JournalWriter, file_of, journals, read
 from swarmbook.workload.oracle import judge
 from swarmbook.workload.reader import Reader
 from swarmbook.workload.session import Client, Failed, Session
-from swarmbook.workload.tally import Commit, Read, Seen, Tally
+from swarmbook.workload.tally import Commit, Counters, Read, Tally
 from swarmbook.workload.writer import Writer
 
 #: What may happen to a statement, and to a COMMIT: nothing; the connection is lost, before it was done or after; the server's word.
@@ -137,7 +137,7 @@ def work(folder: Path, world: Memory, many: int) -> tuple[list[Journal], Bank]:
     folder.mkdir()
     accounts.prepare(world.open())
     for number in (1, 2):
-        keeper = Keeper(file_of(folder, number), number)
+        keeper = JournalWriter(file_of(folder, number), number)
         writer = Writer(number, client(world), keeper, Tally(), 0.0)
         for each in range(1, many + 1):
             writer.transfer(each)
@@ -247,7 +247,7 @@ def test_what_no_one_sent_is_found(worked: tuple[list[Journal], Bank]) -> None:
 
 
 def lines(folder: Path, world: Memory | None = None) -> bytes:
-    keeper = Keeper(folder / "writer-1.jsonl", 1)
+    keeper = JournalWriter(folder / "writer-1.jsonl", 1)
     writer = Writer(1, client(world or Memory()), keeper, Tally(), 0.0)
     (world or Memory()).balances = dict.fromkeys(range(ACCOUNTS), EACH)
     for number in range(1, 6):
@@ -262,7 +262,7 @@ def test_a_journal_is_read_back(tmp_path: Path) -> None:
     found = read(lines(tmp_path, world), "x")
     assert found.writer == 1 and found.acknowledged == {1, 2, 3, 4, 5} and found.ended and not found.unknown
     with pytest.raises(FileExistsError):
-        Keeper(tmp_path / "writer-1.jsonl", 1)
+        JournalWriter(tmp_path / "writer-1.jsonl", 1)
 
 
 def test_a_journal_that_ends_too_soon_is_read_as_far_as_it_goes(tmp_path: Path) -> None:
@@ -338,7 +338,7 @@ def test_the_application_starts_and_stops(tmp_path: Path) -> None:
     world.open = lambda: OneByOne(world)  # type: ignore[method-assign]
     application = Application([world], [world], tmp_path, 3)
     application.prepare()
-    heard: list[Seen] = []
+    heard: list[Counters] = []
     with application:
         application.go_on(0.3, heard.append, 0.1)
     seen = application.seen()
@@ -366,7 +366,7 @@ COMMITS = st.lists(
 
 @given(COMMITS)
 def test_figures_of_anything(commits: tuple[Commit, ...]) -> None:
-    found = figures(Seen(100.0, commits))
+    found = figures(Counters(100.0, commits))
     assert found.acknowledged == len(commits)
     assert found.median_s <= found.p95_s <= found.p99_s <= found.slowest_s
     assert 100.0 / (len(commits) + 1) <= found.gap_s + 1e-9

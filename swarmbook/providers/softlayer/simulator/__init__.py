@@ -17,7 +17,7 @@ from swarmbook.providers.softlayer.simulator.auth import USERNAME
 from swarmbook.providers.softlayer.simulator.cloud import Cloud
 from swarmbook.providers.softlayer.simulator.faults import Fault, ServiceError
 from swarmbook.providers.softlayer.simulator.machines import Condition, Machines, MemoryMachines
-from swarmbook.providers.softlayer.simulator.server import Rehearsal
+from swarmbook.providers.softlayer.simulator.server import Simulator
 
 __all__ = [
     "USERNAME",
@@ -28,6 +28,6 @@ __all__ = [
     "Fault",
     "Machines",
     "MemoryMachines",
-    "Rehearsal",
     "ServiceError",
+    "Simulator",
 ]

@@ -17,7 +17,7 @@ from urllib.parse import parse_qs, unquote, urlsplit
 from swarmbook.providers.softlayer.simulator.cloud import Answer, Call, Cloud
 from swarmbook.providers.softlayer.simulator.faults import HttpFailure, ServiceError
 
-__all__ = ["Rehearsal"]
+__all__ = ["Simulator"]
 
 _PREFIX = "SoftLayer_"
 #: Bytes of a call. An order of 50 instances is below a tenth of it.
@@ -27,7 +27,7 @@ _SILENCE_S = 300
 _XMLRPC, _REST = "/xmlrpc/v3.1", "/rest/v3.1"
 
 
-class Rehearsal:
+class Simulator:
     """A server for a :class:`Cloud`, on 127.0.0.1 and a port that is free; runs while it is entered.
 
     Args:
@@ -64,7 +64,7 @@ class Rehearsal:
         """The key to call it with."""
         return self.cloud.api_key
 
-    def __enter__(self) -> Rehearsal:
+    def __enter__(self) -> Simulator:
         self._thread.start()
         return self
 

@@ -11,7 +11,7 @@ import hashlib
 from collections.abc import Iterable
 from pathlib import Path
 
-from swarmbook.providers.softlayer.simulator import AccountFile, Cloud, Fault, Rehearsal
+from swarmbook.providers.softlayer.simulator import AccountFile, Cloud, Fault, Simulator
 from swarmbook.providers.softlayer.simulator.auth import kept_key
 from swarmbook.providers.softlayer.simulator.instances import LabInstances
 
@@ -30,7 +30,7 @@ def lab_name(home: Path) -> str:
     return f"rehearsal-{hashlib.sha256(str(home).encode()).hexdigest()[:6]}"
 
 
-def rehearse(home: Path, base_image: str, port: int = 0) -> Rehearsal:
+def rehearse(home: Path, base_image: str, port: int = 0) -> Simulator:
     """Build the service, which runs while it is entered.
 
     Args:
@@ -38,7 +38,7 @@ def rehearse(home: Path, base_image: str, port: int = 0) -> Rehearsal:
         base_image: Base of the machines' image.
         port: Where to listen on 127.0.0.1; 0: any free port.
     """
-    return Rehearsal(Cloud(LabInstances(lab_name(home), home, base_image), file=_file(home)), port)
+    return Simulator(Cloud(LabInstances(lab_name(home), home, base_image), file=_file(home)), port)
 
 
 def endpoint(named: str, home: Path, base_image: str) -> tuple[str, str]:
@@ -58,7 +58,7 @@ def endpoint(named: str, home: Path, base_image: str) -> tuple[str, str]:
 
 
 @functools.cache
-def _begun(home: Path, base_image: str) -> Rehearsal:
+def _begun(home: Path, base_image: str) -> Simulator:
     """Start, once, a rehearsal that runs until the process ends."""
     return rehearse(home, base_image).__enter__()
 

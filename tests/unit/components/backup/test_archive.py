@@ -18,12 +18,22 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.base.codes import Code
-from swarmbook.components.backup.binlog import Held, Reader, Statement, Unwhole, index_file, no_logs
-from swarmbook.components.backup.logs import Log, Written
+from swarmbook.components.backup.binlog import InvalidStream, Reader, Statement, StreamContents, index_file, no_logs
+from swarmbook.components.backup.logs import BinlogPosition, Log
 from swarmbook.components.backup.restic import Restic
 from swarmbook.components.backup.source import Member
-from swarmbook.model.archive import Piece, Span, index_text, lacking, number_of, read_pieces, superseded, tags_of
-from swarmbook.model.pitr import Moment, Part, Reach, Refusal, Way, Why, expired, read_moment, way_to
+from swarmbook.model.archive import Segment, Span, index_text, lacking, number_of, read_pieces, superseded, tags_of
+from swarmbook.model.pitr import (
+    Coverage,
+    Obstacle,
+    Part,
+    RecoveryTarget,
+    Refusal,
+    RestorePlan,
+    expired,
+    read_moment,
+    way_to,
+)
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.backup import find_statements
@@ -63,7 +73,7 @@ def packed(**logs: bytes) -> bytes:
         return out.getvalue()
 
 
-def held(stream: bytes, size: int = 1 << 20, **more: Any) -> Held:
+def held(stream: bytes, size: int = 1 << 20, **more: Any) -> StreamContents:
     reader = Reader("7-7", **more)
     for at in range(0, len(stream), size):
         reader.feed(stream[at : at + size])
@@ -103,7 +113,7 @@ def test_wherever_it_breaks_off_that_is_seen() -> None:
     data = packed(binlog_000007=log(begun(5), begun(6)))
     whole = 512 + -(-len(log(begun(5), begun(6))) // 512) * 512
     for length in range(whole):
-        with pytest.raises(Unwhole):
+        with pytest.raises(InvalidStream):
             held(data[:length])
     assert held(packed()).span is None
 
@@ -113,7 +123,7 @@ def test_a_bit_that_fell_over_is_seen() -> None:
     start = 512 + len(log())
     for at in range(start, start + len(begun(5) + begun(6))):
         data[at] ^= 4
-        with pytest.raises(Unwhole):
+        with pytest.raises(InvalidStream):
             held(bytes(data))
         data[at] ^= 4
 
@@ -127,14 +137,14 @@ def test_a_bit_that_fell_over_is_seen() -> None:
     ],
 )  # fmt: skip
 def test_what_is_no_binary_log_is_refused(stream: bytes) -> None:
-    with pytest.raises(Unwhole):
+    with pytest.raises(InvalidStream):
         held(stream)
 
 
 def test_the_index_precedes_the_logs() -> None:
     for logs in (STREAM, no_logs()):
         assert held(index_file(b"1 2 3\n") + logs, 100).index == b"1 2 3\n"
-    with pytest.raises(Unwhole):
+    with pytest.raises(InvalidStream):
         held(index_file(b"1 2 3\n"))
 
 
@@ -182,11 +192,11 @@ def at(second: float) -> datetime:
     return NOW + timedelta(seconds=second)
 
 
-def piece(span: Span | None, until: float = 0, **other: Any) -> Piece:
+def piece(span: Span | None, until: float = 0, **other: Any) -> Segment:
     """A segment without an index, as version 0.1.0 wrote them."""
     last = span[1] if span else 0
     return replace(
-        Piece(f"{last:064x}", at(until), "lab", "galera", "m", UUID, "7-7", span, at(until), 9, last), **other
+        Segment(f"{last:064x}", at(until), "lab", "galera", "m", UUID, "7-7", span, at(until), 9, last), **other
     )
 
 
@@ -244,9 +254,9 @@ def test_the_number_of_a_backup() -> None:
 
 
 def test_what_a_moment_is() -> None:
-    assert read_moment("2030-01-02T03:04:05Z") == Moment(NOW) == read_moment("2030-01-02 03:04:05")
-    assert read_moment("7-7-812") == Moment(source="7-7", number=812)
-    assert read_moment("7-7-812").word == "7-7-812" and Moment(NOW).word == "2030-01-02T03:04:05"
+    assert read_moment("2030-01-02T03:04:05Z") == RecoveryTarget(NOW) == read_moment("2030-01-02 03:04:05")
+    assert read_moment("7-7-812") == RecoveryTarget(source="7-7", number=812)
+    assert read_moment("7-7-812").word == "7-7-812" and RecoveryTarget(NOW).word == "2030-01-02T03:04:05"
     for wrong in ("", "today", "7-7", "2030-13-02 03:04:05", "2030-01-02 03:04:65", "7-7-8 7-7-9", "2030-01-02", "2030-01-02 03:04+25", "0001-01-01 00:00+01"):  # fmt: skip
         with pytest.raises(ValueError):
             read_moment(wrong)
@@ -260,42 +270,48 @@ def test_what_a_moment_is() -> None:
     ],
 )  # fmt: skip
 def test_spellings_of_a_time(text: str) -> None:
-    assert read_moment(Params(restore_to=text).restore_to) == Moment(NOW)
+    assert read_moment(Params(restore_to=text).restore_to) == RecoveryTarget(NOW)
 
 
 def test_spellings_of_a_gtid() -> None:
-    assert read_moment("2030-01-02 03:04") == Moment(at(-5))
+    assert read_moment("2030-01-02 03:04") == RecoveryTarget(at(-5))
     assert read_moment("GTID 7-7-8") == read_moment("2030-01-02 03:04:05 UTC, GTID 7-7-8") == gtid(8)
     assert str(read_moment("7-7-8@a2b41c1f")) == "7-7-8@a2b41c1f"
 
 
 def to(
-    moment: Moment | float,
+    moment: RecoveryTarget | float,
     snapshots: list[Snapshot],
-    pieces: list[Piece],
+    pieces: list[Segment],
     owner: str = "lab/galera",
     index: dict[int, Span] | None = None,
-) -> Way | Refusal:
+) -> RestorePlan | Refusal:
     """Plan a restore, and confirm that the alternative which a refusal suggests can be restored as it is printed."""
     zero = int(NOW.timestamp())
     text = index_text({number: (zero + first, zero + last) for number, (first, last) in (index or {}).items()})
-    way = way_to(moment if isinstance(moment, Moment) else Moment(at(moment)), snapshots, pieces, owner, lambda _: text)
+    way = way_to(
+        moment if isinstance(moment, RecoveryTarget) else RecoveryTarget(at(moment)),
+        snapshots,
+        pieces,
+        owner,
+        lambda _: text,
+    )
     if isinstance(way, Refusal) and way.nearest:
         nearest = read_moment(Params(restore_to=way.nearest).restore_to)
-        assert isinstance(way_to(nearest, snapshots, pieces, owner, lambda _: text), Way)
+        assert isinstance(way_to(nearest, snapshots, pieces, owner, lambda _: text), RestorePlan)
     return way
 
 
-def gtid(number: int, source: str = "7-7") -> Moment:
-    return Moment(source=source, number=number)
+def gtid(number: int, source: str = "7-7") -> RecoveryTarget:
+    return RecoveryTarget(source=source, number=number)
 
 
-def parts(way: Way | Refusal) -> list[tuple[int, int]]:
-    assert isinstance(way, Way), way
+def parts(way: RestorePlan | Refusal) -> list[tuple[int, int]]:
+    assert isinstance(way, RestorePlan), way
     return [(part.after, part.through) for part in way.parts]
 
 
-def why(way: Way | Refusal) -> Why:
+def why(way: RestorePlan | Refusal) -> Obstacle:
     assert isinstance(way, Refusal), way
     return way.why
 
@@ -318,23 +334,23 @@ def test_the_last_backup_before_it_and_what_follows() -> None:
 
 def test_moments_that_cannot_be_had() -> None:
     early = to(-1, BASES, PIECES)
-    assert why(early) is Why.NO_BACKUP and isinstance(early, Refusal) and "03:04:05 UTC" in early.nearest
+    assert why(early) is Obstacle.NO_BACKUP and isinstance(early, Refusal) and "03:04:05 UTC" in early.nearest
     late = to(181, BASES, PIECES)
-    assert why(late) is Why.AFTER_THE_END and isinstance(late, Refusal)
+    assert why(late) is Obstacle.AFTER_THE_END and isinstance(late, Refusal)
     assert late.nearest == "2030-01-02 03:07:05 UTC, GTID 7-7-40@a2b41c1f"
-    assert why(to(gtid(41), BASES, PIECES)) is Why.AFTER_THE_END
-    assert why(to(gtid(9), BASES, PIECES)) is Why.NO_BACKUP
-    assert why(to(gtid(37, "8-8"), BASES, PIECES)) is Why.UNKNOWN
-    assert why(to(50, [base(10, gtid="")], PIECES)) is Why.NO_GTID
-    assert why(to(50, BASES, PIECES, "other/galera")) is Why.NO_BACKUP
-    assert why(to(50, [base(10, complete=False)], PIECES)) is Why.NO_BACKUP
+    assert why(to(gtid(41), BASES, PIECES)) is Obstacle.AFTER_THE_END
+    assert why(to(gtid(9), BASES, PIECES)) is Obstacle.NO_BACKUP
+    assert why(to(gtid(37, "8-8"), BASES, PIECES)) is Obstacle.UNKNOWN
+    assert why(to(50, [base(10, gtid="")], PIECES)) is Obstacle.NO_GTID
+    assert why(to(50, BASES, PIECES, "other/galera")) is Obstacle.NO_BACKUP
+    assert why(to(50, [base(10, complete=False)], PIECES)) is Obstacle.NO_BACKUP
 
 
 def test_behind_a_gap() -> None:
     holed = [PIECES[0], PIECES[2], PIECES[3]]
     for moment in (50.0, gtid(15), gtid(25)):
         refused = to(moment, BASES, holed)
-        assert why(refused) is Why.GAP and isinstance(refused, Refusal)
+        assert why(refused) is Obstacle.GAP and isinstance(refused, Refusal)
         assert refused.gap == "7-7-13 to 7-7-20" and refused.nearest.startswith("2030-01-02 03:04:25 UTC, GTID 7-7-12")
     assert parts(to(gtid(12), BASES, holed)) == [(10, 12)]
     assert parts(to(150, BASES, holed)) == [(30, 33), (33, 40)], "a later backup is behind it"
@@ -347,12 +363,12 @@ def test_a_restored_cluster_counts_anew() -> None:
     later = piece((12, 14), until=260, history=OTHER)
     assert parts(to(gtid(13), [*BASES, restored], [*PIECES, later])) == [(11, 13)]
     way = to(gtid(13), [*BASES, restored], [*PIECES, later])
-    assert isinstance(way, Way) and way.base is restored
+    assert isinstance(way, RestorePlan) and way.base is restored
     assert parts(to(50, [*BASES, restored], [*PIECES, later])) == [(10, 12), (12, 20)], "a time is in one of them"
     refused = to(190, [*BASES, restored], [*PIECES, later])
-    assert why(refused) is Why.AFTER_THE_END, "between the two"
+    assert why(refused) is Obstacle.AFTER_THE_END, "between the two"
     ambiguous = to(gtid(20), [*BASES, restored], [*PIECES, later])
-    assert ambiguous == Refusal(Why.AMBIGUOUS, "7-7-20@a2b41c1f"), (
+    assert ambiguous == Refusal(Obstacle.AMBIGUOUS, "7-7-20@a2b41c1f"), (
         "the new history may have a 20 that is not archived yet"
     )
 
@@ -366,38 +382,38 @@ INDEXED = [
 
 
 def test_a_time_is_converted_by_the_index() -> None:
-    def planned(second: int) -> Way | Refusal:
+    def planned(second: int) -> RestorePlan | Refusal:
         return to(second, [base(10)], INDEXED, index=INDEX)
 
     assert parts(planned(4)) == parts(planned(-20)) == []
     assert parts(planned(5)) == [(10, 12)] and cast("Way", planned(5)).before is None
     assert parts(planned(120)) == [(10, 20), (20, 25)], "an idle cluster's archive still advances"
-    assert planned(35) == Refusal(Why.UNRECORDED, "2030-01-02 03:04:35 UTC")
-    assert why(planned(121)) is Why.AFTER_THE_END
+    assert planned(35) == Refusal(Obstacle.UNRECORDED, "2030-01-02 03:04:35 UTC")
+    assert why(planned(121)) is Obstacle.AFTER_THE_END
 
 
 def test_a_second_between_two_indexes_is_not_approximated() -> None:
     pieces = [piece((11, 12), 30, since=at(0)), piece((13, 20), 50, since=at(40))]
-    assert why(to(35, [base(10)], pieces, index=INDEX)) is Why.UNRECORDED
+    assert why(to(35, [base(10)], pieces, index=INDEX)) is Obstacle.UNRECORDED
 
 
 def test_a_period_as_a_standby_is_refused_until_the_next_backup() -> None:
     pieces = [piece((11, 12), 30, since=at(0)), piece((13, 25), 120, since=at(31), followed="9-9-80")]
     bases = [base(10), base(25, 100, followed="9-9-80")]
     assert parts(to(20, bases, pieces, index=INDEX)) == [(10, 12)]
-    assert why(to(60, bases, pieces, index=INDEX)) is Why.STANDBY
+    assert why(to(60, bases, pieces, index=INDEX)) is Obstacle.STANDBY
     assert parts(to(110, bases, pieces, index=INDEX)) == []
-    part, logs = Part(pieces[1], 12, 25), Held(0, (), followed="9-9-80")
-    _require_one_line(Way(bases[1], "7-7", ()), part, logs, None)
+    part, logs = Part(pieces[1], 12, 25), StreamContents(0, (), followed="9-9-80")
+    _require_one_line(RestorePlan(bases[1], "7-7", ()), part, logs, None)
     with raises(Code.MOMENT_BEHIND_GAP, "standby", "9-9-80"):
-        _require_one_line(Way(bases[0], "7-7", ()), part, logs, None)
+        _require_one_line(RestorePlan(bases[0], "7-7", ()), part, logs, None)
 
 
 def test_numbers_that_a_released_cluster_reused_are_not_spliced() -> None:
     abandoned, real = piece((11, 33), 50), piece((24, 54), 500)
-    assert why(to(gtid(30), [base(10), base(26, 200)], [abandoned])) is Why.AFTER_THE_END
+    assert why(to(gtid(30), [base(10), base(26, 200)], [abandoned])) is Obstacle.AFTER_THE_END
     way = to(gtid(30), [base(10), base(26, 200)], [abandoned, real])
-    assert isinstance(way, Way) and [part.piece for part in way.parts] == [real]
+    assert isinstance(way, RestorePlan) and [part.piece for part in way.parts] == [real]
     logs = held(packed(binlog_000002=log(begun(33, 400), begun(34, 401))), after=33)
     _require_one_line(way, Part(real, 33, 54), logs, logs.joint)
     with raises(Code.MOMENT_BEHIND_GAP, "7-7-33 identifies two different transactions"):
@@ -416,7 +432,7 @@ def test_backups_after_an_accident_keep_the_backup_before_it() -> None:
 
 def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None:
     bases: list[Snapshot] = []
-    pieces: list[Piece] = []
+    pieces: list[Segment] = []
     for hour in range(1, 24 * 12):
         pieces.append(piece((hour, hour), hour * 3600))
         if hour % 5 == 0:
@@ -425,7 +441,8 @@ def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None
             bases, pieces = [b for b in bases if b not in old_bases], [p for p in pieces if p not in old_pieces]
             assert len(bases) <= 6 and len(pieces) <= 24 * 5
             assert all(
-                isinstance(to(gtid(n), bases, pieces), Way) for n in (max(hour - 72, 5), max(hour - 30, 5), hour)
+                isinstance(to(gtid(n), bases, pieces), RestorePlan)
+                for n in (max(hour - 72, 5), max(hour - 30, 5), hour)
             )
 
 
@@ -442,7 +459,7 @@ def test_every_way_is_whole_and_none_is_overlooked(
     snapshots = [base(number, number + 0.5) for number in sorted(numbers)]
     have = {number for first, more in spans for number in range(first, first + more + 1)}
     way = to(gtid(moment) if isinstance(moment, int) else moment, snapshots, pieces)
-    if isinstance(way, Way):
+    if isinstance(way, RestorePlan):
         reached = start = number_of(way.base, "7-7") or 0
         for part in way.parts:
             assert part.after == reached and part.through > reached
@@ -465,7 +482,7 @@ def test_every_way_is_whole_and_none_is_overlooked(
         before = [each for each in numbers if each + 0.5 <= moment]
         ends = [first + more for first, more in spans if first + more >= moment]
         assert not before or not any(set(range(max(before) + 1, end + 1)) <= have for end in ends)
-    if way.why is Why.GAP:
+    if way.why is Obstacle.GAP:
         first, last = (int(each.rpartition("-")[2]) for each in (way.gap.split(" to ") * 2)[:2])
         assert not have & set(range(first, last + 1)) and last + 1 in have
 
@@ -479,7 +496,7 @@ class Node:
     def __init__(self, name: str, before: int, numbers: list[int], **state: int) -> None:
         self.name, self.stream = name, packed(binlog_000001=log(*map(begun, numbers)))
         self.logs = Log("binlog.000001", before), Log("binlog.000002", numbers[-1])
-        self.member = Member("c", Written(True, UUID, "7-7", numbers[-1], "/logs", oldest=before, **state))
+        self.member = Member("c", BinlogPosition(True, UUID, "7-7", numbers[-1], "/logs", oldest=before, **state))
 
     def ask(self, _: object) -> tuple[Log, ...]:
         return self.logs
@@ -502,7 +519,7 @@ def archive_run(*nodes: Node) -> tuple[list[tuple[str, Span | None]], list[Span]
     book = SimpleNamespace(
         params=Params(), cluster=SimpleNamespace(name="lab"), fleet=fleet({n.name: n for n in nodes})
     )
-    members, reaches = {node.name: node.member for node in nodes}, [Reach(base(10), 10, "7-7", ())]
+    members, reaches = {node.name: node.member for node in nodes}, [Coverage(base(10), 10, "7-7", ())]
     run = _Run(cast("Any", book), cast("Any", SimpleNamespace(save=save)), members, reaches, nodes[0].member.log)
     run.store(run.gaps(), 0)
     return [(one.member, one.span) for one in read_pieces(rows)], run.gaps()

@@ -15,7 +15,7 @@ from swarmbook.components.consul import acl, agents, gossip
 from swarmbook.components.consul.api import ConsulApi, ConsulBusy, patiently, steadily
 from swarmbook.components.consul.tokens import known_tokens
 from swarmbook.model.node import Endpoint
-from swarmbook.state.pki import Authority
+from swarmbook.state.pki import CertificateAuthority
 
 if TYPE_CHECKING:
     from swarmbook.book.book import Book
@@ -36,7 +36,7 @@ def test_a_stranger_has_no_token(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
         return answer
 
     monkeypatch.setattr(requests.Session, "send", send)
-    authority = Authority(tmp_path, "consul CA")
+    authority = CertificateAuthority(tmp_path, "consul CA")
     consul = ConsulApi("sw1", Endpoint("127.0.0.1", 8501), authority.file, Secret("token", "a-token"))
     consul.request("GET", "kv/key")
     assert consul.as_stranger("kv/key") == 200
@@ -65,7 +65,7 @@ def answers(monkeypatch: pytest.MonkeyPatch, *said: tuple[int, bytes]) -> list[s
 @pytest.fixture
 def consul(tmp_path: Path) -> ConsulApi:
     end = Endpoint("127.0.0.1", 8501)
-    return ConsulApi("sw1", end, Authority(tmp_path, "consul CA").file, Secret("token", "a-token"))
+    return ConsulApi("sw1", end, CertificateAuthority(tmp_path, "consul CA").file, Secret("token", "a-token"))
 
 
 def book(wait_timeout: float = 20) -> Book:

@@ -16,7 +16,7 @@ from swarmbook.components.galera.users import ED25519, NATIVE, Login, Logins, lo
 from swarmbook.model.change import Action
 from swarmbook.params import Params, load_params, params_from_record
 from swarmbook.phases.galera.accounts import accounts
-from swarmbook.state.pki import Purpose, Use
+from swarmbook.state.pki import KeyUsage, Purpose
 from swarmbook.testing.errors import raises
 
 CONTAINER = "0123456789ab"
@@ -152,7 +152,7 @@ def test_an_administrators_certificate_is_renewed_though_nothing_else_is_to_be_d
     assert accounts.plan(accounts.want(book, as_wanted), as_wanted) == []
     left, never = timedelta(days=9), timedelta(days=-99)
     (book.cluster.pki_folder / "database" / "galera.dba.pem").unlink()
-    book.authority(Purpose.DATABASE).leaf("galera.dba", ["galera.dba"], Use.CLIENT, life=left, renew=never)
+    book.authority(Purpose.DATABASE).leaf("galera.dba", ["galera.dba"], KeyUsage.CLIENT, life=left, renew=never)
     changes = accounts.plan(accounts.want(book, as_wanted), as_wanted)
     assert [(change.action, change.things) for change in changes] == [(Action.ISSUE, ("galera.dba",))]
 

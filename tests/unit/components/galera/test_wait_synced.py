@@ -11,7 +11,7 @@ import pytest
 from swarmbook.base.errors import WorldError
 from swarmbook.components.galera import wait_synced
 from swarmbook.components.galera.probe import Member, Wsrep
-from swarmbook.components.galera.wait_synced import Arrival
+from swarmbook.components.galera.wait_synced import SyncWait
 from swarmbook.docker.api import Task
 
 SYNCED = Member(running=True, healthy=True, wsrep=Wsrep("Synced", "Primary", ready=True))
@@ -57,10 +57,10 @@ def around(monkeypatch: pytest.MonkeyPatch) -> Around:
     return found
 
 
-def awaited(around: Around, founder: str = "") -> Arrival:
+def awaited(around: Around, founder: str = "") -> SyncWait:
     params = SimpleNamespace(mariadb_cluster_name="galera", wait_timeout=1)
     seen = {"sw1": Member(), "sw2": Member()}
-    return Arrival(around, params, "sw1", seen, ["sw1", "sw2"], founder=founder)  # type: ignore[arg-type]
+    return SyncWait(around, params, "sw1", seen, ["sw1", "sw2"], founder=founder)  # type: ignore[arg-type]
 
 
 def test_members_are_asked_once_consul_calls_all_of_them_well(around: Around) -> None:

@@ -13,7 +13,7 @@ import pytest
 
 from swarmbook.components.host import packages as added
 from swarmbook.components.host.distros import FAMILIES
-from swarmbook.components.host.packages import Added, held_back, noted, noted_file, removal, what_stays
+from swarmbook.components.host.packages import AddedPackages, held_back, noted, noted_file, removal, what_stays
 from swarmbook.ssh.commands import Script
 
 #: A package manager that knows a few packages and what each needs: `installed` and `needs` are its data.
@@ -77,14 +77,14 @@ def note(tmp_path: Path) -> list[str]:
     return file.read_text().split("\n")[:-1] if file.exists() else []
 
 
-def seen(host: Callable[[Script], subprocess.CompletedProcess[str]]) -> Added:
+def seen(host: Callable[[Script], subprocess.CompletedProcess[str]]) -> AddedPackages:
     return added.added_on().answer(host(added.added_on().command).stdout, "sw1")
 
 
 def test_what_is_added_is_noted_and_what_was_there_is_not(
     host: Callable[..., subprocess.CompletedProcess[str]], tmp_path: Path
 ) -> None:
-    assert seen(host) == Added()
+    assert seen(host) == AddedPackages()
     assert host(install("docker.io", "libc6")).returncode == 0
     assert note(tmp_path) == ["purge containerd", "purge docker.io", "purge iptables", "purge runc"]
     with (tmp_path / "installed").open("a") as installed:
@@ -155,7 +155,7 @@ def test_what_stays_in_any_case() -> None:
     packages = dict.fromkeys(
         ("docker.io", "iptables", "lvm2", "btrfs-progs", "xfsprogs", "nftables", "runc", "fdisk"), "purge"
     )
-    found = Added(
+    found = AddedPackages(
         "debian", packages, (), {"nftables": "/etc/nftables.conf"}, ("runc",),
         {"LVM2_member": ("/dev/sdb", "/dev/sdc"), "btrfs": ("/dev/sdb",), "ext4": ("/dev/sda",)}, "/dev/sdb",
     )  # fmt: skip

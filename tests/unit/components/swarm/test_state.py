@@ -17,7 +17,7 @@ from swarmbook.docker.types import SwarmNode
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
 from swarmbook.phases.scale import step as shrinking
-from swarmbook.phases.scale.observe import Extent
+from swarmbook.phases.scale.observe import Topology
 from swarmbook.phases.swarm import nodes_table
 from swarmbook.phases.swarm.step import form
 from tests.unit.doubles import Fleet, Host
@@ -106,7 +106,7 @@ def test_no_server_of_consul_goes_while_one_that_stays_has_no_vote(monkeypatch: 
     monkeypatch.setattr(shrinking, "raft_peers", lambda *_: rafts.pop(0) if len(rafts) > 1 else rafts[0])
     monkeypatch.setattr(shrinking, "require_swarm", lambda _: "sw1")
     monkeypatch.setattr(shrinking.ConsulApi, "leader", lambda one: one.leader())
-    leaving = shrinking._Leaving(cast(Any, SimpleNamespace(params=Params())), cast(Any, None), Extent())
+    leaving = shrinking._Leaving(cast(Any, SimpleNamespace(params=Params())), cast(Any, None), Topology())
     leaving._raft_whole(["sw1"], None)
     assert len(rafts) == 1
 

@@ -10,23 +10,23 @@ import pytest
 
 from swarmbook.model.change import Action
 from swarmbook.params import Params
-from swarmbook.phases.overlay.anchor import Anchored, anchor, wanted_anchor
+from swarmbook.phases.overlay.anchor import AnchorState, anchor, wanted_anchor
 
 NODES = ["sw1", "sw2"]
 WANTED = wanted_anchor(Params(nodes=NODES, swarm_managers=1), "lab", "swarmbook/consul:1")
-THERE = Anchored(WANTED.spec, frozenset(NODES))
+THERE = AnchorState(WANTED.spec, frozenset(NODES))
 
 
 @pytest.mark.parametrize(
     ("seen", "labelled", "deployed"),
     [
         (THERE, [], False),
-        (Anchored(), NODES, True),
+        (AnchorState(), NODES, True),
         (replace(THERE, prepared=frozenset(["sw1"])), ["sw2"], False),  # a node that came later
         (replace(THERE, spec="of another image"), [], True),
     ],
 )
-def test_what_is_missing(seen: Anchored, labelled: list[str], deployed: bool) -> None:
+def test_what_is_missing(seen: AnchorState, labelled: list[str], deployed: bool) -> None:
     changes = anchor.plan(WANTED, seen)
     assert [change.host for change in changes if change.action is Action.LABEL] == labelled
     assert any(change.action is Action.DEPLOY for change in changes) is deployed

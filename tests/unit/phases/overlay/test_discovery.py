@@ -10,11 +10,11 @@ import pytest
 
 from swarmbook.phases.overlay import discovery
 from swarmbook.phases.overlay.discovery import introduce, to_start_again
-from swarmbook.phases.overlay.endpoints import Place
-from swarmbook.phases.overlay.pings import Carried
+from swarmbook.phases.overlay.endpoints import OverlayEndpoint
+from swarmbook.phases.overlay.pings import PingResult
 from tests.unit.doubles import Fleet, Host
 
-SMALL, NOTHING = Carried(small=True), Carried()
+SMALL, NOTHING = PingResult(small=True), PingResult()
 
 
 @pytest.mark.parametrize(
@@ -38,9 +38,9 @@ def test_a_node_that_was_started_again_is_looked_for_anew(monkeypatch: pytest.Mo
     }
     looked: list[list[str]] = []
 
-    def standing(book: Any, network: str, manager: Any, gone: Collection[str] = ()) -> dict[str, Place]:
+    def standing(book: Any, network: str, manager: Any, gone: Collection[str] = ()) -> dict[str, OverlayEndpoint]:
         looked.append(list(gone))
-        return {name: Place("10.200.0.9", f"{name}-{len(looked)}", 42) for name in hosts}
+        return {name: OverlayEndpoint("10.200.0.9", f"{name}-{len(looked)}", 42) for name in hosts}
 
     monkeypatch.setattr(discovery, "standing", standing)
     monkeypatch.setattr(discovery, "_HEARD_S", -1)
@@ -56,7 +56,7 @@ def test_where_nothing_passes_few_are_started_again(monkeypatch: pytest.MonkeyPa
     """A firewall is no missed announcement: the proof says what does not pass."""
     names = [f"sw{n}" for n in range(1, 8)]
     hosts = {name: Host(name, {other: NOTHING for other in names if other != name}) for name in names}
-    places = {name: Place("10.200.0.9", name, 42) for name in names}
+    places = {name: OverlayEndpoint("10.200.0.9", name, 42) for name in names}
     monkeypatch.setattr(discovery, "standing", lambda *_: places)
     monkeypatch.setattr(discovery, "_HEARD_S", -1)
     book: Any = SimpleNamespace(ready=lambda: names, fleet=Fleet(hosts), params=SimpleNamespace(wait_timeout=60))

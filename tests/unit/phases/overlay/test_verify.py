@@ -10,8 +10,8 @@ import pytest
 from swarmbook.docker.api import SwarmNode, Task
 from swarmbook.model.health import Role
 from swarmbook.phases.dns import servers_found
-from swarmbook.phases.overlay.endpoints import Place, places_of
-from swarmbook.phases.overlay.pings import Carried, pings, read_pings
+from swarmbook.phases.overlay.endpoints import OverlayEndpoint, places_of
+from swarmbook.phases.overlay.pings import PingResult, pings, read_pings
 from swarmbook.phases.overlay.verify import pending
 
 A, B = ("sw1", "sw2"), ("sw2", "sw1")
@@ -20,24 +20,24 @@ A, B = ("sw1", "sw2"), ("sw2", "sw1")
 def test_what_came_back() -> None:
     answer = ["sw2 small", "sw2 full", "", "ping: bad number", "sw3 small", "sw9 full", "sw3 huge"]
     assert read_pings(answer, ["sw2", "sw3", "sw4"]) == {
-        "sw2": Carried(True, True, False),
-        "sw3": Carried(True, False, False),
-        "sw4": Carried(False, False, False),
+        "sw2": PingResult(True, True, False),
+        "sw3": PingResult(True, False, False),
+        "sw4": PingResult(False, False, False),
     }
 
 
 @pytest.mark.parametrize(
     ("carried", "since", "asked_again"),
     [
-        (Carried(), None, True),  # the node does not know yet where the other is: it is waited for
-        (Carried(small=True), 100.0, True),  # lost, perhaps
-        (Carried(small=True), 80.0, False),  # small ones pass for long: it is the MTU
-        (Carried(full=True), None, False),
-        (Carried(True, True, True), 100.0, False),
+        (PingResult(), None, True),  # the node does not know yet where the other is: it is waited for
+        (PingResult(small=True), 100.0, True),  # lost, perhaps
+        (PingResult(small=True), 80.0, False),  # small ones pass for long: it is the MTU
+        (PingResult(full=True), None, False),
+        (PingResult(True, True, True), 100.0, False),
     ],
 )
-def test_it_is_asked_again_until_it_is_known(carried: Carried, since: float | None, asked_again: bool) -> None:
-    seen = {A: carried, B: Carried(True, True, False)}
+def test_it_is_asked_again_until_it_is_known(carried: PingResult, since: float | None, asked_again: bool) -> None:
+    seen = {A: carried, B: PingResult(True, True, False)}
     assert pending(seen, {} if since is None else {A: since}, 101.0) == ([A] if asked_again else [])
 
 
@@ -86,5 +86,5 @@ def test_where_the_anchor_stands() -> None:
         task("", "pending"),
     ]
     there, why = places_of(tasks, NODES, "backend")
-    assert there == {"sw1": Place("10.200.0.7", "b", 42)}
+    assert there == {"sw1": OverlayEndpoint("10.200.0.7", "b", 42)}
     assert why == {"sw3": "No such image: x"}

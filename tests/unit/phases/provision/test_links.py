@@ -17,7 +17,7 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.components.firewall.ports import Port
 from swarmbook.model.node import Node
-from swarmbook.phases.provision.link_results import Answers, Links, Try
+from swarmbook.phases.provision.link_results import Answers, Links, LinkTest
 from swarmbook.phases.provision.links import (
     Listening,
     _arrived,
@@ -59,20 +59,20 @@ def asked(probe: Any) -> Any:
 
 
 def test_a_port_is_open_or_refused(listening: int, refusing: int) -> None:
-    tries = [Try("sw2", "tcp", listening), Try("sw2", "tcp", refusing)]
+    tries = [LinkTest("sw2", "tcp", listening), LinkTest("sw2", "tcp", refusing)]
     answers = asked(_try("sw1", tries, {"sw2": "127.0.0.1"}, 1500))
     assert (answers.through, answers.refused) == (frozenset(tries[:1]), frozenset(tries[1:]))
 
 
 def test_a_way_that_there_is_not_has_no_answer() -> None:
     """No connection goes to a broadcast address, and none is refused."""
-    tries = [Try("sw2", "tcp", 3306), Try("sw2", "udp", 4789)]
+    tries = [LinkTest("sw2", "tcp", 3306), LinkTest("sw2", "udp", 4789)]
     assert asked(_try("sw1", tries, {"sw2": "255.255.255.255"}, 1500)) == Answers()
 
 
 def test_many_are_tried_at_once(listening: int) -> None:
     """More than fifty nodes have, and each is waited for as long as another one ends."""
-    tries = [Try(f"sw{n}", "tcp", listening) for n in range(400)]
+    tries = [LinkTest(f"sw{n}", "tcp", listening) for n in range(400)]
     answers = asked(_try("sw1", tries, {one.to: "127.0.0.1" for one in tries}, 1500))
     assert answers.through == frozenset(tries)
 
@@ -87,8 +87,10 @@ def test_listeners_take_what_comes_and_end() -> None:
         listener = asked(_listen("127.0.0.1", ports))
     try:
         assert {("tcp", tcp), ("udp", udp)} <= listener.ends
-        answers = asked(_try("sw1", [Try("sw2", "tcp", tcp), Try("sw2", "udp", udp)], {"sw2": "127.0.0.1"}, 1500))
-        assert answers.through == {Try("sw2", "tcp", tcp)}
+        answers = asked(
+            _try("sw1", [LinkTest("sw2", "tcp", tcp), LinkTest("sw2", "udp", udp)], {"sw2": "127.0.0.1"}, 1500)
+        )
+        assert answers.through == {LinkTest("sw2", "tcp", tcp)}
         with contextlib.closing(socket.create_connection(("127.0.0.1", tcp), 60)):
             pass
         for _ in range(600):
@@ -105,7 +107,7 @@ def test_listeners_take_what_comes_and_end() -> None:
 # -- what is made of them --------------------------------------------------------------------------------------------------
 
 ADDRESSES = {"sw1": "10.0.0.1", "sw2": "10.0.0.2"}
-TCP, UDP, FULL = Try("sw2", "tcp", 3306), Try("sw2", "udp", 4789), Try("sw2", "full")
+TCP, UDP, FULL = LinkTest("sw2", "tcp", 3306), LinkTest("sw2", "udp", 4789), LinkTest("sw2", "full")
 ENDS = [("tcp", 3306), ("udp", 4789)]
 
 
@@ -113,7 +115,7 @@ def links(listening: bool = True) -> Links:
     """What sw1 tries at sw2, which has test listeners or holds the ports itself."""
     at = {"sw2": ENDS}
     found = Links(ADDRESSES, at if listening else {}, {} if listening else at)
-    found.take({"sw2": Answers(frozenset({Try("sw1", "full")}))}, {})
+    found.take({"sw2": Answers(frozenset({LinkTest("sw1", "full")}))}, {})
     return found
 
 
@@ -188,7 +190,7 @@ def test_machines_of_their_own_all_send_at_once_and_those_of_one_computer_in_tur
 @pytest.mark.parametrize("used", [(), ("sw2",)])
 def test_the_tries_of_a_fleet(node: MakeNode, used: tuple[str, ...]) -> None:
     folder = "/run/swarmbook-preflight-abcdef"
-    back = Answers(frozenset({Try("sw1", "tcp", 3306), Try("sw1", "full")}))
+    back = Answers(frozenset({LinkTest("sw1", "tcp", 3306), LinkTest("sw1", "full")}))
     there = Answers(frozenset({TCP, FULL}))
     listener = Listening(folder, frozenset({("tcp", 3306)}))
     hosts = {

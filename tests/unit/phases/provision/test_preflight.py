@@ -12,7 +12,7 @@ from swarmbook.components.firewall.ports import Port, Users, wanted_ports
 from swarmbook.model.checks import Check
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
-from swarmbook.phases.provision.link_results import Heard
+from swarmbook.phases.provision.link_results import Received
 from swarmbook.phases.provision.preflight_checks import judge
 from swarmbook.phases.provision.preflight_probe import Facts, Listener, about_node, read_facts
 from swarmbook.ssh.probe import Refused
@@ -32,7 +32,7 @@ SEEN = {
 PARAMS = Params(nodes=["s1", "s2"], swarm_managers=1)
 ALL = sum(Users.NODES in port.users for port in wanted_ports(PARAMS.view("01")))
 HEARD = {
-    node.name: Heard(
+    node.name: Received(
         {},
         {other.name: True for other in NODES if other is not node},
         1500,
@@ -157,7 +157,7 @@ def test_forwarding_is_told_for_nodes_that_only_ssh_leads_to() -> None:
 
 
 def test_what_does_not_arrive() -> None:
-    heard = {**HEARD, "s1": Heard({"s2": (Port("udp", 4789, "VXLAN"),)}, {"s2": False}, 9000)}
+    heard = {**HEARD, "s1": Received({"s2": (Port("udp", 4789, "VXLAN"),)}, {"s2": False}, 9000)}
     wrong = {check.name: check.seen for check in rows(heard) if not check.ok}
     assert set(wrong) == {"ports of the others", "MTU to the others"}
     assert (
@@ -171,19 +171,19 @@ def test_what_does_not_arrive() -> None:
 
 
 def test_what_was_not_tried_is_not_said_to_be_reached() -> None:
-    def reported(heard: Heard) -> Check:
+    def reported(heard: Received) -> Check:
         return next(
             check for check in rows({**HEARD, "s1": heard}) if (check.host, check.name) == ("s1", "ports of the others")
         )
 
     assert reported(HEARD["s1"]).seen == "11 of 11 reached"
     for tried in (0, 5):
-        row = reported(Heard({}, {}, 1500, {"s2": tried}))
+        row = reported(Received({}, {}, 1500, {"s2": tried}))
         assert row.ok and row.seen.startswith(f"{tried} of {ALL} reached; the others not tried")
 
 
 def test_an_mtu_that_was_not_tried_has_a_row_that_says_so() -> None:
-    found = rows({**HEARD, "s1": Heard({}, {}, 1500, {"s2": ALL})})
+    found = rows({**HEARD, "s1": Received({}, {}, 1500, {"s2": ALL})})
     assert {check.host: check.seen for check in found if check.name == "MTU to the others"} == {
         "s1": "not tried to 1 of 1 node: ping is missing, or too slow to answer",
         "s2": "1500 bytes, to 1 node",
@@ -192,7 +192,7 @@ def test_an_mtu_that_was_not_tried_has_a_row_that_says_so() -> None:
 
 def test_a_wall_that_does_not_know_a_new_node_yet_is_no_failure() -> None:
     """01 comes before 03, which tells the walls: the ports of the others are tried for nothing until then."""
-    shut = {**HEARD, "s1": Heard({"s2": (Port("tcp", 2377, "swarm"),)}, {}, 1500, {"s2": ALL})}
+    shut = {**HEARD, "s1": Received({"s2": (Port("tcp", 2377, "swarm"),)}, {}, 1500, {"s2": ALL})}
 
     def row(admits: set[str]) -> Check:
         seen = {**SEEN, "s2": replace(SEEN["s2"], admits=frozenset(admits))}
@@ -321,7 +321,9 @@ def test_ports_that_ufw_closes_pass_only_if_swarmbook_will_open_them(firewall, p
 def test_one_node_alone() -> None:
     only = [NODES[0]]
     assert [
-        check for check in judge(PARAMS.view("01"), only, {"s1": SEEN["s1"]}, {"s1": Heard(mtu=1500)}) if not check.ok
+        check
+        for check in judge(PARAMS.view("01"), only, {"s1": SEEN["s1"]}, {"s1": Received(mtu=1500)})
+        if not check.ok
     ] == []
 
 

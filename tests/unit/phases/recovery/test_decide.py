@@ -14,26 +14,26 @@ from swarmbook.agent.history import NOTHING
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.model.change import Action, Change, Word, typed
-from swarmbook.phases.recovery.decide import Loss, Position, Standing, Verdict, decide, loss_of, overrule
+from swarmbook.phases.recovery.decide import Loss, MemberState, Position, Verdict, decide, loss_of, overrule
 from swarmbook.phases.recovery.step import Outage, Recover
 from swarmbook.render.changes import sentence
 
 A, B = "a" * 8, "b" * 8
 
 
-def crashed(seqno: int, uuid: str = A) -> Standing:
-    return Standing(data=True, position=Position(uuid, seqno), view=3)
+def crashed(seqno: int, uuid: str = A) -> MemberState:
+    return MemberState(data=True, position=Position(uuid, seqno), view=3)
 
 
-def stopped(seqno: int, uuid: str = A) -> Standing:
-    return Standing(data=True, position=Position(uuid, seqno), clean=True)
+def stopped(seqno: int, uuid: str = A) -> MemberState:
+    return MemberState(data=True, position=Position(uuid, seqno), clean=True)
 
 
-UNREACHED = Standing(reached=False)
-EMPTY = Standing()
-BROKEN_OFF = Standing(data=True, broken_off=True)
+UNREACHED = MemberState(reached=False)
+EMPTY = MemberState()
+BROKEN_OFF = MemberState(data=True, broken_off=True)
 WAS_AT_30 = replace(BROKEN_OFF, before=Position(A, 30))
-UNSURE = Standing(data=True, view=3)
+UNSURE = MemberState(data=True, view=3)
 
 
 #: sw1 was away at 33 when the others went on from 23; they got to 25, and then all failed.
@@ -57,17 +57,17 @@ def test_the_highest_number_does_not_decide_between_two_branches() -> None:
         pytest.param({name: replace(crashed(23), forks=(FORK,)) for name in ("sw2", "sw3")}, "sw1", id="they never went on"),
     ],
 )  # fmt: skip
-def test_a_fork_that_parts_no_one_is_no_reason_to_refuse(other: dict[str, Standing], chosen: str) -> None:
+def test_a_fork_that_parts_no_one_is_no_reason_to_refuse(other: dict[str, MemberState], chosen: str) -> None:
     assert decide(FORKED | other, {}).chosen == chosen
 
 
 # -- every state ------------------------------------------------------------------------------------------------------
 
 
-def every_member() -> Iterator[Standing]:
+def every_member() -> Iterator[MemberState]:
     yield from (UNREACHED, EMPTY, BROKEN_OFF, UNSURE)
     for uuid, seqno in itertools.product((A, B), (5, 6, 9)):
-        place = Standing(data=True, position=Position(uuid, seqno))
+        place = MemberState(data=True, position=Position(uuid, seqno))
         yield place
         yield replace(place, unsafe=True)
         yield replace(place, survives=True)
@@ -83,7 +83,7 @@ KNOWN: tuple[Mapping[str, Position], ...] = (
 )
 
 
-def harms(members: Mapping[str, Standing], known: Mapping[str, Position], chosen: str) -> str:
+def harms(members: Mapping[str, MemberState], known: Mapping[str, Position], chosen: str) -> str:
     """Say what is wrong with a choice, in other words than the code under test has: empty for nothing."""
     if any(each.serves for each in members.values()):
         return "a second cluster beside one that serves"
@@ -154,7 +154,7 @@ REPLAYED = [
 @pytest.mark.parametrize(
     ("members", "known", "chosen"), [case[1:] for case in REPLAYED], ids=[case[0] for case in REPLAYED]
 )
-def test_what_others_met(members: Mapping[str, Standing], known: Mapping[str, Position], chosen: str) -> None:
+def test_what_others_met(members: Mapping[str, MemberState], known: Mapping[str, Position], chosen: str) -> None:
     verdict = decide(members, known)
     assert verdict.chosen == chosen
     assert bool(verdict.refused) == (not chosen)
@@ -180,7 +180,7 @@ def test_what_a_choice_costs_is_counted() -> None:
 
 @pytest.mark.parametrize("other", [UNSURE, UNREACHED])
 @pytest.mark.parametrize("recorded", [30, 44])
-def test_what_was_recorded_of_a_member_is_only_the_least_that_it_holds(other: Standing, recorded: int) -> None:
+def test_what_was_recorded_of_a_member_is_only_the_least_that_it_holds(other: MemberState, recorded: int) -> None:
     loss = loss_of({"sw1": crashed(40), "sw2": other}, {"sw2": Position(A, recorded)}, "sw1")
     assert loss.transactions is None
     assert "the position of sw2 is unknown" in loss.why
@@ -190,7 +190,7 @@ def test_what_was_recorded_of_a_member_is_only_the_least_that_it_holds(other: St
     st.lists(st.sampled_from(list(every_member())), min_size=1, max_size=4), st.sampled_from(KNOWN), st.integers(0, 3)
 )
 def test_no_overruling_founds_beside_one_that_serves_or_on_nothing(
-    states: list[Standing], known: Mapping[str, Position], at: int
+    states: list[MemberState], known: Mapping[str, Position], at: int
 ) -> None:
     members = {f"sw{number + 1}": each for number, each in enumerate(states)}
     name = list(members)[at % len(members)]
@@ -234,12 +234,12 @@ def test_what_is_planned() -> None:
         Change("sw2", Action.RECOVER, (f"{A}:40", "living")),
         Change("sw1", Action.REJOIN, ("0",)),
     ]
-    assert STEP.plan(Verdict(why="sw1 serves"), Outage({"sw1": Standing(serves=True)})) == []
+    assert STEP.plan(Verdict(why="sw1 serves"), Outage({"sw1": MemberState(serves=True)})) == []
     coming = {
-        "sw1": Standing(serves=True),
-        "sw2": Standing(data=True),
-        "sw3": Standing(reached=False),
-        "sw4": Standing(),
+        "sw1": MemberState(serves=True),
+        "sw2": MemberState(data=True),
+        "sw3": MemberState(reached=False),
+        "sw4": MemberState(),
     }
     (only,) = STEP.plan(Verdict(why="sw1 serves"), Outage(coming))
     assert (only.host, only.action) == ("sw2", Action.AWAIT_MEMBER), "an earlier run has decided, and was ended"

@@ -36,7 +36,7 @@ from swarmbook.providers import costs_money, provider_for
 from swarmbook.providers.base import MachineState
 from swarmbook.providers.softlayer.api import SoftLayerApi
 from swarmbook.providers.softlayer.provider import SoftLayerProvider
-from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Rehearsal
+from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Simulator
 from swarmbook.providers.softlayer.simulator.auth import shown_to_slcli
 from swarmbook.providers.softlayer.simulator.cloud import ROOT_PASSWORD
 from swarmbook.providers.softlayer.types import Instance
@@ -60,23 +60,23 @@ def cloud(machines: MemoryMachines) -> Cloud:
 
 
 @pytest.fixture
-def rehearsal(cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Rehearsal]:
+def rehearsal(cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Simulator]:
     monkeypatch.setenv("HOME", str(tmp_path / "someone"))
     for name in ("SL_USERNAME", "SL_API_KEY"):
         monkeypatch.delenv(name, raising=False)
-    with Rehearsal(cloud) as rehearsal:
+    with Simulator(cloud) as rehearsal:
         yield rehearsal
 
 
 @pytest.fixture
-def kept(rehearsal: Rehearsal, home: Path) -> Iterator[None]:
+def kept(rehearsal: Simulator, home: Path) -> Iterator[None]:
     """The key lies in the home, as `swarmbook rehearse --serve` puts it there."""
     with shown_to_slcli(home, rehearsal.xmlrpc, rehearsal.key):
         yield
 
 
 @pytest.fixture
-def params(rehearsal: Rehearsal) -> Callable[..., Params]:
+def params(rehearsal: Simulator) -> Callable[..., Params]:
     def make(**other: Any) -> Params:
         given: dict[str, Any] = {
             "cluster": "lab", "nodes": NAMES, "provider": "softlayer", "sl_endpoint": rehearsal.xmlrpc, "sl_domain": "example.com", "sl_wait_timeout": 120, "wait_timeout": 120,
@@ -108,7 +108,7 @@ def scans() -> Scans:
 
 @pytest.fixture
 def provider(
-    params: Callable[..., Params], rehearsal: Rehearsal, home: Path, scans: Scans
+    params: Callable[..., Params], rehearsal: Simulator, home: Path, scans: Scans
 ) -> Iterator[Callable[..., SoftLayerProvider]]:
     """Makes providers that do not pause for long, for a cluster with a key."""
     apis: list[SoftLayerApi] = []
@@ -727,7 +727,7 @@ def test_a_lost_answer_to_a_cancellation(
 
 
 def test_what_is_wanted_before_anything_is_ordered(
-    provider: Callable[..., SoftLayerProvider], monkeypatch: pytest.MonkeyPatch, rehearsal: Rehearsal
+    provider: Callable[..., SoftLayerProvider], monkeypatch: pytest.MonkeyPatch, rehearsal: Simulator
 ) -> None:
     (lacking,) = provider(sl_endpoint="").prerequisites()
     assert (lacking.name, lacking.ok) == ("credentials", False) and "SL_USERNAME" in lacking.seen
@@ -744,7 +744,7 @@ def test_what_is_wanted_before_anything_is_ordered(
 # -- credentials and endpoints -------------------------------------------------------------------------------------------
 
 
-def test_credentials(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, rehearsal: Rehearsal) -> None:
+def test_credentials(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, rehearsal: Simulator) -> None:
     with raises(Code.CREDENTIALS_MISSING) as caught:
         SoftLayerApi()
     assert "SL_USERNAME" in str(caught.value)
@@ -767,7 +767,7 @@ def test_credentials(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, rehearsal:
     private.close()
 
 
-def test_a_rehearsal_never_gets_a_real_key(monkeypatch: pytest.MonkeyPatch, rehearsal: Rehearsal, cloud: Cloud) -> None:
+def test_a_rehearsal_never_gets_a_real_key(monkeypatch: pytest.MonkeyPatch, rehearsal: Simulator, cloud: Cloud) -> None:
     with raises(Code.CREDENTIALS_MISSING, "rehearsal"):
         SoftLayerApi(rehearsal.xmlrpc)
     assert cloud.calls == []
@@ -853,7 +853,7 @@ def test_machines_that_let_no_one_in_do_not_replace_what_is_known(
 def test_the_question(
     kept: None,
     params: Callable[..., Params],
-    rehearsal: Rehearsal,
+    rehearsal: Simulator,
     home: Path,
     root: Path,
     cloud: Cloud,

@@ -13,7 +13,7 @@ import pytest
 import SoftLayer
 from SoftLayer import auth, transports
 
-from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Rehearsal
+from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Simulator
 from swarmbook.providers.softlayer.simulator.faults import ServiceError
 from swarmbook.providers.softlayer.simulator.query import apply_mask, parse_mask, select
 
@@ -46,13 +46,13 @@ def cloud(clock: Clock) -> Cloud:
 
 
 @pytest.fixture
-def rehearsal(cloud: Cloud) -> Iterator[Rehearsal]:
-    with Rehearsal(cloud) as rehearsal:
+def rehearsal(cloud: Cloud) -> Iterator[Simulator]:
+    with Simulator(cloud) as rehearsal:
         yield rehearsal
 
 
 @pytest.fixture
-def connect(rehearsal: Rehearsal, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[..., Any]]:
+def connect(rehearsal: Simulator, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[..., Any]]:
     """Makes real clients; no one's account or proxy leaks in."""
     monkeypatch.setenv("HOME", str(tmp_path))
     for name in ("SL_USERNAME", "SL_API_KEY", "https_proxy", "http_proxy", "HTTPS_PROXY", "HTTP_PROXY"):
@@ -277,7 +277,7 @@ def test_what_is_not_rehearsed_is_said(client: Any) -> None:
         client.call("Hardware", "getObject", id=1)
 
 
-def test_only_this_computer_reaches_it(rehearsal: Rehearsal) -> None:
+def test_only_this_computer_reaches_it(rehearsal: Simulator) -> None:
     port = int(rehearsal.url.rpartition(":")[2])
     other = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     with other, pytest.raises(ConnectionRefusedError):

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Rehearsal
+from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Simulator
 from swarmbook.providers.softlayer.simulator.account import Account, AccountFile
 from swarmbook.providers.softlayer.simulator.auth import kept_key, new_key, shown_to_slcli
 from swarmbook.providers.softlayer.simulator.service import endpoint
@@ -24,12 +24,12 @@ def cloud() -> Cloud:
 
 
 @pytest.fixture
-def rehearsal(cloud: Cloud) -> Iterator[Rehearsal]:
-    with Rehearsal(cloud) as rehearsal:
+def rehearsal(cloud: Cloud) -> Iterator[Simulator]:
+    with Simulator(cloud) as rehearsal:
         yield rehearsal
 
 
-def register(rehearsal: Rehearsal, username: str, key: str) -> object:
+def register(rehearsal: Simulator, username: str, key: str) -> object:
     """What the review did as another user: register a key of one's own, then order a machine with it."""
     proxy = xmlrpc.client.ServerProxy(f"{rehearsal.xmlrpc}/SoftLayer_Security_Ssh_Key")
     with proxy:
@@ -37,7 +37,7 @@ def register(rehearsal: Rehearsal, username: str, key: str) -> object:
         return proxy.createObject(headers, {"label": "mine", "key": PUBLIC})
 
 
-def test_the_key_of_before_opens_nothing(rehearsal: Rehearsal, cloud: Cloud) -> None:
+def test_the_key_of_before_opens_nothing(rehearsal: Simulator, cloud: Cloud) -> None:
     for username, key in [
         ("rehearsal", "REHEARSAL" + "0" * 55),
         ("", ""),
@@ -56,7 +56,7 @@ def test_every_process_draws_another() -> None:
     assert len(keys) == 20 and {len(key) for key in keys} == {64}
 
 
-def asked(rehearsal: Rehearsal, headers: dict[str, str], body: bytes = b"") -> int:
+def asked(rehearsal: Simulator, headers: dict[str, str], body: bytes = b"") -> int:
     connection = http.client.HTTPConnection("127.0.0.1", int(rehearsal.url.rpartition(":")[2]), timeout=30)
     try:
         connection.putrequest("POST", "/rest/v3.1/SoftLayer_Account/getObject.json", skip_host=True)
@@ -69,7 +69,7 @@ def asked(rehearsal: Rehearsal, headers: dict[str, str], body: bytes = b"") -> i
         connection.close()
 
 
-def test_a_page_that_calls_by_a_name_of_its_own(rehearsal: Rehearsal) -> None:
+def test_a_page_that_calls_by_a_name_of_its_own(rehearsal: Simulator) -> None:
     """DNS rebinding: the browser of the person who rehearses asks, and its page reads the answer."""
     port = rehearsal.url.rpartition(":")[2]
     for name in ("evil.example", f"evil.example:{port}", "127.0.0.1", f"127.0.0.1.evil.example:{port}", ""):
@@ -79,13 +79,13 @@ def test_a_page_that_calls_by_a_name_of_its_own(rehearsal: Rehearsal) -> None:
         assert asked(rehearsal, {"Host": f"{name}:{port}", "Content-Length": "0"}) == 401
 
 
-def test_a_call_that_would_fill_the_memory(rehearsal: Rehearsal) -> None:
+def test_a_call_that_would_fill_the_memory(rehearsal: Simulator) -> None:
     host = rehearsal.url.removeprefix("http://")
     for length in ("99999999999", "-1", "0" * 30 + "9" * 9, "1e3", "\u0661".encode().decode("latin-1")):
         assert asked(rehearsal, {"Host": host, "Content-Length": length}) == 413, length
 
 
-def test_the_file_for_slcli(rehearsal: Rehearsal, tmp_path: Path) -> None:
+def test_the_file_for_slcli(rehearsal: Simulator, tmp_path: Path) -> None:
     assert endpoint(rehearsal.xmlrpc, tmp_path, "x") == (rehearsal.xmlrpc, "")
     with shown_to_slcli(tmp_path, rehearsal.xmlrpc, rehearsal.key) as file:
         assert file.stat().st_mode & 0o777 == 0o600 and file.parent.stat().st_mode & 0o777 == 0o700

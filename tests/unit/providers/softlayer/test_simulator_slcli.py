@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Rehearsal
+from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Simulator
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJm5hn7tLcyTyPHwZ1cWu9oTqGQ2nXm3Qd0p0r3m1cPZ someone"
 #: The walkthrough's order, with a system that is offered.
@@ -32,7 +32,7 @@ def cloud() -> Cloud:
 @pytest.fixture
 def slcli(cloud: Cloud, tmp_path: Path) -> Iterator[Callable[..., Any]]:
     """Runs it with a home and an environment of its own, and gives what it printed."""
-    with Rehearsal(cloud) as rehearsal:
+    with Simulator(cloud) as rehearsal:
 
         def run(*arguments: str, exit: int = 0, wire: str = "xmlrpc", key: str = "") -> Any:
             lines = [

@@ -1,0 +1,99 @@
+"""Verify Consul on every node."""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from swarmbook.book.book import Book
+from swarmbook.book.shared_probes import ask_lately
+from swarmbook.book.step import look
+from swarmbook.components.consul.agents import wait_for_agents
+from swarmbook.components.consul.api import api, patiently
+from swarmbook.components.consul.probe import NodeState, on_node
+from swarmbook.components.preconditions import require_consul, require_swarm
+from swarmbook.model.checks import Check, CheckTable, equal
+from swarmbook.model.deployed import Kind, found
+from swarmbook.model.health import Role
+from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
+
+__all__ = ["prove"]
+
+
+class _Answers(NamedTuple):
+    """What one agent answers: its leader, its settings, the key that it has stored, a stranger's status, and its node."""
+
+    leader: str
+    own: Mapping[str, Any]
+    stored: str
+    stranger: int
+    state: NodeState
+
+
+@look(traces="a key of its own")
+def prove(book: Book) -> CheckTable:
+    """Try Consul out: members and raft, a key written and read back on every server, TLS, and strangers refused."""
+    manager = require_swarm(book)
+    require_consul(book)
+    nodes = book.engine(manager).swarm_nodes()
+    managers = {node.labels.get("name", "") for node in nodes if node.role is Role.MANAGER}
+    servers = [name for name in book.params.nodes if name in managers]
+    consul = {name: api(book, name) for name in book.params.nodes}
+    wait_for_agents(book, {name: consul[name] for name in servers})
+    first = consul[servers[0]]
+    members = {m["Name"]: m for m in first.get("agent/members")}
+    peers = patiently(book, "Consul lists its Raft peers", lambda: first.get("operator/raft/configuration"))["Servers"]
+    key, value = "swarmbook/verify", str(uuid.uuid4())
+    patiently(book, "Consul stores a test key", lambda: first.put(f"kv/{key}", value.encode()))
+
+    def ask(name: str) -> _Answers:
+        agent = consul[name]
+        own = agent.get("agent/self")
+        return _Answers(
+            agent.leader(),
+            {**own["DebugConfig"], "Version": own["Config"]["Version"]},
+            agent.read_back(key, value) if name in servers else "",
+            agent.as_stranger(f"kv/{key}"),
+            ask_lately(book, book.fleet[name], on_node()),
+        )
+
+    try:
+        answers = fan_out(ask, {name: name for name in consul}, HOSTS_AT_ONCE)
+    finally:
+        first.request("DELETE", f"kv/{key}")
+    book.transcript.deployed(
+        found(name, Kind.SERVER, "consul", str(answer.own["Version"])) for name, answer in answers.items()
+    )
+    leader = answers[servers[0]].leader
+    rows = []
+    for node in book.nodes:
+        name, own, answer = node.name, node.private_address, answers[node.name]
+        role = "server" if name in servers else "client"
+        rows.append(equal(name, "member", f"alive {role}", _role(members.get(name))))
+        if role == "server":
+            back = "the same" if answer.stored == value else answer.stored
+            rows.append(equal(name, "follows leader", leader or "one leader", answer.leader or "none"))
+            rows.append(equal(name, "KV write read back", "the same", back))
+        listens = " ".join(sorted({a.rpartition("://")[2] for a in answer.own.get("DNSAddrs") or []}))
+        nameservers = answer.state.nameservers
+        rows += [
+            equal(name, "TLS to servers, verify_server_hostname", "true", str(_tls(answer.own)).lower()),
+            equal(name, "a stranger reads KV", 403, answer.stranger),
+            equal(name, "DNS listens on", f"{own}:53", listens),
+            Check(name, "the node's own resolv.conf", "not ours", " ".join(nameservers), own not in nameservers),
+        ]
+    rows.append(equal("cluster", "raft peers", len(servers), len([p for p in peers if p["Voter"]])))
+    return CheckTable(rows)
+
+
+def _role(member: Mapping[str, Any] | None) -> str:
+    if member is None:
+        return "not alive no member"
+    role = {"consul": "server", "node": "client"}.get(member["Tags"].get("role", ""), "?")
+    return f"{'alive' if member['Status'] == 1 else 'not alive'} {role}"
+
+
+def _tls(config: Mapping[str, Any]) -> bool:
+    modern = (config.get("TLS") or {}).get("InternalRPC") or {}
+    return bool(modern.get("VerifyServerHostname") or config.get("VerifyServerHostname"))
