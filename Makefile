@@ -22,7 +22,7 @@ CRATE_CONTEXTS ?= ../shared/data/ro-crate
 # Sphinx has one, too; it stands on .venv, whose packages it sees, and adds its own.
 SITE := .venv-docs/.ready
 # What codespell checks; its settings are in pyproject.toml.
-WORDS := README.md CONTRIBUTING.md CHANGELOG.md docs notebooks tools swarmbook tests params
+WORDS := README.md CONTRIBUTING.md CHANGELOG.md docs notebooks tools benchmarks swarmbook tests params
 
 .PHONY: help
 help: ## list these targets
@@ -131,54 +131,30 @@ check-crate: ## validate a run's RO-Crate metadata (CRATE_CONTEXTS=FOLDER CRATE_
 words:
 	@$(BIN)/codespell $(WORDS)
 
+WHAT := build
+BENCH_NEEDS = $(if $(filter hosts,$(WHAT)),ssh,$(if $(filter build,$(WHAT)),,root) docker) $(NEEDS_$(WHAT))
+NEEDS_ratio := mmdebstrap
+NEEDS_operate := sysbench stress-ng
+NEEDS_backup := restic
+# Each of these variables becomes the option of the same name.
+BENCH_OPTIONS = $(foreach each,NODES REPEAT ONLY GB TRANSACTIONS HOSTS FAULTS,$(if $($(each)),$(call option,$(each)) $($(each)))) \
+	$(foreach each,PROFILE FLOOR KEEP,$(if $($(each)),$(call option,$(each))))
+option = --$(shell echo $(1) | tr A-Z a-z)
+
 .PHONY: bench
-bench: $(DEV) ## time building clusters of 3, 5 and 7 nodes; writes bench-results/ (NODES="3 15" REPEAT=5 PROFILE=1 FLOOR=1)
-	@tools/needs.sh docker
-	@$(BIN)/python -m benchmarks.build $(if $(NODES),--nodes $(NODES)) $(if $(REPEAT),--repeat $(REPEAT)) $(if $(PROFILE),--profile) $(if $(FLOOR),--floor)
+bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, backup, transfers, hosts, ratio or first_hour; see docs/speed.md)
+	@tools/needs.sh $(BENCH_NEEDS)
+	@$(BIN)/python -m benchmarks.$(WHAT) $(AGAINST) $(BENCH_OPTIONS)
+
+# The target names of release 0.1.0.
+bench-%:
+	@$(MAKE) bench WHAT=$*
+first-hour: bench-first_hour ;
 
 .PHONY: drills
 drills: $(DEV) ## inject each fault under load and check every commit; writes docs/what-happens-when.md (ONLY="kill cut" SEEDS=3)
 	@tools/needs.sh root docker
 	@$(BIN)/python -m tools.drills $(if $(SEEDS),--seeds $(SEEDS)) $(if $(ONLY),--only $(ONLY),--docs)
-
-.PHONY: bench-ratio
-bench-ratio: $(DEV) ## detect speed regressions against a raw Docker script (REPEAT=5; KEEP=1 saves the result in docs/speed.json)
-	@tools/needs.sh root docker mmdebstrap
-	@$(BIN)/python -m benchmarks.ratio $(if $(REPEAT),--repeat $(REPEAT)) $(if $(KEEP),--keep)
-
-.PHONY: bench-idle
-bench-idle: $(DEV) ## compare an idle lab's CPU use and failover time with an earlier commit (AGAINST=COMMIT REPEAT=3)
-	@tools/needs.sh root docker
-	@$(BIN)/python -m benchmarks.idle $(or $(AGAINST),2463755) $(if $(REPEAT),--repeat $(REPEAT))
-
-.PHONY: bench-operate
-bench-operate: $(DEV) ## measure rolling restarts, scaling and endpoint overhead; writes bench-results/ (ONLY=roll, calm or proxy; REPEAT=5)
-	@tools/needs.sh root docker sysbench stress-ng
-	@$(BIN)/python -m benchmarks.operate $(if $(REPEAT),--repeat $(REPEAT)) $(if $(ONLY),--only $(ONLY))
-
-.PHONY: bench-outage
-bench-outage: $(DEV) ## time recovery after all nodes lose power; writes bench-results/ (NODES=3 REPEAT=5)
-	@tools/needs.sh root docker
-	@$(BIN)/python -m benchmarks.outage $(if $(NODES),--nodes $(NODES)) $(if $(REPEAT),--repeat $(REPEAT))
-
-.PHONY: bench-backup
-bench-backup: $(DEV) ## time backup, test restore and restore; writes bench-results/ (GB=1 REPEAT=3)
-	@tools/needs.sh root docker restic
-	@$(BIN)/python -m benchmarks.backup $(if $(GB),--gb $(GB)) $(if $(REPEAT),--repeat $(REPEAT))
-
-.PHONY: bench-transfers
-bench-transfers: $(DEV) ## time full and incremental state transfers; writes bench-results/ (GB=2 TRANSACTIONS=720000 REPEAT=3)
-	@tools/needs.sh root docker
-	@$(BIN)/python -m benchmarks.transfers $(if $(GB),--gb $(GB)) $(if $(TRANSACTIONS),--transactions $(TRANSACTIONS)) $(if $(REPEAT),--repeat $(REPEAT))
-
-.PHONY: bench-hosts
-bench-hosts: $(DEV) ## measure the runner against 10, 50 and 100 simulated hosts; writes bench-results/ (HOSTS="10 100" REPEAT=5)
-	@$(BIN)/python -m benchmarks.hosts $(if $(HOSTS),--hosts $(HOSTS)) $(if $(REPEAT),--repeat $(REPEAT))
-
-.PHONY: first-hour
-first-hour: $(DEV) ## remove the built images, then time a first cluster and failover from a fresh clone; writes bench-results/
-	@tools/needs.sh root docker
-	@$(BIN)/python -m benchmarks.first_hour
 
 .PHONY: destroy
 destroy: $(READY) ## delete the lab cluster, its machines and its data without asking (PARAMS=FILE)
@@ -191,7 +167,7 @@ prune: $(READY) ## remove the images that swarmbook built
 .PHONY: clean
 clean: ## remove the virtual environments, site/ and caches; keeps clusters/ and runs/
 	@rm -rf .venv .venv-book .venv-docs .venv-crate .venv-pythons site test-results build dist *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import-linter.log
-	@find swarmbook tests tools -name __pycache__ -type d -prune -exec rm -rf {} +
+	@find swarmbook tests tools benchmarks -name __pycache__ -type d -prune -exec rm -rf {} +
 
 .PHONY: release
 release: $(DEV) $(SITE) ## build, test and tag a release in dist/ without publishing it (VERSION=1.2.3 SIGNING_KEY=FILE)

@@ -1,6 +1,6 @@
 """Compare an idle lab's CPU use, and its failover and recovery times, with those of an earlier commit.
 
-Usage: python -m benchmarks.idle COMMIT [--repeat 3] [--faults FAULT...]
+Usage: python -m benchmarks.idle [COMMIT] [--repeat 3] [--faults FAULT...]
 
 Each lab has three nodes and the endpoint. CPU use is measured in both during the same minute. The drills run with one lab
 at a time, because the lab with the higher idle load would slow down the other's recovery.
@@ -67,7 +67,7 @@ def _built(stack: contextlib.ExitStack, source: Path) -> Lab:
 def main(arguments: Sequence[str]) -> None:
     """Print the comparison."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.idle", description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("commit", help="the commit to compare with")
+    parser.add_argument("commit", nargs="?", default="2463755", help="the commit to compare with (default: release 0.1.0)")
     parser.add_argument("--repeat", type=int, default=3, help="drills per fault and lab (default: 3)")
     parser.add_argument("--faults", nargs="*", default=["kill", "pause", "switch", "power"], metavar="FAULT")
     options = parser.parse_args(arguments)

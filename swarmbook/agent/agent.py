@@ -1,4 +1,4 @@
-"""The agent of one member: holds it open while it is the writer, fenced while another one is, and says which over HTTP.
+"""A member's agent: keeps the writer open and the other members read-only, and reports the role over HTTP.
 
     GET /writer   200 this member is the writer, and open; 404 it is about to hand over: no new client; 503 neither
     GET /reader   200 it is Synced; 503 it is not

@@ -1,4 +1,4 @@
-"""MariaDB's own client, by which a member's agent asks its server."""
+"""Query the local server through the ``mariadb`` client."""
 
 from __future__ import annotations
 

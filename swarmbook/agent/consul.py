@@ -1,4 +1,4 @@
-"""Keeps a member registered with the Consul agent of its node, by what the member's own agent says of it.
+"""Register a member and its health with the Consul agent on its node.
 
 GALERA_CLUSTER, the member as Galera has it:
 

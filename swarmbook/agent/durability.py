@@ -1,4 +1,4 @@
-"""When a member has each commit on its disk before it goes on: always, but while it catches up; pure.
+"""Decide when commits are flushed to disk: always, except while a member catches up. Pure.
 
 A joiner applies what it missed in thousands of small transactions, and to wait for the disk after each takes most of the time. It serves no
 one meanwhile, and what a crash takes from it the others still have: it asks for that again.

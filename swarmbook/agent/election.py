@@ -1,4 +1,4 @@
-"""Who the writer is: what one member's agent does next, as a pure function of what it sees.
+"""Decide an agent's next action in the writer election. Pure.
 
 The election is a row of a table that Galera replicates: who the writer is, and its term. A claim is an UPDATE that holds for one term only,
 so certification lets one of several win. A writer that goes fences itself first and gives the row away after that; one that is

@@ -1,4 +1,4 @@
-"""When a server that is out of its group for good is ended, and its container with it.
+"""Decide when to stop a server that cannot rejoin its group.
 
 Galera closes a member's connection where it cannot go on: an incremental transfer that lacked its last change (MDEV-36621: a donor that
 had joined a moment before), a vote that the member lost. The server then runs on, refuses everything, and only a restart leads back.

@@ -1,4 +1,4 @@
-"""How long a member may be silent before this one goes on without it: patient while the group changes, quick once it is settled.
+"""Choose Galera's EVS timeouts: long while the membership changes, short once it is stable.
 
 Until the others have given up a silent member, nothing is committed anywhere, so they are to be quick about it. But a member that sends or
 receives all data, or starts beside others that do, stands still for seconds on a machine that is busy: quick ones leave it behind, its

@@ -1,4 +1,4 @@
-"""HTTP, as much of it as a health check speaks: what an agent answers with, and who has heard it."""
+"""The agent's minimal HTTP server for health checks."""
 
 from __future__ import annotations
 

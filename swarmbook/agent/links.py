@@ -1,4 +1,4 @@
-"""Whether a member's server has ended, as the kernel tells it: Galera keeps a connection to each of the others.
+"""Detect that another member's server has exited, from the kernel's table of TCP connections.
 
 When a process ends, its machine closes what it had open, and the other ends learn of it at once. Galera takes no notice: it connects
 again, and waits until the member has been silent for long enough. A machine that lost its power, or a link that is cut, closes nothing.

@@ -1,4 +1,4 @@
-"""How soon a member's agent looks again; pure.
+"""Choose the agent's polling interval. Pure.
 
 A look costs a query, and where the server does not answer, a whole process of the client's. On a busy computer looks take longer;
 an agent that looked again at once would make it busier still.

@@ -1,4 +1,4 @@
-"""The replica of a standby: it runs on the member that would be the writer, and goes with that place.
+"""Run a standby's replica on the member that holds the writer role.
 
 The row ``swarmbook.following``, which Galera replicates, says which cluster is followed. Each transaction that comes from there keeps
 its GTID in every member's binary log, so the member that runs the replica next goes on behind the last one that it has.

@@ -1,4 +1,4 @@
-"""A member's settings, from its environment, and the server's configuration file that follows from them."""
+"""Read a member's settings from its environment, and generate the server's configuration file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What an agent says of its member, and how Prometheus is given it."""
+"""The status that an agent reports, and its Prometheus metrics."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""What every layer stands on: errors, waiting, files, secrets and their masking."""
+"""Utilities for all layers: errors, waiting, files, secrets and masking."""

@@ -1,4 +1,4 @@
-"""What this process is at right now, for who watches: kept by those who do something, read by the line that tells of it."""
+"""Track the process's current activity for the progress line."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every call to a host, polls included, for a profile of a run: to whom, when and for how long, and never what was said.
+"""Log the target and duration of every call to a host, for profiling.
 
 The transcript will not do for that: it leaves out polls, logins and most of what engines are asked.
 """

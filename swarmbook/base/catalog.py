@@ -1,4 +1,4 @@
-"""Known failures: an error finds, by its code, the section that says what it usually means and how to fix it."""
+"""Look up an error's cause and fix in the error catalogue."""
 
 from __future__ import annotations
 

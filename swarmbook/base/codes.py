@@ -1,4 +1,4 @@
-"""The code of every error: what programs, known failures and tests go by, while its sentences may be reworded freely."""
+"""The stable code of every error."""
 
 from __future__ import annotations
 

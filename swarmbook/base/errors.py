@@ -1,4 +1,4 @@
-"""Every error a user can meet, as one tree.
+"""The error classes.
 
 ::
 

@@ -1,4 +1,4 @@
-"""Files: ours are written aside and renamed, so that a reader never sees half of one, and a power cut leaves the old one or the new."""
+"""Write files atomically and durably."""
 
 from __future__ import annotations
 

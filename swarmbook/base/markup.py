@@ -1,4 +1,4 @@
-"""HTML and SVG that escape by default: text becomes markup in one place, and what is markup already says so by its type."""
+"""Build HTML and SVG, escaping text by default."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A kernel ends with its runner, however that ended.
+"""End a kernel when its runner ends.
 
 ipykernel looks for that too, but a kernel whose runner dies in the moment before it begins to look is taken for one that never had
 a runner, and waits for the process 1 to become its parent: where orphans go to another process, as in a user's session, for ever.

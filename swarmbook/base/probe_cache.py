@@ -1,4 +1,4 @@
-"""What the kernels of one run tell each other: answers that hold for some seconds, and only until something is changed."""
+"""A short-lived cache of probe results that the kernels of one run share."""
 
 from __future__ import annotations
 

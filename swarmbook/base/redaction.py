@@ -1,4 +1,4 @@
-"""Finding known values in text, in whatever clothes they come: base64, hex, and every usual kind of escaping.
+"""Find known values in text, also when they are encoded or escaped.
 
 A form that stands alone (``c2VjcmV0``) and one that is part of a longer text (in base64 at three different alignments)
 are both found. What is not: a value that was compressed, encrypted, or taken apart into single characters.

@@ -1,4 +1,4 @@
-"""Text of others, made plain: no character in it moves a cursor, sets a title, fills a clipboard or turns words around.
+"""Remove terminal control sequences and bidirectional overrides from untrusted text.
 
 Hosts, images, engines, databases and services choose what they say. Where it comes in (:mod:`swarmbook.ssh`,
 :mod:`swarmbook.providers`) and, once more, where it goes out (errors, tables, markup, the terminal, files of logs), it passes

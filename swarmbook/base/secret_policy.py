@@ -1,4 +1,4 @@
-"""Whether a value may be a secret: long enough, not what everyone tries, no word of our own, and typed the same everywhere."""
+"""Decide whether a value is strong enough to be a secret."""
 
 from __future__ import annotations
 

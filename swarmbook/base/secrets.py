@@ -1,4 +1,4 @@
-"""Secrets: references in parameters, values in the cluster's folder, masks over everything that is shown.
+"""Resolve secret references, store the values, and mask them in output.
 
 A parameter says where a secret comes from, never what it is:
 

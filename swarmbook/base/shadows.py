@@ -1,4 +1,4 @@
-"""Files that stand in the place of Python's own modules: a ``secrets.py`` in a folder of PYTHONPATH, say."""
+"""Detect files that shadow modules of the standard library."""
 
 from __future__ import annotations
 

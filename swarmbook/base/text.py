@@ -1,4 +1,4 @@
-"""Small words: one thing or several, a text that fits, a word as it is typed."""
+"""Text helpers: plurals, truncation and shell quoting."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The border: what libraries and the system raise becomes an error of ours, with what, where, seen and next.
+"""Convert exceptions from libraries and the system to a ``SwarmbookError``.
 
 An adapter puts :func:`border` around what it asks of its library, and says what it was about. What comes from no adapter
 (a file of this computer, above all) becomes ours where a step ends, where several hosts are asked at once, and in the

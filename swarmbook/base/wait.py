@@ -1,4 +1,4 @@
-"""Waiting, always bounded: fast polls first, then slower, and an error that carries the last thing seen."""
+"""Poll with a timeout, and report the last observed state on failure."""
 
 from __future__ import annotations
 

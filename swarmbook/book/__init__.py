@@ -1,1 +1,1 @@
-"""An open book: parameters, cluster and connections, and how a step goes through them."""
+"""The book, its steps, and their planning and approval."""

@@ -1,4 +1,4 @@
-"""Consent: what costs or destroys is done after its typed word, and within the plan that the run is held to."""
+"""Require a typed word or an approved plan for changes that cost money or destroy data."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An open book: parameters, cluster and connections, on one phase; what its steps work on."""
+"""The book: the parameters, cluster and connections that a notebook's steps work on."""
 
 from __future__ import annotations
 

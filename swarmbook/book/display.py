@@ -1,4 +1,4 @@
-"""Showing something in the notebook that runs, at once; outside of a notebook, nothing."""
+"""Display output in the running notebook."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A plan-only run: steps observe and plan, one after the other, and nothing is applied.
+"""Plan steps in order without applying them.
 
 Only this module knows that a book is only planned. A :class:`PlannedBook` answers for nodes that are still to be made; a
 step sees an open book as always, and is asked what it assumes of them and what its changes mean for later steps.

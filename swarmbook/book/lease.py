@@ -1,4 +1,4 @@
-"""One run at a time on the nodes themselves, from whatever computer."""
+"""Lock the nodes, so that only one run changes them at a time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a step did and found; shows itself in a notebook and on a terminal."""
+"""A step's result, and how it is displayed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Questions that several notebooks have in common, and what each node answers to them."""
+"""Probes that several notebooks of a run share."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A step: the one noun for what a notebook's cell does, and how it goes from what is seen to what is wanted.
+"""The step: observe, plan, apply and verify.
 
 A step has five verbs, and each may do what its name says. ``observe`` reads hosts, ``want`` reads the cluster's folder
 and the parameters, ``plan`` and ``verify`` are pure, ``apply`` changes, and again after a kill at any moment. Two more

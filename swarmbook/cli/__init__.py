@@ -1,4 +1,4 @@
-"""The command line: thin over the library.
+"""The command line.
 
 Exit codes: 0 success, 1 a check failed, 2 the command or a parameter is wrong, 3 the environment is not as expected,
     130 interrupted.

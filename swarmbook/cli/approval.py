@@ -1,4 +1,4 @@
-"""Asking for what costs or destroys: by a typed word, by a plan's digest, or not at all."""
+"""Prompt for the approval of changes that cost money or destroy data."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`batch`: one command for many clusters, each in a process of its own."""
+"""The command `batch`."""
 
 from __future__ import annotations
 

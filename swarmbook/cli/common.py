@@ -1,4 +1,4 @@
-"""What several commands share: the argument PARAMS, ``--json``, ``--cluster``."""
+"""Arguments and options that several commands share."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Names that the shell offers when Tab is pressed, all from files of this computer."""
+"""Shell completion of names, from local files only."""
 
 from __future__ import annotations
 

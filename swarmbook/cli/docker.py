@@ -1,4 +1,4 @@
-"""The docker command on a node: `env` and `tunnel`."""
+"""The commands `env` and `tunnel`."""
 
 from __future__ import annotations
 

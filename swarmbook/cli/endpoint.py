@@ -1,4 +1,4 @@
-"""`endpoint` and `switch-writer`: the address that applications use, and who takes the writes behind it."""
+"""The commands `endpoint` and `switch-writer`."""
 
 from __future__ import annotations
 

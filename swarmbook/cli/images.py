@@ -1,4 +1,4 @@
-"""The command ``images``: what a cluster's services are made of, and building it again."""
+"""The commands `images` and `prune`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Commands for the first minutes: a book of one's own, and a shell that knows the command."""
+"""The commands `init` and `completion`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`hosts` and `export`: hosts from where people keep them, and back to what else works on them."""
+"""The commands `hosts` and `export`."""
 
 from __future__ import annotations
 

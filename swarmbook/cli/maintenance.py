@@ -1,4 +1,4 @@
-"""`drill`, `recover`, `replace`, `roll`, `scale`: what is done to a cluster that runs, and goes on running."""
+"""The commands `drill`, `recover`, `replace`, `roll` and `scale`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`metrics`, `alerts`, `prometheus`, `dashboard`: how a cluster is, as numbers, and what should wake a person."""
+"""The commands `metrics`, `alerts`, `prometheus` and `dashboard`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Commands about the record of a run."""
+"""The commands `audit`, `diff` and `report`."""
 
 from __future__ import annotations
 

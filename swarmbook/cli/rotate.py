@@ -1,4 +1,4 @@
-"""`rotate`: secrets and authorities replaced, and brought to where they are used."""
+"""The command `rotate`."""
 
 from __future__ import annotations
 

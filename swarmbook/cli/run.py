@@ -1,4 +1,4 @@
-"""Commands that run the book, plan it, or take away what it built."""
+"""The commands `run`, `plan`, `verify`, `rebuild`, `destroy` and `cancel`."""
 
 from __future__ import annotations
 

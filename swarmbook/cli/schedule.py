@@ -1,4 +1,4 @@
-"""`schedule`: `verify`, `backup` or `archive` at regular times, by systemd or cron."""
+"""The command `schedule`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One run from the command line: what has to be approved is asked for, then the notebooks are executed."""
+"""One run from the command line: approval first, then the notebooks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The book as this version ships it, and folders that hold a copy: what is the reader's own in them, and what a newer version says otherwise."""
+"""The files that this version ships, and how a user's copy differs from them."""
 
 from __future__ import annotations
 

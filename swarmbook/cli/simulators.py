@@ -1,4 +1,4 @@
-"""Commands that stand in for machines: rented ones, and hosts you own."""
+"""The commands `rehearse` and `lab-hosts`, which simulate cloud instances and your own hosts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`standby`: a cluster follows another one, and takes its place."""
+"""The command `standby`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Commands that show a cluster, and lead to its nodes."""
+"""The commands `status`, `ls`, `logs`, `params`, `explain`, `ssh` and `scp`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What reaches the terminal. Of its own, so that an error can be said where nothing else could be imported."""
+"""Write to the terminal. It has few imports, so that it can report import errors."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`use`: a small application on the cluster, from the terminal."""
+"""The command `use`."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""What several phases share: operating systems, stacks, images on nodes, probe containers, preconditions."""
+"""The helpers that phases are built from."""

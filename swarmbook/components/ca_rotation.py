@@ -1,4 +1,4 @@
-"""How an authority is replaced without an outage: by stages, each of which all nodes have before the next one begins."""
+"""Replace a CA in stages, without an outage."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The gate before each node's turn: nothing goes while something else is not whole."""
+"""Wait until the whole cluster is healthy, before a node is taken down."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What phases stand on: they ask first, so that a notebook run out of order says which one is missing."""
+"""Check that earlier phases have run, and name the missing notebook."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""How a cluster is now and why something failed: status, board, logs, symptoms."""
+"""A cluster's status, and the causes of failures."""

@@ -1,4 +1,4 @@
-"""A live status board of the nodes in a notebook: machine, engine, swarm, Consul, Galera, refreshed while steps run.
+"""A live status board of the nodes in a notebook.
 
 It rewrites one output, as a picture and as a table with the same content: so it needs no widget, and a saved notebook has its
 last state. It uses connections of its own and changes nothing.

@@ -1,4 +1,4 @@
-"""The endpoint in words: how a person reaches the writer and the readers, and what a member is there."""
+"""Describe the endpoint and each member's role."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the nodes say, collected from all at once: engines, swarm, Consul, members, disk, memory, network. Reads only."""
+"""Collect logs from all nodes. Read-only."""
 
 from __future__ import annotations
 

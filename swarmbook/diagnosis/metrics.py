@@ -1,4 +1,4 @@
-"""What ``swarmbook status`` knows, as Prometheus reads it: for a cluster that nothing else watches, or a textfile collector here."""
+"""Export a cluster's status in the Prometheus text format."""
 
 from __future__ import annotations
 

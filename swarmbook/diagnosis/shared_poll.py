@@ -1,4 +1,4 @@
-"""One look at the nodes for all boards of a cluster: whoever's turn it is looks, and the others show what it saw.
+"""Share one poll of the nodes among all status boards of a cluster.
 
 Each notebook that is open has a board, in a process of its own, for as long as its kernel lives; a reader who has gone through the book
 has a dozen of them. If each asked all nodes by itself, they would ask all the time.

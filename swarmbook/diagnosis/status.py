@@ -1,4 +1,4 @@
-"""The current state of a cluster and how to reach it; reads only, and tolerates nodes that do not answer."""
+"""A cluster's current state and addresses. Read-only, and tolerant of unreachable nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The few lines that matter, picked from what the nodes' logs say; pure: text in, lines out."""
+"""Pick the relevant lines from the nodes' logs. Pure."""
 
 from __future__ import annotations
 

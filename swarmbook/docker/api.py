@@ -1,4 +1,4 @@
-"""The Docker SDK behind one adapter: nothing else imports it. Engines, reached over mutual TLS, answer in our types and raise our errors.
+"""A typed adapter for the Docker SDK, connected over mutual TLS.
 
 Commands that change a swarm are typed into a node's shell by the phases (so that the transcript holds them as one would
 type them); the API is used where that would show a secret, where bulk data flows, and for quick reading while waiting.

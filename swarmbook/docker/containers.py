@@ -1,4 +1,4 @@
-"""Containers, their networks and volumes on an engine: what the lab's machines are made of."""
+"""Manage an engine's containers, networks and volumes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What Docker's settings of a user say of registries' credentials (``~/.docker/config.json``): used as the docker command does."""
+"""Read registry credentials from the user's Docker configuration."""
 
 from __future__ import annotations
 

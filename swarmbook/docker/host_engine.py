@@ -1,4 +1,4 @@
-"""The Docker Engine that the lab's machines run on: found, or installed and started where we may."""
+"""Find, install or start the control host's Docker Engine."""
 
 from __future__ import annotations
 

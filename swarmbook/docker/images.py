@@ -1,4 +1,4 @@
-"""Images on an engine: pulled, built, imported, listed and removed."""
+"""Pull, build, import, list and remove an engine's images."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which engine is this computer's own: not one that `swarmbook env` has pointed the shell at."""
+"""Identify the control host's own Docker Engine, ignoring one that `swarmbook env` has selected."""
 
 from __future__ import annotations
 

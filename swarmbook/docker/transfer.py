@@ -1,4 +1,4 @@
-"""Images on their way from one engine to others."""
+"""Stream images from one engine to others."""
 
 from __future__ import annotations
 

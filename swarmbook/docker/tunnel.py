@@ -1,4 +1,4 @@
-"""A node's engine as a Unix socket on this computer, through the cluster's own SSH: for the docker command.
+"""Expose a node's Docker Engine as a local Unix socket, through SSH.
 
 No certificate is left on disk for it, and the engine need not be reached over TCP. Each connection is a
 ``docker system dial-stdio`` over there, which is how Docker's own ``ssh://`` works.

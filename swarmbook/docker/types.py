@@ -1,4 +1,4 @@
-"""What engines answer, typed."""
+"""Types for the responses of the Docker Engine API."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A swarm's unlock key: what a manager needs after its engine has started, where autolock is on.
+"""Read a swarm's unlock key, and unlock a manager with it.
 
 Over the API, since on a command line every user of the node could read the key.
 """

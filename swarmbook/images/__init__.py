@@ -1,4 +1,4 @@
-"""Images: built once, and named by what went into them (their recipe) and by what came out (their content)."""
+"""Build images, and name them by the hashes of their recipe and their content."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What images stand on: a base image of a registry, or a Debian that is bootstrapped here."""
+"""Base images: pulled from a registry, or bootstrapped from Debian."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether this computer can build the nodes' images."""
+"""Check whether the control host can build the nodes' images."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is in an image: its packages, read once when it is built and kept as a label."""
+"""Record an image's packages in a label."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The labels of images that were built here, and what their names begin with."""
+"""Labels and name prefixes of the images that swarmbook builds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which images a cluster runs: kept in its folder, so that another computer, or another day, does not change them."""
+"""Pin a cluster's images in its folder."""
 
 from __future__ import annotations
 

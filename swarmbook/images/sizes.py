@@ -1,4 +1,4 @@
-"""What takes the room in an image: the files that are really there, by the package that brought them.
+"""Break down an image's size by package.
 
 dpkg's own sizes will not do: they count the manuals that were left out, and not what a recipe unpacked by itself.
 """

@@ -1,4 +1,4 @@
-"""Hosts from where people keep them: an Ansible inventory, OpenTofu's outputs, a table, an SSH configuration."""
+"""Import hosts from an Ansible inventory, OpenTofu outputs, a table or an SSH configuration."""
 
 from swarmbook.inventory.host import InventoryHost, Problem
 from swarmbook.inventory.reader import FORMATS, read_hosts

@@ -1,4 +1,4 @@
-"""An Ansible inventory, as INI or as YAML: hosts with the variables that say how SSH reaches them.
+"""Read an Ansible inventory.
 
 Variables of groups count as they do in Ansible: a group's go before its parent's, a host's before all. What is in
 ``host_vars`` and ``group_vars`` is not read; ``ansible-inventory --list --yaml --export`` writes all into one file.

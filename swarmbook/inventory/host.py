@@ -1,4 +1,4 @@
-"""A host as some list of its owner's has it."""
+"""A host as an inventory lists it."""
 
 from __future__ import annotations
 

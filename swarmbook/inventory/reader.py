@@ -1,4 +1,4 @@
-"""A list of hosts, whatever keeps it, as the parameters of the generic provider."""
+"""Convert a list of hosts in any supported format to parameters of the generic provider."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A table of hosts, as a spreadsheet writes it: comma, semicolon or tab between the columns, their names in the first line."""
+"""Read hosts from a table that a spreadsheet has exported."""
 
 from __future__ import annotations
 

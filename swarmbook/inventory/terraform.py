@@ -1,4 +1,4 @@
-"""What ``tofu output -json`` prints, or ``terraform output -json``: the output that holds hosts."""
+"""Read hosts from the output of ``tofu output -json`` or ``terraform output -json``."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""What the book talks about, as frozen typed data: checks, changes, plans, events, results."""
+"""Immutable data types: checks, changes, plans, events and results."""

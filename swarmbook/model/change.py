@@ -1,4 +1,4 @@
-"""A change: what a step is about to do, as data. Its sentence is made by :mod:`swarmbook.render.changes`."""
+"""A change that a step is about to make."""
 
 from __future__ import annotations
 

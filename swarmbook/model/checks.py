@@ -1,4 +1,4 @@
-"""Verification: a check is what was wanted and what was seen; a table of them shows itself, or raises."""
+"""A check compares an expected value with an actual one. Tables display checks."""
 
 from __future__ import annotations
 

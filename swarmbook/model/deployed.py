@@ -1,4 +1,4 @@
-"""What a run found deployed: images, packages and servers, each with its version or digest, host by host."""
+"""The images, packages and servers that a run found on each host, with their versions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The one rule for what an earlier or a later swarmbook wrote: older formats are read, newer ones are refused."""
+"""Format versions: older formats are read, and newer ones are refused."""
 
 from __future__ import annotations
 

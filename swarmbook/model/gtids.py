@@ -1,4 +1,4 @@
-"""MariaDB's GTIDs: lists of DOMAIN-SERVER-NUMBER, one of each domain."""
+"""MariaDB GTID lists."""
 
 from __future__ import annotations
 

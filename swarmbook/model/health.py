@@ -1,4 +1,4 @@
-"""How machines, engines, swarm, Consul and members are: one word each, from a list; ``show`` and tables make sentences of them."""
+"""The states of machines, engines, the swarm, Consul and Galera members."""
 
 from __future__ import annotations
 

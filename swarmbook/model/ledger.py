@@ -1,4 +1,4 @@
-"""The ledger of a run: one line per event, each with the hash of the line before, written as things happen.
+"""A run's ledger: one line per event, each with the hash of the previous line.
 
 The runner and every kernel append to it, each with several threads. A line is handed to the kernel before
 :meth:`Ledger.append` returns, so a process that is killed loses at most the line it was writing; the disk is synced at

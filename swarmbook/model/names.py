@@ -1,4 +1,4 @@
-"""Names of our own that stand in records and on screens: chapters, files, words for how something ended, codes, actions.
+"""Built-in names that are never masked in records and output.
 
 They are structure, and no text of others': no mask takes one for a secret, and no secret may be one.
 """

@@ -1,4 +1,4 @@
-"""A node, and where it is reached: all that the phases know of a machine."""
+"""A node and its addresses."""
 
 from __future__ import annotations
 

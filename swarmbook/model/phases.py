@@ -1,4 +1,4 @@
-"""The registry of phases: one entry a notebook. Everything that knows of a phase reads it here.
+"""The registry of phases, with one entry per notebook.
 
 A new notebook is one entry below, one folder (or file) in ``swarmbook/phases``, and one notebook.
 """

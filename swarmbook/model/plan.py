@@ -1,4 +1,4 @@
-"""A plan: what each step of a run would change, host by host. Made by looking only, approved by its digest, held while it is applied.
+"""A plan lists what each step would change on each host. Its digest identifies it for approval.
 
 A plan has one spelling, so that the hash of its file is its digest (``sha256sum plan.json``), and the same world and
 parameters give the same digest again. What it says of nodes that are not there yet is *assumed*: that they come up

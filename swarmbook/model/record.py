@@ -1,4 +1,4 @@
-"""A record: the one model of what happened in a run. Report, comparison, history and resuming are views of it."""
+"""The model of a finished run, which reports, comparisons and resuming read."""
 
 from __future__ import annotations
 

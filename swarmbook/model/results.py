@@ -1,4 +1,4 @@
-"""What there is to run, and what became of it."""
+"""Notebooks to run, and their results."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The folder of the run that a process belongs to: the one place that reads ``SWARMBOOK_RUN_DIR``."""
+"""The folder of the run that this process belongs to."""
 
 from __future__ import annotations
 

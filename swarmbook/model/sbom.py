@@ -1,4 +1,4 @@
-"""A bill of materials in CycloneDX's JSON (https://cyclonedx.org/docs/1.6/json/): what something is made of.
+"""A software bill of materials in CycloneDX JSON (https://cyclonedx.org/docs/1.6/json/).
 
 The document is deterministic: the same components give the same bytes, its serial number included.
 """

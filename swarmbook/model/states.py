@@ -1,4 +1,4 @@
-"""The words for how a cell, a notebook or a run ended, or where it stands."""
+"""The states of a cell, a notebook or a run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a step's cell shows, as data beside its words: so nothing is read back out of HTML.
+"""The structured data in a step's cell output.
 
 Format 1 held counts only. Format 2 holds the step: what it changed, what it checked, the table that it showed, and the
 commands that it ran. A command that ran on several hosts stands there once; a long one is cut, since the ledger and the

@@ -1,4 +1,4 @@
-"""What ran where: one entry per command, kept for its step and for the ledger of the run."""
+"""The commands that ran on each host, by step."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Answers over HTTP, bounded in bytes and in seconds: those of engines, of Consul, of a provider.
+"""Read HTTP responses with limits on size and time.
 
 ``requests`` reads an answer to its end, and its time limit counts silence only: who sends a byte now and then is read for ever.
 """

@@ -1,4 +1,4 @@
-"""A small server that listens on this computer for as long as a ``with`` block runs."""
+"""A local socket server that runs for the duration of a ``with`` block."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""TLS to a node: its certificate is held to the node's name, whatever address it was reached at.
+"""TLS connections that verify a node's certificate against its name, at any address.
 
 Ports of nodes are reached by way of tunnels and published ports, all at 127.0.0.1; a certificate that names that address
 would pass for any node.

@@ -1,4 +1,4 @@
-"""Every parameter once: its schema, and what must not contradict what."""
+"""The parameters: schema, validation and loading."""
 
 from swarmbook.params.checks import Mistake
 from swarmbook.params.reading import (

@@ -1,4 +1,4 @@
-"""Checks across parameters: values that are valid alone and not together."""
+"""Validate combinations of parameters."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A flat YAML mapping, read with the line of each key, so that a mistake is reported where it is."""
+"""Parse a flat YAML mapping, keeping the line number of each key."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Parameters as one phase may see them."""
+"""Restrict a phase to the parameters that it declares."""
 
 from __future__ import annotations
 

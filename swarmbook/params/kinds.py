@@ -1,4 +1,4 @@
-r"""What a text among the parameters may be: a pattern for each kind, and the words that say so.
+r"""The pattern and description of each kind of string parameter.
 
 No pattern lets in what a shell, SQL, YAML or a terminal would take for more than a text, and none lets in a second line. Texts
 are quoted wherever they go all the same; this is the first of two walls. The patterns are pydantic's, of Rust's regular

@@ -1,4 +1,4 @@
-"""The names in commands that the notebooks show: written for the lab, said for the cluster that one has."""
+"""Adapt the example commands in notebooks to the user's cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Parameters given beside a file, as ``NAME=VALUE``."""
+"""Parse ``NAME=VALUE`` overrides."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Parameters read: from a file, a notebook's cell, a record; everything that is wrong is reported at once."""
+"""Load parameters from a file, a notebook cell or a record, and report all mistakes at once."""
 
 from __future__ import annotations
 

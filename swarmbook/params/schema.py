@@ -1,4 +1,4 @@
-"""Every parameter once: name, type, default, one line of help, the phases that use it.
+"""Each parameter's name, type, default, help and phases.
 
 Parameters live in flat YAML (so that ``papermill -f`` takes the same file) and are strict: an unknown key, a wrong
 type, a key given twice and two values that contradict each other are all reported at once, each with file, line and fix.

@@ -1,4 +1,4 @@
-"""Settings of one's own for the servers: which may be given, and which would break the cluster or are given elsewhere."""
+"""Decide which MariaDB settings the operator may set."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The settings of the 2016 walkthrough, ``swarm.conf``, as parameters. The file is read, never run: it is a script for bash."""
+"""Convert the 2016 walkthrough's ``swarm.conf`` to parameters, without executing it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Parameters of a cluster of which some nodes are gone for now, or for good."""
+"""Derive parameters that omit some nodes."""
 
 from __future__ import annotations
 

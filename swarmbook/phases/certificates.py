@@ -1,4 +1,4 @@
-"""How long certificates have left: phase 05 shows it, and ``swarmbook status``."""
+"""Check when certificates expire."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 05: names as containers see them. Each node's engine sends them to the Consul agent of that very node."""
+"""Phase 05: check that containers resolve names through their node's Consul agent."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 08, at its end: who worked when, from what was recorded."""
+"""Phase 08: draw the timeline of the recorded runs."""
 
 from __future__ import annotations
 

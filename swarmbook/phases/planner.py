@@ -1,4 +1,4 @@
-"""Making a plan: every step of the notebooks is asked, in order, what it would do, and nothing is done."""
+"""Make a plan by planning every step in order. Nothing is changed."""
 
 from __future__ import annotations
 

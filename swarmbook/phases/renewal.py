@@ -1,4 +1,4 @@
-"""Phase 03: certificates that have ended are renewed where they are, before any engine is restarted.
+"""Phase 03: renew expired certificates in place, before any engine restarts.
 
 A run renews certificates weeks before they end, and restarts what uses them, one node after the other. That needs the others: an agent
 of Consul or a member of Galera that has been restarted talks to no one whose certificate has ended. So where no run came in time, all of

@@ -1,4 +1,4 @@
-"""Phase 23: a machine that is gone for good, or should be, makes room for another one of the same name."""
+"""Phase 23: discard a machine, so that a new one can take its name."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 29: secrets and authorities are replaced. What has to reach the nodes, the chapters that own it bring there."""
+"""Phase 29: replace secrets and CAs. Later notebooks deploy them."""
 
 from __future__ import annotations
 

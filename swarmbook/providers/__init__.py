@@ -1,4 +1,4 @@
-"""Where machines come from."""
+"""Providers create and remove machines."""
 
 from __future__ import annotations
 

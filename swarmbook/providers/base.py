@@ -1,4 +1,4 @@
-"""What a provider must do: plan with cost, provision, wait, list, destroy."""
+"""The provider interface."""
 
 from __future__ import annotations
 

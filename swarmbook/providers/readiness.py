@@ -1,4 +1,4 @@
-"""Rented machines on their way: until all of them run, and until each of them answers over SSH."""
+"""Wait until cloud instances run and accept SSH logins."""
 
 from __future__ import annotations
 

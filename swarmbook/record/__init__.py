@@ -1,1 +1,1 @@
-"""What happened: a run's folder, read back, sealed, audited, compared and shown."""
+"""Run records: reading, signing, auditing, comparing and reporting."""

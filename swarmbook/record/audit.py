@@ -1,4 +1,4 @@
-"""Holding a run's folder against its own record, offline: the first thing that does not fit is named."""
+"""Audit a run's folder offline, and name the first mismatch."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Auditing all runs of a cluster at once: each by itself, and that none is missing, added or out of its place."""
+"""Audit all runs of a cluster, and check that none is missing, added or reordered."""
 
 from __future__ import annotations
 

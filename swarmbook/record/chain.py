@@ -1,4 +1,4 @@
-"""Which run a record is of, and which run was recorded before it: the chain over the runs of a cluster."""
+"""The hash chain that links a cluster's runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The run as a Process Run Crate: JSON-LD that catalogues and archives of research and industry read.
+"""Describe a run as a Process Run Crate (RO-Crate).
 
 The run is one action, and each of its notebooks is another; files, parameters, people and what was deployed are entities
 beside them. Hashes are the manifest's matter, which covers this file as well.

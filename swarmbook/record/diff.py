@@ -1,4 +1,4 @@
-"""Two runs side by side: check by check, parameter by parameter. Everything that compares runs uses this comparison."""
+"""Compare the checks and parameters of two runs."""
 
 from __future__ import annotations
 

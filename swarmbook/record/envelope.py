@@ -1,4 +1,4 @@
-"""The manifest once more, for tools that know nothing of us: an in-toto statement in a DSSE envelope.
+"""Export the manifest as an in-toto statement in a DSSE envelope.
 
 The statement's subjects are the manifest and the files it names; its predicate is SLSA's provenance, whose resolved
 dependencies are what was deployed, and what did the deploying. https://in-toto.io/Statement/v1,

@@ -1,4 +1,4 @@
-"""The Python environment that a run ran in, as a bill of materials in the run's folder."""
+"""Record a run's Python environment as a bill of materials."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a run tells of itself: the ledger's events from the first to the last, then the manifest and its signature."""
+"""Write a run's ledger, manifest and signature."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The index over a cluster's runs, and the one over all clusters."""
+"""Generate the index pages of runs and clusters."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What this computer saw being recorded: the heads of a cluster's runs, and the keys that signed them, away from the runs.
+"""A local journal of recorded runs and signing keys, stored outside the run folders.
 
 It lies in ``clusters/``, which is as private as the keys to the nodes, and outlives the cluster: so a run that was begun
 here and killed is not mistaken for one that was put there, and the newest run cannot be deleted unseen.

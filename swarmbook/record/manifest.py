@@ -1,4 +1,4 @@
-"""The manifest: every file of a run's folder with its hash, and the head of the ledger; what is signed."""
+"""The signed manifest: the hash of every file in a run's folder, and the head of the ledger."""
 
 from __future__ import annotations
 

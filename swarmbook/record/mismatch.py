@@ -1,4 +1,4 @@
-"""The first thing in a run's folder that does not fit, on its way to the report of an audit."""
+"""The exception that carries an audit's first mismatch."""
 
 from __future__ import annotations
 

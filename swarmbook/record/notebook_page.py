@@ -1,4 +1,4 @@
-"""An executed notebook as a page of its own, for who has no JupyterLab: no scripts, and nothing that is loaded."""
+"""Render an executed notebook as a self-contained HTML page."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A notebook as the run reads it: its steps, the parameters that it declares, and what its cells showed."""
+"""Read a notebook's steps, parameters and outputs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a run found, without what differs each time: so that the same trouble is reported once, and not at every look."""
+"""Fingerprint a run's failures, so that a repeated failure is reported once."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What every page of a record is made of: its frame, its tables, and the words for times and verdicts."""
+"""The layout, tables and labels that all record pages share."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The two pictures of a report, from data: when each step ran, and what stands on which node.
+"""Draw a report's timeline and topology.
 
 Not those of ``drawing``: these are parts of a page, as wide as it is, down to a telephone, and take its colours.
 """

@@ -1,4 +1,4 @@
-"""The verifier's policy: which run of which cluster a folder has to hold, and whose signature counts.
+"""The audit policy: the expected cluster, run and signers.
 
 All of it comes from who asks, and from where the folder lies; nothing from the record that is being doubted.
 """

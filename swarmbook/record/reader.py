@@ -1,4 +1,4 @@
-"""The one reader of runs: from the events of a ledger, and from what only summary and notebooks know, to a record.
+"""Build a record from a run's ledger, summary and notebooks.
 
 The ledger is believed first. Without one, the summary and the notebooks' outputs tell the same.
 """

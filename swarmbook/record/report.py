@@ -1,4 +1,4 @@
-"""The report of a run: one HTML file without scripts, which loads nothing."""
+"""Write a run's report as one self-contained HTML file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Going on from an earlier run: what it says is the list of what to prove, not the proof."""
+"""Resume an earlier run, verifying its completed notebooks again."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The folders of a cluster's runs, in their order."""
+"""List a cluster's run folders in order."""
 
 from __future__ import annotations
 

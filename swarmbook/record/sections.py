@@ -1,4 +1,4 @@
-"""The sections of a report: each a view of a record."""
+"""The sections of a report."""
 
 from __future__ import annotations
 

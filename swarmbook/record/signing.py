@@ -1,4 +1,4 @@
-"""Signatures with SSH keys, by ``ssh-keygen -Y``: the operator's own key, or the cluster's."""
+"""Sign and verify with ``ssh-keygen -Y``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A store of runs: where their folders are copied once they have ended, at any address that fsspec knows."""
+"""Copy finished runs to a store at any fsspec address."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a run may build on: a record to resume, and a plan to be held to, by the policy of an audit.
+"""Verify a record before resuming it, and a plan before applying it.
 
 What nothing vouches for is not believed. It may still say which notebooks to run, where the person who asks gives the
 parameters, and nothing is taken away: then nothing of it reaches a host.

@@ -1,1 +1,1 @@
-"""How facts look: tables, drawings, widgets, progress."""
+"""Render data as text, tables, drawings and widgets."""

@@ -1,4 +1,4 @@
-"""Changes and plans in words: the one place where an action becomes a sentence."""
+"""Describe changes and plans in sentences."""
 
 from __future__ import annotations
 

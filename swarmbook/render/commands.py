@@ -1,4 +1,4 @@
-"""The commands of a step in words: a script that a shell can read, and the same folded into a page."""
+"""Render a step's commands as a shell script and as HTML."""
 
 from __future__ import annotations
 

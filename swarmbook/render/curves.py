@@ -1,4 +1,4 @@
-"""Curves over time as SVG: each has a dash of its own besides its colour, and its name stands at its end."""
+"""Draw time series as SVG."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pictures as SVG, from data: what stands on which node, members' states over time, who worked when. Words and signs say all that colours say."""
+"""Draw the topology, member states and timelines as SVG."""
 
 from __future__ import annotations
 

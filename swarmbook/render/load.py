@@ -1,4 +1,4 @@
-"""An application's load as a picture: commits per second and latency over time, the times without a commit, and who was the writer."""
+"""Chart a workload's throughput, latency and write pauses."""
 
 from __future__ import annotations
 

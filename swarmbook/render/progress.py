@@ -1,4 +1,4 @@
-"""How far a wait has come, and what a step is at, in a notebook: one line that changes."""
+"""Show a step's progress in a notebook."""
 
 from __future__ import annotations
 

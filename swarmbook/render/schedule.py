@@ -1,4 +1,4 @@
-"""A command at regular times, as systemd and cron want it written."""
+"""Generate systemd timers and cron entries."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What an interactive notebook may show beside its tables: a box in which a word is typed. Nothing depends on it."""
+"""The confirmation prompt in interactive notebooks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Several commands at once, each in a process of its own: one that fails stops none of the others."""
+"""Run several commands in parallel, each in its own process."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a terminal sees of a run; the only place of the run that writes to a stream."""
+"""A run's terminal output."""
 
 from __future__ import annotations
 

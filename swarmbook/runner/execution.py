@@ -1,4 +1,4 @@
-"""One notebook's execution: the loop over its cells, and what is recorded of each."""
+"""Execute one notebook's cells, and record each."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""After a failure: ask the nodes why, and put the answer on the terminal, into the notebook and into the record."""
+"""Collect the nodes' logs after a failure."""
 
 from __future__ import annotations
 

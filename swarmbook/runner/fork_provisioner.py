@@ -1,4 +1,4 @@
-"""What jupyter_client starts a kernel by, where a kernel is forked."""
+"""The jupyter_client provisioner for forked kernels."""
 
 from __future__ import annotations
 

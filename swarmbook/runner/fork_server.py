@@ -1,4 +1,4 @@
-"""The process from which a run's kernels are forked: it has imported what their notebooks need, and does nothing else.
+"""The process that imports the notebooks' modules once, and forks the kernels.
 
 It reads orders from its standard input, a line of JSON each, and says on its standard output whom it has forked and how they ended. When
 the input ends, the runner is gone, and so is this process; its kernels notice that (:mod:`swarmbook.base.orphans`).

@@ -1,4 +1,4 @@
-"""Kernels that are forked instead of started: importing costs each a second of a core, and a book has nine of them.
+"""Fork kernels instead of starting them, which saves about a second of imports each.
 
 A command that will need them starts the server before it imports anything itself, so this module imports little.
 """

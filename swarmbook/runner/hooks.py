@@ -1,4 +1,4 @@
-"""Hooks: a program of this computer or a webhook that hears how a run ended (``on_finish``, ``on_failure``)."""
+"""Call the ``on_finish`` and ``on_failure`` programs and webhooks."""
 
 from __future__ import annotations
 

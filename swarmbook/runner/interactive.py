@@ -1,4 +1,4 @@
-"""The record of a notebook that a person runs, cell by cell: the same folder as a run's, sealed when its kernel ends."""
+"""Record a notebook that is run interactively, and sign the record when its kernel ends."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Kernels for the papermill engine: started over unix sockets, warmed up early, never left behind."""
+"""Start, warm up and stop the kernels of the papermill engine."""
 
 from __future__ import annotations
 

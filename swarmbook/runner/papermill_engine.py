@@ -1,4 +1,4 @@
-"""A papermill engine that tells the truth.
+"""The papermill engine, which records each cell's actual outcome.
 
 papermill's own engine stamps every cell ``completed`` when the kernel dies, a time limit passes or
 a person presses Ctrl-C, also the cells that never ran. Here each cell ends with the status that is

@@ -1,4 +1,4 @@
-"""What runs every minute and keeps no record reports a trouble once, and once more when it is another one or has gone."""
+"""Report a scheduled command's failure once, and again when it changes or ends."""
 
 from __future__ import annotations
 

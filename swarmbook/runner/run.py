@@ -1,4 +1,4 @@
-"""The run over all chapters: each notebook in a fresh kernel, each saved, the first failure stops it."""
+"""Run notebooks in order, each in a fresh kernel, until the first failure."""
 
 from __future__ import annotations
 

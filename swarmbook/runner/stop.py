@@ -1,4 +1,4 @@
-"""Being asked to stop: SIGINT, SIGTERM and SIGHUP, as a flag and a call."""
+"""Handle SIGINT, SIGTERM and SIGHUP."""
 
 from __future__ import annotations
 

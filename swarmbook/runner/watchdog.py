@@ -1,4 +1,4 @@
-"""Whether a kernel is still at the cell that it was given: it may have lost it, and would be waited for without end.
+"""Detect a kernel that has lost its cell.
 
 An interrupt that meets a kernel on the way from one cell to the next ends the handling of a request, not the process: the request, or
 the answer to it, is lost, and the kernel waits for the next one (seen under fire with ipykernel 7.4). Requests are handled in their order,

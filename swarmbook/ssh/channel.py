@@ -1,4 +1,4 @@
-"""One command on one SSH channel: bounded in bytes and in seconds, whatever flows, and read as plain text."""
+"""Run one command on an SSH channel, with limits on output size and time."""
 
 from __future__ import annotations
 

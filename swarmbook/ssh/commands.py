@@ -1,4 +1,4 @@
-"""Commands for a host's shell, built in one place: whatever comes in from outside is quoted, so that it stays one word.
+"""Build shell commands in which every inserted value is quoted.
 
 ::
 

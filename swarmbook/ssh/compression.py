@@ -1,4 +1,4 @@
-"""Data of any size, packed while it goes through SSH: over a slow line, that is what a backup or a restore waits for.
+"""Compress data streams that pass through SSH.
 
 Only on its way: what is kept is as it was, so that the repository finds again what it has.
 """

@@ -1,4 +1,4 @@
-"""Hosts as their owner has them in an OpenSSH configuration: read as ``ssh -F FILE`` reads it, and refused where that cannot be known.
+"""Parse an OpenSSH client configuration as ``ssh -F FILE`` does.
 
 Written here since paramiko's reader takes no ``Include``, runs what ``Match exec`` says, and cannot say which line a value is from.
 Of each setting the first value counts, of ``IdentityFile`` every one (ssh_config(5)).

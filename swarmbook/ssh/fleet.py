@@ -1,4 +1,4 @@
-"""The hosts of a cluster, asked and changed all at once."""
+"""Run work on all hosts of a cluster in parallel."""
 
 from __future__ import annotations
 

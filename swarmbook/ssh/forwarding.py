@@ -1,4 +1,4 @@
-"""A port of this computer's loopback, of which each connection goes through a channel that another gives."""
+"""Forward a local loopback port through SSH channels."""
 
 from __future__ import annotations
 

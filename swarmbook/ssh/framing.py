@@ -1,4 +1,4 @@
-"""Commands in marks: what a login prints by itself is separated from what a command says, and how far the login came is seen.
+"""Wrap commands in delimiters that separate their output from the login shell's.
 
 A login shell may be any shell (fish and csh quote in their own way), and it may print (``.bashrc``, ``sshrc``), refuse
 (``nologin``, a forced command, an expired password), or let no one become root. So it is given one line of plain words that

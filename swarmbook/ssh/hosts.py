@@ -1,4 +1,4 @@
-"""SSH to a node: run, put, forward. Host keys are strict, every command is recorded, every one is bounded.
+"""Run commands, upload files and forward ports over SSH, with strict host keys and timeouts.
 
 ``ssh_keys``, ``identities`` and ``transport`` know paramiko, too, and no one else does.
 """

@@ -1,4 +1,4 @@
-"""Keys with which someone logs in: the cluster's own, one in a file of its owner's, or one that an ssh-agent holds and signs with."""
+"""SSH login keys: the cluster's own, a key file, or a key in an ssh-agent."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""SSH keys: one that is generated, or taken from a file, its fingerprint, and the host key that a machine shows at first contact."""
+"""Generate and load SSH keys, compute fingerprints, and fetch host keys."""
 
 from __future__ import annotations
 

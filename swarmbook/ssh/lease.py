@@ -1,4 +1,4 @@
-"""A lease on a node: held by an SSH session, and gone with it, however that ends.
+"""A lock on a node that lasts as long as an SSH session.
 
 The local lock keeps two runs from one cluster's folder. Two copies of that folder, on two computers, know nothing of each
 other; the nodes know both. A lock of the kernel (flock) on the node is held by a process at the other end of a session: it

@@ -1,4 +1,4 @@
-"""Who is turned away at a node, and by whom: sshd, PAM, the login shell, a forced command, sudo. In words, with the way out."""
+"""Explain a refused login: by sshd, PAM, the login shell, a forced command or sudo."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who logs in where, as parameters say it."""
+"""Parse the SSH logins in the parameters."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A probe: a script that asks a host something, and the pure function that reads its answer. The only way facts come in.
+"""A probe: a script that queries a host, and the pure function that parses its output.
 
 One wire format. The script names each fact and pipes what belongs to it into ``as``::
 

@@ -1,4 +1,4 @@
-"""The way to each host: who logs in where, with which keys, by way of whom; from the parameters, and the SSH configuration that they name."""
+"""Resolve each host's user, keys and jump hosts from the parameters and the SSH configuration."""
 
 from __future__ import annotations
 

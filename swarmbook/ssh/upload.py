@@ -1,4 +1,4 @@
-"""Files on their way to a node: one command takes them, and puts them in place once all have arrived whole."""
+"""Upload files with one command, and move them into place once all are complete."""
 
 from __future__ import annotations
 

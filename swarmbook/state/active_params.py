@@ -1,4 +1,4 @@
-"""The parameter file that notebooks follow when a person runs them."""
+"""The parameter file that interactive notebooks use."""
 
 from __future__ import annotations
 

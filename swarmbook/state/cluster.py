@@ -1,4 +1,4 @@
-"""A cluster's folder on disk: its inventory, SSH key, known hosts, CA, secrets, lock.
+"""A cluster's folder: its inventory, SSH key, known hosts, CAs, secrets and lock.
 
 ::
 

@@ -1,4 +1,4 @@
-"""The cluster's authorities, one for each purpose, and what they sign (EC P-256); kept in ``clusters/NAME/pki/PURPOSE``.
+"""The cluster's CAs, one for each purpose, and the EC P-256 certificates that they sign.
 
 A certificate is worth something for its purpose only: no verifier trusts more than one authority. An authority is
 replaced with an overlap. Its folder says how far that is::

@@ -1,4 +1,4 @@
-"""What OpenSSH has to know to reach the nodes, in its own words (ssh_config(5))."""
+"""Generate the OpenSSH configuration for a cluster's nodes."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Fakes that tests and users share; they speak the real wire protocols, and are themselves tested against the real clients."""
+"""Test helpers for swarmbook and for custom providers."""

@@ -1,4 +1,4 @@
-"""What every provider has to keep, as tests: subclass :class:`ProviderContract`, and pytest runs them against yours.
+"""The provider contract as tests: subclass :class:`ProviderContract` to run them against a provider.
 
 ::
 

@@ -1,1 +1,1 @@
-"""A small application: transfers between accounts, by several connections; what was acknowledged is kept outside the database, and held against it."""
+"""A test workload of bank transfers that journals every acknowledged commit outside the cluster."""

@@ -1,4 +1,4 @@
-"""The accounts and the transfers between them: their tables, and what the application says to the database."""
+"""The workload's tables and SQL statements."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The application: writers and readers at work, each by its own connection and in its own thread."""
+"""Run the workload's writers and readers, each in a thread with its own connection."""
 
 from __future__ import annotations
 

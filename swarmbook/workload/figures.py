@@ -1,4 +1,4 @@
-"""Figures of an application that ran: commits per second, latency, gaps, who was the writer; pure."""
+"""Compute a workload's throughput, latency and write pauses. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A reader: looks whether the last transfer that was acknowledged is to be seen, and what all accounts hold together."""
+"""A reader that checks for stale reads and for the total of all accounts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A session with the database, as an application has one: over TLS, by a user and a password, and lost at any moment."""
+"""A database session over TLS that can be lost at any time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the application has done so far, kept while it runs: read by who draws it."""
+"""Counters of a running workload."""
 
 from __future__ import annotations
 

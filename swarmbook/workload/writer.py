@@ -1,4 +1,4 @@
-"""A writer: makes transfers, one after the other; one that fails is tried once more, after connecting again."""
+"""A writer that makes transfers, and retries a failed one once on a new connection."""
 
 from __future__ import annotations
 

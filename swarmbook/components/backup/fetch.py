@@ -1,4 +1,4 @@
-"""A snapshot, fetched from the repository onto a node, and prepared there: to take the data's place, or for a trial."""
+"""Fetch a snapshot onto a node, and prepare it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The last transaction in data on which no server runs, as InnoDB says."""
+"""Read the last transaction of a stopped data directory from InnoDB."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The stream of mariadb-backup, read as it passes: whether it is whole, and what the backup says of itself.
+"""Validate a mariadb-backup stream as it passes, and extract the backup's metadata.
 
 A stream is chunks, each with its own mark, path and checksum; a file ends with a chunk that says so. So what broke off, also
 between two chunks, is seen here, whatever the programs at both ends of the pipe say.

@@ -1,4 +1,4 @@
-"""When a database was last backed up, restored for a trial, and archived: a node says so, and Prometheus reads it there (24)."""
+"""Publish the times of the last backup, test restore and archive run for Prometheus."""
 
 from __future__ import annotations
 

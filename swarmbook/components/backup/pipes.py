@@ -1,4 +1,4 @@
-"""Data of any size between a program in a container and its node: by a named pipe, not by way of the engine.
+"""Stream data between a container and its node through a named pipe.
 
 The engine hands what a program reads or writes from process to process: 5 s of CPU for a GB, on a node that serves a database (measured).
 """

@@ -1,4 +1,4 @@
-"""The repository of a cluster's backups: where it is, and by which password it opens."""
+"""The location and password of a cluster's backup repository."""
 
 from __future__ import annotations
 

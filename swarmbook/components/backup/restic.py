@@ -1,4 +1,4 @@
-"""restic on this computer: the repository of the backups. This module is the only one that calls it.
+"""The adapter for restic on the control host.
 
 The password comes by a pipe that restic reads, so it stands on no command line, in no environment and in no file of ours that
 was not there before. How restic fails is known by its exit code, and in versions before 0.17 by its words.

@@ -1,4 +1,4 @@
-"""A server on restored data, in a container without a network: for a trial, or to replay what came after a backup."""
+"""Run a server on restored data in a container without a network."""
 
 from __future__ import annotations
 

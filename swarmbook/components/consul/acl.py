@@ -1,4 +1,4 @@
-"""How Consul's access control begins: over the API, so that no server's settings hold the management token."""
+"""Bootstrap Consul's ACLs through the API, so that no configuration file holds the management token."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Waiting for Consul's agents, and trying out what they do."""
+"""Wait for Consul's agents, and test them."""
 
 from __future__ import annotations
 

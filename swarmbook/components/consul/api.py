@@ -1,4 +1,4 @@
-"""Consul's HTTPS API, as far as the book needs it: a thin client on requests."""
+"""A client for Consul's HTTPS API."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What Consul should be: its agents' settings, its stack, its secrets and tokens."""
+"""Generate Consul's agent settings, stack, secrets and tokens."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The key of Consul's gossip: replaced on the living ring, and only then in what agents are started with.
+"""Rotate Consul's gossip key.
 
 https://developer.hashicorp.com/consul/docs/secure/encryption/gossip/rotate
 """

@@ -1,4 +1,4 @@
-"""What of Consul lies on a node: one probe."""
+"""Probe a node for Consul's containers, data and ports."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Consul's tokens, each with a policy of its own: made, found again by what their descriptions say, and forgotten."""
+"""Create, find and delete Consul tokens and their policies."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The ways to the endpoint: where the writer and the readers are, and by what an application logs in there."""
+"""The addresses and credentials of the writer and reader endpoints."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""HAProxy's settings: a text, made of the parameters alone."""
+"""Generate HAProxy's configuration."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Another member becomes the writer, by command: the present one is asked to hand over."""
+"""Move the writer role to another member."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An engine's API: where it listens, which names its certificate has, and whom it answers."""
+"""The address, certificate names and authentication of an engine's API."""
 
 from __future__ import annotations
 

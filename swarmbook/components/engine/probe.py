@@ -1,4 +1,4 @@
-"""How a node's engine is: one probe."""
+"""Probe a node's Docker Engine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An engine that starts, with what was written for it, or with what was there before."""
+"""Restart an engine, and roll back its settings if it does not start."""
 
 from __future__ import annotations
 

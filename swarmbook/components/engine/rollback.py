@@ -1,4 +1,4 @@
-"""What an engine was set to before we wrote, kept on its node until it has started with what we wrote; and put back where it has not."""
+"""Save and restore an engine's previous settings."""
 
 from __future__ import annotations
 

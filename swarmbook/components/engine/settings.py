@@ -1,4 +1,4 @@
-"""What an engine is set to: its daemon.json, its start line, and what its storage driver stands on."""
+"""An engine's daemon.json, command line and storage driver."""
 
 from __future__ import annotations
 

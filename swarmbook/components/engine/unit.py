@@ -1,4 +1,4 @@
-"""An engine's start line, read from its unit's files as systemd reads them, and the options that it gives."""
+"""Parse an engine's command line from its systemd unit files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The wall of a node: a table of nftables that is ours alone, and what of it is on a node.
+"""Generate and probe swarmbook's nftables table.
 
 It sees packets for the node itself before Docker redirects those for published ports, and speaks of the cluster's ports only:
 everything else, SSH above all, passes it untouched. What it drops stays dropped, whatever other tables accept; what it accepts, the

@@ -1,4 +1,4 @@
-"""The cluster's ports as this computer sees them, which is no node: those that it gets into, others get into as well."""
+"""Test which of the cluster's ports are open to the control host."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The ports of a cluster, once: which they are, and who has a use for them."""
+"""The cluster's ports and their users."""
 
 from __future__ import annotations
 

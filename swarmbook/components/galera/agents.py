@@ -1,4 +1,4 @@
-"""What the members' agents say: who the writer is, who is open, who is fenced. One probe on each node."""
+"""Probe the members' agents for their roles."""
 
 from __future__ import annotations
 

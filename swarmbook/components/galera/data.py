@@ -1,4 +1,4 @@
-"""Where a member of the Galera cluster has its data on its node."""
+"""The location of a member's data on its node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a member has said before it ended."""
+"""Extract the cause of a member's exit from its log."""
 
 from __future__ import annotations
 

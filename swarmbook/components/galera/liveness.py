@@ -1,4 +1,4 @@
-"""A member's pulse: what is asked again and again while others wait for it. And whether one member may go for a while."""
+"""A cheap liveness probe, and the check that a member can stop safely."""
 
 from __future__ import annotations
 

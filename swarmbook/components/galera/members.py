@@ -1,4 +1,4 @@
-"""Names of a Galera cluster's parts, and how the containers of a service are listed: for the phases that deal with members."""
+"""The names of a Galera cluster's members and services, and commands that reach their containers."""
 
 from __future__ import annotations
 

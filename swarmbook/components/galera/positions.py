@@ -1,4 +1,4 @@
-"""How far each member had got when it was last seen to serve: kept in the cluster's folder, for the day on which none does."""
+"""Save each member's last known position, for recovery after an outage."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How the members of a Galera cluster are: one probe on each node."""
+"""Probe each node for the state of its Galera member."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The cluster that a standby follows: another one of this folder, with its parameters, its authority, and its members' addresses."""
+"""The cluster that a standby replicates from."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The initial scripts: what lies in their folder is run once, on the founder, or refused before anything is founded."""
+"""Validate the init scripts that run once on the bootstrap node."""
 
 from __future__ import annotations
 

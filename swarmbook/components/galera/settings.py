@@ -1,4 +1,4 @@
-"""The servers' settings: what the parameters say, and a my.cnf of one's own."""
+"""The servers' settings, from the parameters and the operator's option files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""SQL to a member, or to the endpoint in front of it: by the book's own certificate, through SSH."""
+"""SQL connections to a member or the endpoint, through SSH with a client certificate."""
 
 from __future__ import annotations
 

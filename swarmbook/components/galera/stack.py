@@ -1,4 +1,4 @@
-"""What a Galera cluster is made of on the swarm: one service per member, its secrets, its settings."""
+"""Generate the Galera stack: one service per member, with its secrets and settings."""
 
 from __future__ import annotations
 

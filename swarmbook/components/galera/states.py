@@ -1,4 +1,4 @@
-"""How the members' states went while a step worked: what it saw while it waited, and what Galera's own log says to the moment."""
+"""Track the members' state changes during a step."""
 
 from __future__ import annotations
 

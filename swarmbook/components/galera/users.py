@@ -1,4 +1,4 @@
-"""Who may log in to the database over the network, and by what: as it should be, and as the server says it is.
+"""The expected and actual database accounts.
 
 Root has no login over the network: it is let in by its member's socket alone.
 """

@@ -1,4 +1,4 @@
-"""Waiting until members are Synced, at little cost to them: they share their processors with each other in a lab, and with an application elsewhere."""
+"""Wait until members are Synced, with little load on them."""
 
 from __future__ import annotations
 

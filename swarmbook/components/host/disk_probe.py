@@ -1,4 +1,4 @@
-"""A node's disks as they are: one probe. Nothing is changed."""
+"""Probe a node's disks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Operating systems as data: which are known, how each kind asks for, gets and updates packages, and what it calls them."""
+"""The supported operating systems and their package commands."""
 
 from __future__ import annotations
 

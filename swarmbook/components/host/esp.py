@@ -1,4 +1,4 @@
-"""What an encrypted overlay requires of the nodes. Docker creates one without checking, and it then carries no traffic."""
+"""Check the kernel support that an encrypted overlay requires. Docker does not check it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Layouts of the second disk as data: what lies upon what, what each layer needs, and the commands that make it or undo it.
+"""The layouts of the second disk, and the commands that create each layer.
 
 A layout is a stack of layers from the disk upwards. A disk is described the same way (:mod:`swarmbook.components.host.disk_probe`), so what is left to
 do is what the one has above the other: nothing on a finished disk, all of it on an empty one, and the rest where a run was killed.

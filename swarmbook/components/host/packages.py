@@ -1,4 +1,4 @@
-"""The packages that the book adds to a node: noted there while they are added, and looked at again when they are to go.
+"""Track the packages that swarmbook installs on a node.
 
 What was there before is its owner's. The node itself makes the note, in the script that installs: of what is there afterwards
 and was not there before. What a killed run has left of it is completed later; then only what the package manager had said it

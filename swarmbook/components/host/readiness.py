@@ -1,4 +1,4 @@
-"""States of a fresh host that pass by themselves: its first start is not through, or its package manager is at work."""
+"""Wait for a host's first boot and package manager to finish."""
 
 from __future__ import annotations
 

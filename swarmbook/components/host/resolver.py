@@ -1,4 +1,4 @@
-"""A node's name servers, read from resolv.conf as its resolver reads them."""
+"""Parse a node's resolv.conf."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Images on the nodes: built here if need be, sent over the engines' API, so that no node needs a registry."""
+"""Build images and send them to the nodes, without a registry."""
 
 from __future__ import annotations
 

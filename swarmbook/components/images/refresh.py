@@ -1,4 +1,4 @@
-"""Images built again, for security updates: a cluster is given them, and the next run brings them in."""
+"""Rebuild a cluster's images for security updates."""
 
 from __future__ import annotations
 

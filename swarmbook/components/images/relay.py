@@ -1,4 +1,4 @@
-"""Images from node to node: a manager of the swarm gives them to the others.
+"""Copy images from a swarm manager to the other nodes.
 
 What goes over this computer's own line is the same for three nodes and for fifty. The manager runs an SSH server of its own for as long as
 it gives: on its private address, with a key made for it, for nothing but ``docker save`` of these images. The host's own SSH server, its

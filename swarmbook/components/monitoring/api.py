@@ -1,4 +1,4 @@
-"""Prometheus's HTTP API, as far as the book needs it, through SSH: it listens where its own node alone reaches it."""
+"""A client for the Prometheus HTTP API, through SSH."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What Prometheus is given: whom it asks, found through Consul, and what wakes a person. Texts, made of the parameters alone."""
+"""Generate the Prometheus configuration and alert rules."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What watches, on the swarm: Prometheus, an exporter on every node, one for all members; their secrets and settings."""
+"""Generate the stack of Prometheus and its exporters."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Autolock: with it, what a manager keeps on its disk opens only with a key that is not on it.
+"""Manage swarm autolock, which encrypts a manager's Raft keys.
 
 The key is in the cluster's folder. The swarm asks for it whenever a manager's engine starts.
 """

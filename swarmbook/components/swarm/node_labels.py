@@ -1,4 +1,4 @@
-"""A label on a node of the swarm that has all that a stack's global services need there.
+"""Label the nodes that are ready for a stack's global services.
 
 Without it the swarm would start them on a node as soon as that joins, again and again, long before anyone has sent the image: and
 each try adds the overlay there and takes it away, under what 06 tries on it.

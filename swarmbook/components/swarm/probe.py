@@ -1,4 +1,4 @@
-"""What nodes and managers say about the swarm: two probes."""
+"""Probe nodes and managers for the swarm's state."""
 
 from __future__ import annotations
 

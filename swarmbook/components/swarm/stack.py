@@ -1,4 +1,4 @@
-"""Swarm stacks: rendered to a file that ``docker stack deploy`` reads, and deployed by just that command.
+"""Render and deploy swarm stacks.
 
 What runs is what the file says, so the file in the run's folder is all you need to go on without swarmbook.
 """

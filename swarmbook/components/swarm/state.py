@@ -1,4 +1,4 @@
-"""The swarm as nodes and managers see it."""
+"""The swarm's state, as the nodes and managers report it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether the swarm has replaced the containers of services that were deployed again."""
+"""Check whether the swarm has finished updating services."""
 
 from __future__ import annotations
 

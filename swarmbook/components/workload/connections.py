@@ -1,4 +1,4 @@
-"""The doors through which the application goes: the endpoint on each node, and each member by itself."""
+"""Connect the workload to the endpoint on each node, or to each member."""
 
 from __future__ import annotations
 

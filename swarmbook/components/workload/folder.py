@@ -1,4 +1,4 @@
-"""Where an application on a cluster keeps its journals and figures: outside the cluster, in the book's folder."""
+"""The local folder for a workload's journals and figures."""
 
 from __future__ import annotations
 

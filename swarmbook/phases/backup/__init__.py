@@ -1,4 +1,4 @@
-"""Phase 26: the whole database as one snapshot in a repository of restic's, encrypted on this computer."""
+"""Phase 26: back up the database to a restic repository."""
 
 from swarmbook.phases.backup.archiving import archive, archived
 from swarmbook.phases.backup.finding import find_statements

@@ -1,4 +1,4 @@
-"""Phase 26, last step: the backup is restored for a trial, on a node and without a network, and every table is read."""
+"""Restore a backup in an isolated container, and read every table."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 26: mariadb-backup on a member, its stream into restic on this computer; nothing is kept in between."""
+"""Stream mariadb-backup from a member into restic on the control host."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 04: an HA Consul on the swarm itself, and the proof that it works."""
+"""Phase 04: deploy and verify Consul."""
 
 from swarmbook.phases.consul.step import deploy
 from swarmbook.phases.consul.verify import prove

@@ -1,4 +1,4 @@
-"""Phase 04: an HA Consul as a service of the swarm itself: servers on the managers, client agents on the rest."""
+"""Deploy Consul servers on the managers, and client agents on the other nodes."""
 
 from __future__ import annotations
 

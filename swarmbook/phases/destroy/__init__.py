@@ -1,4 +1,4 @@
-"""Phase 90: take away everything the book put on the machines, and keep the machines."""
+"""Phase 90: remove what swarmbook installed, and keep the machines."""
 
 from swarmbook.phases.destroy.step import destroy, doomed
 

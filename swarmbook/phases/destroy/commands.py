@@ -1,4 +1,4 @@
-"""The commands of each change: what was approved is what they name."""
+"""The commands that carry out each approved removal."""
 
 from __future__ import annotations
 

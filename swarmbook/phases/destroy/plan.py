@@ -1,4 +1,4 @@
-"""What goes, and what stays; pure."""
+"""Decide what to remove from each node. Pure."""
 
 from __future__ import annotations
 

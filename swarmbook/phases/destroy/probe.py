@@ -1,4 +1,4 @@
-"""What of the book is on a node: one probe."""
+"""Probe a node for everything that swarmbook installed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 90: take away everything the book put on the machines, and keep the machines."""
+"""List and remove what swarmbook installed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 30: a fault is done to a lab while an application works, and every acknowledged commit is accounted for."""
+"""Phase 30: inject a fault under load, and account for every acknowledged commit."""
 
 from swarmbook.phases.drill.step import drill, parts
 

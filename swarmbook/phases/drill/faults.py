@@ -1,4 +1,4 @@
-"""The faults: what each is, how it is done, and what a person is to know of it."""
+"""The faults, and how each is injected."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A lab as a stage: who plays which part, and what can be done to machines and members from outside."""
+"""Control a lab's machines and members from outside."""
 
 from __future__ import annotations
 

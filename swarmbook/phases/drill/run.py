@@ -1,4 +1,4 @@
-"""One drill: an application works, a fault is done, and every acknowledged commit is looked for on every member."""
+"""Run one drill: start the workload, inject the fault, and check every member."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 30: who would be hit; then the fault, the picture of what an application noticed, and what became of each commit."""
+"""Show the drill's target, run the drill, and display the results."""
 
 from __future__ import annotations
 

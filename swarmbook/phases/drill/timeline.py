@@ -1,4 +1,4 @@
-"""What the members said while something happened to them, and what follows from that: pure."""
+"""Derive detection and recovery times from the members' reports. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 20: one address an application uses: who the writer is, and the names that lead there."""
+"""Phase 20: deploy the writer and reader endpoints."""
 
 from swarmbook.phases.endpoint.election import elect
 from swarmbook.phases.endpoint.step import deploy

@@ -1,4 +1,4 @@
-"""Phase 20, first step: an election among the members, so that one of them takes the writes."""
+"""Start the writer election."""
 
 from __future__ import annotations
 

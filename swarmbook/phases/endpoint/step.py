@@ -1,4 +1,4 @@
-"""Phase 20, second step: HAProxy on every node, under two names."""
+"""Deploy HAProxy on every node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 20, third step: asked as an application asks, on every node."""
+"""Test the endpoint on every node, as an application connects."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 03, first third: the Docker Engine of each node."""
+"""Phase 03: configure each node's Docker Engine."""
 
 from swarmbook.phases.engine.step import configure
 

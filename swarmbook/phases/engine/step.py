@@ -1,4 +1,4 @@
-"""Phase 03, first third: the Docker Engine of each node, its settings and its API over mutual TLS."""
+"""Configure each engine, and its API over mutual TLS."""
 
 from __future__ import annotations
 

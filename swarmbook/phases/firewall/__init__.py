@@ -1,4 +1,4 @@
-"""The wall around each node: put up at the beginning of 03, looked at from outside in 05."""
+"""Phases 03 and 05: install and verify each node's firewall."""
 
 from swarmbook.phases.firewall.step import build, from_outside
 

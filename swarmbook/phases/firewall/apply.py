@@ -1,4 +1,4 @@
-"""How a wall is put up so that it cannot shut anyone out: it falls again by itself unless it is confirmed from here."""
+"""Apply firewall rules, with an automatic rollback unless a new SSH connection confirms them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 03, first: a wall on every node, which lets the nodes alone into the cluster's ports."""
+"""Install a firewall that opens the cluster's ports to its nodes only."""
 
 from __future__ import annotations
 

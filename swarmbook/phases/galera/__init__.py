@@ -1,4 +1,4 @@
-"""Phase 07: the Galera cluster. Phase 08: every member asked as a client would ask."""
+"""Phases 07 and 08: bootstrap and verify the Galera cluster."""
 
 from swarmbook.phases.galera.accounts import accounts
 from swarmbook.phases.galera.conversion import convert

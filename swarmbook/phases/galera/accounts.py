@@ -1,4 +1,4 @@
-"""Phase 07, second half: who may log in over the network. Passwords stay here: the servers get their hashes alone."""
+"""Create the database accounts. The servers receive only password hashes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How members are founded, joined and updated."""
+"""Bootstrap, join and update members."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What has to be changed so that every member serves; pure."""
+"""Plan the changes that make every member serve. Pure."""
 
 from __future__ import annotations
 

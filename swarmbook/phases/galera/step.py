@@ -1,4 +1,4 @@
-"""Phase 07: bootstrap one Galera member once, and let the others begin with a copy of its data, or join."""
+"""Bootstrap the first Galera member, and join the others."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 08: every member asked over SQL, with TLS and the CA verified, as a client would."""
+"""Verify every member over SQL with TLS."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 24: Prometheus on the swarm, what it asks, and what wakes a person."""
+"""Phase 24: deploy and verify monitoring."""
 
 from swarmbook.phases.monitoring.access import admit
 from swarmbook.phases.monitoring.charts import pictures

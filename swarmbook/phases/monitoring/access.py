@@ -1,4 +1,4 @@
-"""Phase 24, first step: who may ask the members and Consul, with the least that this takes."""
+"""Create the monitoring account and Consul token, with minimal privileges."""
 
 from __future__ import annotations
 

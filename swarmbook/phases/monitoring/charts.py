@@ -1,4 +1,4 @@
-"""Phase 24, at its end: the last minutes as curves."""
+"""Chart the last minutes of metrics."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 24, second step: Prometheus and the exporters, as services of the swarm."""
+"""Deploy Prometheus and the exporters."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 24, third step: is all asked, do the rules work, does anything listen where it should not?"""
+"""Verify the scrape targets, the alert rules and the listening ports."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 06: the overlay network, and the proof that it carries packets of its full MTU between every two nodes."""
+"""Phase 06: create and verify the overlay network."""
 
 from swarmbook.phases.overlay.anchor import anchor
 from swarmbook.phases.overlay.step import create

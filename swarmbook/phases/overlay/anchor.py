@@ -1,4 +1,4 @@
-"""Phase 06: a container on every node that does nothing but stay in the overlay network.
+"""Run an idle container on every node, which keeps the node attached to the overlay.
 
 An engine leaves an overlay with the last container there, and comes back with the next. Where several engines do that within seconds, others may
 not hear of it: they then know neither the names nor the addresses of what runs there, for half a minute, or until it is started again

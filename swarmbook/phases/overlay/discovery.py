@@ -1,4 +1,4 @@
-"""Engines that have not heard of each other's anchors.
+"""Find engines that have not discovered each other's anchor containers.
 
 Where several join a network at about the same moment, one may miss what another says of its container: no packet passes between the two until
 engines compare all that they know, which they do every 30 s (seen with 26.1, in some first runs with seven nodes). Who leaves and comes back is

@@ -1,4 +1,4 @@
-"""Where the anchor's containers stand on the overlay, and what gets from one to another: no container has to be started to find out."""
+"""Locate the anchor containers on the overlay, and ping between them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Packets of three sizes from one place on a network to others, and what got through; pure."""
+"""Build and evaluate pings of three sizes. Pure."""
 
 from __future__ import annotations
 

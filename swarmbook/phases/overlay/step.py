@@ -1,4 +1,4 @@
-"""Phase 06: the overlay network."""
+"""Create the overlay network."""
 
 from __future__ import annotations
 

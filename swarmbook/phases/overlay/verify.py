@@ -1,4 +1,4 @@
-"""What an overlay carries, from every node to every other."""
+"""Verify the overlay between every two nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 02: the system's packages, and the second disk under the engine's data."""
+"""Phase 02: install packages, and mount the second disk for the engine's data."""
 
 from swarmbook.phases.post_provision.disks import lay_out
 from swarmbook.phases.post_provision.software import system

@@ -1,4 +1,4 @@
-"""Phase 02, second half: the second disk, laid out and mounted under the engine's data."""
+"""Partition, format and mount the second disk."""
 
 from __future__ import annotations
 

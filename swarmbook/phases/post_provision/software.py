@@ -1,4 +1,4 @@
-"""Phase 02, first half: the system's updates, and the packages that the storage layout and the parameters want."""
+"""Update the system, and install the required packages."""
 
 from __future__ import annotations
 

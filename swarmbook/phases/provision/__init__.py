@@ -1,4 +1,4 @@
-"""Phase 01: an SSH key, the price, the machines, and whether they are fit. Phase 91: their end."""
+"""Phases 01 and 91: create and remove the machines."""
 
 from swarmbook.phases.provision.preflight_checks import preflight
 from swarmbook.phases.provision.step import cancel, doomed, key, machines, price, reach

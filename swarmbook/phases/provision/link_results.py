@@ -1,4 +1,4 @@
-"""Which tries there are between nodes, and what has become of them, round by round; pure."""
+"""Schedule the connection tests between nodes, and track their results. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether nodes reach each other: real listeners, real connections and datagrams, on the ports and at the addresses that will be used.
+"""Test the connections between nodes on the cluster's ports.
 
 Nothing has to be installed: every machine has systemd, whose ``systemd-socket-activate`` listens, and bash, which connects.
 

@@ -1,4 +1,4 @@
-"""Phase 01, last step: is every machine fit for what comes, and do they reach each other? Nothing is changed."""
+"""Check that every machine meets the requirements. Nothing is changed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a node says of itself before anything is put on it: one probe."""
+"""Probe a node before anything is installed on it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 01: an SSH key, the price, the machines. Phase 91: their end."""
+"""Create the SSH key, show the price, and create or cancel the machines."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 25: after an outage of all members, the right one goes on, and the others join it."""
+"""Phase 25: recover the cluster after a full outage."""
 
 from swarmbook.phases.recovery.step import positions, recover
 

@@ -1,4 +1,4 @@
-"""All members asked where they stand, until each has an answer that says something."""
+"""Collect every member's position."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How far the data of a member goes that has no container, as InnoDB says."""
+"""Read the position of a stopped member from InnoDB."""
 
 from __future__ import annotations
 

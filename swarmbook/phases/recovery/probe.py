@@ -1,4 +1,4 @@
-"""Where a member stands after an outage: one probe."""
+"""Probe a member's position after an outage."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 25: none serves, so it is decided who goes on; that one is bootstrapped once, and the others join it."""
+"""Choose a member, bootstrap from it once, and join the others."""
 
 from __future__ import annotations
 

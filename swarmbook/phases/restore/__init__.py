@@ -1,4 +1,4 @@
-"""Phase 27: a backup in the place of the database."""
+"""Phase 27: restore a backup."""
 
 from swarmbook.phases.restore.step import restore, snapshots
 

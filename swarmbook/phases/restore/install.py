@@ -1,4 +1,4 @@
-"""What was fetched becomes the datadir, with a history of its own."""
+"""Install restored data as the data directory, with a new cluster UUID."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What lies where a backup is to be restored to: one probe on each node."""
+"""Probe each node for the data that a restore would replace."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Binary logs of the archive, replayed on a backup that was fetched and prepared, up to a moment; before anything is touched."""
+"""Replay archived binary logs on a prepared backup, up to a point in time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 27: fetched and prepared beside the data first; then the members are stopped, and it takes the data's place."""
+"""Fetch and prepare a backup, then stop the members and replace their data."""
 
 from __future__ import annotations
 

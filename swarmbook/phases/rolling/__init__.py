@@ -1,4 +1,4 @@
-"""Phase 22: restarts and updates, one node at a time, each behind a gate."""
+"""Phase 22: restart or update one node at a time."""
 
 from swarmbook.phases.rolling.step import roll
 

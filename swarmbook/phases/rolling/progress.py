@@ -1,4 +1,4 @@
-"""How far a rolling change has got: kept in the cluster's folder, so that another run goes on from there."""
+"""Save a rolling change's progress, so that another run can continue it."""
 
 from __future__ import annotations
 

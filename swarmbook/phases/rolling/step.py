@@ -1,4 +1,4 @@
-"""Every node in turn, with a gate before each and one at the end; what was begun is ended before anything else."""
+"""Change every node in turn, with a health check before each and at the end."""
 
 from __future__ import annotations
 

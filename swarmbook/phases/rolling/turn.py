@@ -1,4 +1,4 @@
-"""One node's turn: its member, its engine, or its whole system."""
+"""Restart one node's member, engine or system."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 21: fewer nodes, members or managers, without an outage. More of them is what 01 to 08 do."""
+"""Phase 21: remove nodes, members or managers without an outage."""
 
 from swarmbook.phases.scale.step import shrink
 

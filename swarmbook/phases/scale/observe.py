@@ -1,4 +1,4 @@
-"""How far the cluster reaches: which nodes, managers, Consul agents and members there are, named or not."""
+"""List the cluster's actual nodes, managers, Consul agents and members."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who leaves what, in which order; pure."""
+"""Plan the order of removals. Pure."""
 
 from __future__ import annotations
 

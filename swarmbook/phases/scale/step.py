@@ -1,4 +1,4 @@
-"""Shrinking, one node after the other, each behind a gate: members Synced, raft whole, before the next one goes."""
+"""Remove one node at a time, with a health check before each."""
 
 from __future__ import annotations
 

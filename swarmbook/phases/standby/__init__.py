@@ -1,4 +1,4 @@
-"""Phase 28: a second cluster that follows the first one, and takes its place when it has to."""
+"""Phase 28: replicate to a standby cluster, and promote it."""
 
 from swarmbook.phases.standby.step import follow, lag
 from swarmbook.phases.standby.take_over import take_over

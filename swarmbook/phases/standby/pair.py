@@ -1,4 +1,4 @@
-"""Both clusters as they are: the standby, and the one that it follows."""
+"""Observe a standby and its source together."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a member says of its GTIDs, and of the cluster that it follows: one probe, the same for both clusters."""
+"""Probe a member's GTIDs and replication source."""
 
 from __future__ import annotations
 

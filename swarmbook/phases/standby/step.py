@@ -1,4 +1,4 @@
-"""Phase 28, second step: this cluster follows another one."""
+"""Start replicating from another cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 28, last step: the standby takes the writes, in the place of the cluster that it follows."""
+"""Promote a standby."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 00: what will be built, whether this computer has what it takes, and a form for the parameters."""
+"""Phase 00: preview the cluster, check the prerequisites, and edit the parameters."""
 
 from swarmbook.phases.start.form import edit
 from swarmbook.phases.start.prerequisites import picture, prerequisites

@@ -1,4 +1,4 @@
-"""A form for a parameter file: it validates as one types, and writes the file, of which it changes only what was changed."""
+"""A form that validates and saves a parameter file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 00: what will be built, and whether this computer has what that takes; nothing is touched."""
+"""Preview the cluster, and check the control host's prerequisites."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 03: the swarm and the images on its nodes. Phase 05: how it is."""
+"""Phases 03 and 05: build and verify the swarm."""
 
 from swarmbook.phases.swarm.build import build
 from swarmbook.phases.swarm.verify import nodes_table

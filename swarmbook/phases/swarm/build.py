@@ -1,4 +1,4 @@
-"""Phase 03, last step: the swarm is formed while the images are on their way, since neither waits for the other."""
+"""Form the swarm and deliver the images in parallel."""
 
 from __future__ import annotations
 

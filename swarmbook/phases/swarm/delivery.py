@@ -1,4 +1,4 @@
-"""Phase 03, a half of its last step: Consul's and MariaDB's images on the nodes that will run them or pass them on."""
+"""Deliver the Consul and MariaDB images to the nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase 03, a half of its last step: the swarm and its managers. Phase 05 reads the same."""
+"""Form the swarm, and promote its managers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How the swarm is, for a person and for a check."""
+"""Verify the swarm."""
 
 from __future__ import annotations
 

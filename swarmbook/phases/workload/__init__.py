@@ -1,4 +1,4 @@
-"""Phase 09: an application uses the cluster by its endpoint, and an oracle holds what was acknowledged against what is there."""
+"""Phase 09: run a workload, and check every acknowledged commit."""
 
 from swarmbook.phases.workload.step import prove, reach, work
 

@@ -1,4 +1,4 @@
-"""Phase 09: a small application uses the endpoint; what was acknowledged is kept outside the cluster, and held against it."""
+"""Log in at the endpoint, run the workload, and check its commits."""
 
 from __future__ import annotations
 

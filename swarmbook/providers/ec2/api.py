@@ -1,4 +1,4 @@
-"""Amazon EC2, and services that speak its API, through libcloud: this is the one place that knows it.
+"""The adapter for the EC2 API, through libcloud.
 
 All but an order may be said twice, and is, when the network, the rate limit or the service fails. An order may have been taken
 although its answer was lost, which is what :class:`OrderUncertain` says.

@@ -1,4 +1,4 @@
-"""Credentials as AWS's own tools have them: in the environment, or in a profile of their file. Never in a parameter."""
+"""Read AWS credentials from the environment or a profile."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Orders of EC2's instances, and their end: each order has a token, by which it is taken once, however often it is sent."""
+"""Launch and terminate EC2 instances idempotently."""
 
 from __future__ import annotations
 

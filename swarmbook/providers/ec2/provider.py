@@ -1,4 +1,4 @@
-"""The ec2 provider: instances of Amazon EC2, or of a service that speaks its API, ordered through libcloud.
+"""The ec2 provider, for Amazon EC2 and compatible services.
 
 An instance belongs to the cluster if it has the cluster's tag and swarmbook ordered it with the cluster's SSH key. The order
 includes the tags, so they are never missing. Security groups, networks and their rules are the account's: none is made or changed.

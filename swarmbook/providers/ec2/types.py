@@ -1,4 +1,4 @@
-"""What EC2 is asked for, and what it answers, typed."""
+"""Types for EC2 requests and responses."""
 
 from __future__ import annotations
 

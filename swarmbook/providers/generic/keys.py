@@ -1,4 +1,4 @@
-"""The ways to hosts of one's own, and the keys for them, as the parameters name them."""
+"""The SSH routes and keys for your own hosts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The generic provider: hosts you own, by address. It creates, starts and removes none of them."""
+"""The generic provider, for your own hosts. It never creates, starts or removes a host."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""The lab: machines as containers on a Docker Engine of this computer."""
+"""The lab: machines as containers on the control host's Docker Engine."""

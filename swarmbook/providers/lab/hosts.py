@@ -1,4 +1,4 @@
-"""Lab machines that stand in for hosts you own: a user with sudo, a known key, SSH at an address of this computer, and nothing else."""
+"""Lab machines that simulate your own hosts, with a sudo user and a known SSH key."""
 
 from __future__ import annotations
 

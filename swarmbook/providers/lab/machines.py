@@ -1,4 +1,4 @@
-"""Machines as containers: systemd, sshd, a second disk, an address on a bridge of their own."""
+"""Containers that act as machines, with systemd, sshd, a second disk and a bridge address."""
 
 from __future__ import annotations
 

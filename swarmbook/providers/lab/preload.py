@@ -1,4 +1,4 @@
-"""Machines that come with images, as those of a provider's own template may: their engines need not be sent any."""
+"""Build lab machine images that already contain the cluster's images."""
 
 from __future__ import annotations
 

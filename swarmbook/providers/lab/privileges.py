@@ -1,4 +1,4 @@
-"""What a lab machine may do to its kernel: everything, or as much as the engine's own computer lets it give."""
+"""Choose the kernel privileges of a lab machine."""
 
 from __future__ import annotations
 

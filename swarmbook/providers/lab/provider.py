@@ -1,4 +1,4 @@
-"""The lab provider: machines as containers on a Docker Engine of this computer."""
+"""The lab provider."""
 
 from __future__ import annotations
 

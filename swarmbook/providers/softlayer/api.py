@@ -1,4 +1,4 @@
-"""IBM Cloud Classic through the SoftLayer client: this is the one place that knows it.
+"""The adapter for the SoftLayer client.
 
 Every call has a time limit and a mask of our own (the client's ask for root's passwords). What the client raises becomes an
 error of ours that keeps the service's words. Looking is tried again when the network, the rate limit (50 calls a second,

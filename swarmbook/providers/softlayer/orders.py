@@ -1,4 +1,4 @@
-"""Orders of instances, and their end: placed once, found again when the answer was lost, cancelled until they are gone."""
+"""Order and cancel SoftLayer instances, also when a response is lost."""
 
 from __future__ import annotations
 

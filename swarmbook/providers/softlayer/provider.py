@@ -1,4 +1,4 @@
-"""The softlayer provider: instances of IBM Cloud Classic, ordered through the SoftLayer client.
+"""The softlayer provider, for IBM Cloud Classic.
 
 A cluster's name does not prove ownership, because two users of one account can choose the same name. Each order therefore
 carries a mark with the fingerprint of the cluster's SSH key. Tags need a second call, which an interrupted run may never make.

@@ -1,4 +1,4 @@
-"""The cluster's SSH key in the account: registered once, found again by its label, never confused with another."""
+"""Register the cluster's SSH key in the account, and find it again by its label."""
 
 from __future__ import annotations
 

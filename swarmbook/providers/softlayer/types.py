@@ -1,4 +1,4 @@
-"""What SoftLayer is asked for, and what it answers, typed."""
+"""Types for SoftLayer requests and responses."""
 
 from __future__ import annotations
 

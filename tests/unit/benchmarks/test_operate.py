@@ -1,4 +1,4 @@
-"""What `make bench-operate` reads and says; what it measures is seen on a lab."""
+"""What `make bench WHAT=operate` reads and says; what it measures is seen on a lab."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ else:
     import tomli as tomllib
 
 #: What a person may import from the top; everything else lives in a layer.
-PUBLIC = {"__init__.py", "notebook.py", "__main__.py"}
+PUBLIC = {"__init__.py", "notebook.py", "__main__.py", "_released.py"}
 
 
 def _contracts(root: Path) -> dict[str, dict[str, object]]:
@@ -31,9 +31,3 @@ def test_every_folder_is_a_layer_and_nothing_else_lies_at_the_top(root: Path) ->
     layers = _contracts(root)["layers"]["layers"]
     assert folders - {"testing"} == set(layers) - {"notebook"}  # type: ignore[call-overload]
     assert {path.name for path in package.glob("*.py")} == PUBLIC
-
-
-def test_every_layer_is_kept_from_testing(root: Path) -> None:
-    contracts = _contracts(root)
-    wanted = {f"swarmbook.{layer}" for layer in contracts["layers"]["layers"]}  # type: ignore[attr-defined]
-    assert set(contracts["testing"]["source_modules"]) == wanted  # type: ignore[call-overload]

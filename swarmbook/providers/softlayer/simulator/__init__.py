@@ -1,4 +1,4 @@
-"""A rehearsal of IBM Cloud Classic (SoftLayer): the same calls on this computer, nothing rented, nothing charged.
+"""A local simulator of the SoftLayer API.
 
 ::
 

@@ -1,4 +1,4 @@
-"""What the service remembers of an account, and the file that keeps it, where it is to outlive a process."""
+"""A simulated account's state, and the file that stores it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the rehearsal offers: datacenters, systems, sizes, networks. All of it, prices too, is made up."""
+"""The simulator's datacenters, systems, sizes and networks. All values and prices are invented."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The account and its service, as pure state: keys, instances, orders, tags. What a call gives, over XML-RPC or REST."""
+"""The simulated API methods for keys, instances, orders and tags."""
 
 from __future__ import annotations
 

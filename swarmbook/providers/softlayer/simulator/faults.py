@@ -1,4 +1,4 @@
-"""How the rehearsal misbehaves, as data."""
+"""Faults that the simulator can inject."""
 
 from __future__ import annotations
 

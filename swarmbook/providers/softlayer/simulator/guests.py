@@ -1,4 +1,4 @@
-"""One rehearsed instance: what was ordered, and how it shows itself."""
+"""A simulated instance."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Lab machines as the instances of a rehearsal: made and ended in the background, asked for by their number."""
+"""Back simulated instances with lab machines."""
 
 from __future__ import annotations
 

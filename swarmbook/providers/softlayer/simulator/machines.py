@@ -1,4 +1,4 @@
-"""What stands behind a rehearsed instance: something that takes a while to come up."""
+"""The interface of the machines that back simulated instances."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rehearsal's two wires, XML-RPC and REST, over one HTTP server that only this computer reaches."""
+"""Serve the simulated API over XML-RPC and REST on the loopback interface."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What ``sl_endpoint: rehearsal`` stands for: the service rehearsed in this process, with lab machines for instances.
+"""Run the simulator in this process for ``sl_endpoint: rehearsal``.
 
 The account lies in ``rehearsal/`` beside ``clusters/``, the machines with this computer's engine: so every command of ours, and
 ``slcli`` by way of ``swarmbook rehearse --serve``, meets the same account, and no process has to stay for it.

@@ -326,7 +326,7 @@ def test_the_last_backup_before_it_and_what_follows() -> None:
         "where it is in the last, the times in it say"
     )
     assert parts(to(150, BASES, PIECES)) == [(30, 33), (33, 40)]
-    assert cast("Way", to(150, BASES, PIECES)).before == at(150), "without an index, the cut is approximate"
+    assert cast("RestorePlan", to(150, BASES, PIECES)).before == at(150), "without an index, the cut is approximate"
     assert parts(to(gtid(37), BASES, PIECES)) == [(30, 33), (33, 37)]
     assert parts(to(gtid(30), BASES, PIECES)) == [], "the backup alone"
     assert parts(to(gtid(29), BASES, PIECES)) == [(10, 12), (12, 20), (20, 29)]
@@ -386,7 +386,7 @@ def test_a_time_is_converted_by_the_index() -> None:
         return to(second, [base(10)], INDEXED, index=INDEX)
 
     assert parts(planned(4)) == parts(planned(-20)) == []
-    assert parts(planned(5)) == [(10, 12)] and cast("Way", planned(5)).before is None
+    assert parts(planned(5)) == [(10, 12)] and cast("RestorePlan", planned(5)).before is None
     assert parts(planned(120)) == [(10, 20), (20, 25)], "an idle cluster's archive still advances"
     assert planned(35) == Refusal(Obstacle.UNRECORDED, "2030-01-02 03:04:35 UTC")
     assert why(planned(121)) is Obstacle.AFTER_THE_END
