@@ -22,7 +22,7 @@ CRATE_CONTEXTS ?= ../shared/data/ro-crate
 # Sphinx has one, too; it stands on .venv, whose packages it sees, and adds its own.
 SITE := .venv-docs/.ready
 # What codespell checks; its settings are in pyproject.toml.
-WORDS := README.md CONTRIBUTING.md CHANGELOG.md docs notebooks tools benchmarks swarmbook tests params
+WORDS := README.md CONTRIBUTING.md CHANGELOG.md docs notebooks examples tools benchmarks swarmbook tests params
 
 .PHONY: help
 help: ## list these targets

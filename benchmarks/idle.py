@@ -67,7 +67,9 @@ def _built(stack: contextlib.ExitStack, source: Path) -> Lab:
 def main(arguments: Sequence[str]) -> None:
     """Print the comparison."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.idle", description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("commit", nargs="?", default="2463755", help="the commit to compare with (default: release 0.1.0)")
+    parser.add_argument(
+        "commit", nargs="?", default="2463755", help="the commit to compare with (default: release 0.1.0)"
+    )
     parser.add_argument("--repeat", type=int, default=3, help="drills per fault and lab (default: 3)")
     parser.add_argument("--faults", nargs="*", default=["kill", "pause", "switch", "power"], metavar="FAULT")
     options = parser.parse_args(arguments)

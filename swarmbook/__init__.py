@@ -1,9 +1,58 @@
-"""An executable runbook: from nothing to a MariaDB Galera cluster on a Docker Swarm with Consul."""
+"""An executable runbook: from nothing to a MariaDB Galera cluster on a Docker Swarm with Consul.
 
+This module is the public API; see docs/api.md. Each name is imported on first use, so that commands start quickly.
+"""
+
+import importlib
 import sys
+from typing import TYPE_CHECKING, Any
 
 from swarmbook._released import MovedModules
 
+if TYPE_CHECKING:
+    from swarmbook.api.functions import history, plan, run, status, verify
+    from swarmbook.base.errors import SwarmbookError
+    from swarmbook.base.secrets import Secret
+    from swarmbook.base.wait import wait_for
+    from swarmbook.book.book import Book
+    from swarmbook.book.step import Step, look
+    from swarmbook.model.change import Change
+    from swarmbook.model.checks import Check
+    from swarmbook.notebook import open_book
+    from swarmbook.params import load_params
+    from swarmbook.ssh.commands import sh
+
 __version__ = "0.1.0"
+
+__all__ = [
+    "Book", "Change", "Check", "Secret", "Step", "SwarmbookError", "history", "load_params", "look", "open_book", "plan",
+    "run", "sh", "status", "verify", "wait_for",
+]  # fmt: skip
+
+_MODULES = {
+    "api.functions": ("history", "plan", "run", "status", "verify"),
+    "base.errors": ("SwarmbookError",),
+    "base.secrets": ("Secret",),
+    "base.wait": ("wait_for",),
+    "book.book": ("Book",),
+    "book.step": ("Step", "look"),
+    "model.change": ("Change",),
+    "model.checks": ("Check",),
+    "notebook": ("open_book",),
+    "params": ("load_params",),
+    "ssh.commands": ("sh",),
+}
+
+
+def __getattr__(name: str) -> Any:
+    for module, names in _MODULES.items():
+        if name in names:
+            return getattr(importlib.import_module(f"swarmbook.{module}"), name)
+    raise AttributeError(f"module 'swarmbook' has no attribute {name!r}")
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})
+
 
 sys.meta_path.insert(0, MovedModules())

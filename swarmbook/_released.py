@@ -20,7 +20,7 @@ MOVED = {
     "swarmbook.machines.providers.base": "swarmbook.providers.base",
     "swarmbook.model.material": "swarmbook.model.deployed",
     "swarmbook.phases.use": "swarmbook.phases.workload",
-    "swarmbook.phases.walls": "swarmbook.phases.firewall",
+    "swarmbook.phases.walls": "swarmbook.phases.firewalls",
     "swarmbook.phases.watch": "swarmbook.phases.monitoring",
 }
 

@@ -6,10 +6,12 @@ a lock at import.
 
 from __future__ import annotations
 
+import contextlib
 import importlib
 import json
 import os
 import re
+import sys
 from collections.abc import Mapping, MutableMapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -18,16 +20,18 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_settled
 from swarmbook.base.hints import use_file
 from swarmbook.base.markup import tag
+from swarmbook.base.secrets import register_references
 from swarmbook.base.translate import border
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
-from swarmbook.model.phases import PHASES
-from swarmbook.model.rundir import RunFolder
-from swarmbook.params import Params, changed_in, load_params, params_from_namespace
+from swarmbook.model.notebooks import INJECTED, OwnNotebook, reference
+from swarmbook.model.phases import PHASES, phase_of
+from swarmbook.model.rundir import RunFolder, home
+from swarmbook.params import Params, changed_in, load_params, params_from_namespace, params_from_record, phase_params
 from swarmbook.params.names import for_cluster
+from swarmbook.params.own import own_notebook
 from swarmbook.render.widgets import somebody_watches
 from swarmbook.state.active_params import followed
-from swarmbook.state.cluster import home
 
 if TYPE_CHECKING:
     from swarmbook.runner.interactive import InteractiveRecord
@@ -40,47 +44,111 @@ _BOX = re.compile(r"^```sh\n(.*?)^```", re.DOTALL | re.MULTILINE)
 _records: list[InteractiveRecord] = []
 
 
-def open_book(phase: str, namespace: MutableMapping[str, Any]) -> Book:
-    """Open one phase of the book on the parameters of its notebook.
+def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[str, Any] | None = None) -> Book:
+    """Open the book in a notebook or a script.
 
-    Where a person runs the notebook, what its cell leaves at the default comes from the parameter file that all notebooks
-    follow; a line says which one that is, and what the cell has changed.
+    In an interactive notebook, parameters that its cell leaves at their defaults come from the active parameter file.
 
     Example:
         >>> book = open_book("05", globals())  # doctest: +SKIP
-        >>> swarm.nodes_table(book)  # doctest: +SKIP
+        >>> with open_book("params/lab.yaml") as book:  # doctest: +SKIP
+        ...     book.sql("SELECT VERSION()")
 
     Args:
-        phase: Number of the notebook, such as ``"04"``.
-        namespace: The notebook's variables: ``globals()``.
-
-    Returns:
-        The book, whose steps the phase's functions take.
+        phase: In a notebook, its number, or its path if it has no number. In a script, the parameters or their file.
+        namespace: In a notebook, ``globals()``.
 
     Raises:
         ParameterError: Everything that is wrong with the parameters, in one message.
+        UsageError: The notebook was not found, or contains a mistake.
     """
-    earlier = namespace.get("book")
+    if namespace is None or isinstance(phase, Params):
+        if str(phase).isdigit():
+            raise UsageError("open_book needs the notebook's variables", next=f'open_book("{phase}", globals())')
+        params = phase if isinstance(phase, Params) else load_params(os.fspath(phase))
+        register_references(params.model_dump())
+        return Book("", params)
+    phase, injected = str(phase), namespace.get(INJECTED)
+    if isinstance(injected, Book):  # the notebook is being planned
+        _add_import_path(injected.notebook)
+        injected.turn_to(phase if phase in PHASES else injected.phase)
+        return injected
     with border():
-        if isinstance(earlier, Book):  # the cell was run again, with other parameters perhaps
+        if isinstance(earlier := namespace.get("book"), Book):  # the cell was run again, with other parameters perhaps
             earlier.close()
-        by_hand = _by_hand(namespace)
+        by_hand, headless = _by_hand(namespace), RunFolder.of_this_process() is not None
+        path = None if headless else _running_file(namespace)
+        own = _own_notebook(phase, path, injected if headless else None)
         file = _file_of(namespace) if by_hand else None
-        saved = load_params(file) if file else None
-        params = params_from_namespace(phase, namespace, saved)
+        saved = load_params(file, notebook=own.path if own else None) if file else None
+        if own is None:
+            params, changed = params_from_namespace(phase, namespace, saved), changed_in(phase, namespace)
+        else:
+            params, changed = _own_params(own, namespace, saved, injected if headless else None, by_hand)
         use_file(os.path.relpath(file, home()) if file and saved and saved.cluster == params.cluster else "")
+        path = own.path if own else path or home() / "notebooks" / PHASES[phase].file
         if file:
-            changed = changed_in(phase, namespace)
             _require_named(file, params, changed, namespace)
-            _say(phase, file, params, changed)
-        book = Book(phase, params, file=file)
+            _say(path, file, params, changed)
+        book = Book(phase if own is None or phase in PHASES else own.reference, params, file=file)
+        book.notebook, book.checks_only = own, bool(headless and injected and injected["checks_only"])
+        _add_import_path(own)
         if somebody_watches():  # a run does without what it takes to draw a board
             from swarmbook.diagnosis import board
 
             board.watch(params, book.cluster)
-        if by_hand:
-            _record(phase, book, params)
+        if not headless:
+            _record(path, book, params, by_hand)
     return book
+
+
+def _running_file(namespace: Mapping[str, Any]) -> Path | None:
+    """Find the file that this kernel is executing, from what Jupyter, an editor or papermill's command line names."""
+    named = namespace.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME")
+    names = [named, Path(named).name] if named else [namespace.get("PAPERMILL_INPUT_PATH")]
+    if not any(names):
+        with contextlib.suppress(OSError):
+            parent = Path(f"/proc/{os.getppid()}")
+            words = os.fsdecode((parent / "cmdline").read_bytes()).split("\0")
+            if any(Path(word).name == "papermill" for word in words[:3]):
+                names = [word for word in words if word.endswith(".ipynb")][:1]
+    return next((Path(name).absolute() for name in names if name and Path(name).is_file()), None)
+
+
+def _own_notebook(phase: str, path: Path | None, injected: Mapping[str, Any] | None) -> OwnNotebook | None:
+    """Return the user's notebook that is running; None for a built-in notebook."""
+    if injected is not None:
+        return own_notebook(injected["notebook"])
+    if phase in PHASES and (path is None or path.name == PHASES[phase].file):
+        return None
+    return own_notebook(reference(path) if path else phase)
+
+
+def _own_params(
+    own: OwnNotebook,
+    namespace: MutableMapping[str, Any],
+    saved: Params | None,
+    injected: Mapping[str, Any] | None,
+    by_hand: bool,
+) -> tuple[Params, dict[str, Any]]:
+    """Return the parameters of a user's notebook, and those that differ from its file. Its variables are set to them."""
+    values = {name: namespace.get(name, declared.default) for name, declared in own.parameters.items()}
+    changed = {name: value for name, value in values.items() if value != own.parameters[name].default}
+    if injected is not None:
+        values = injected["parameters"] | values
+    elif saved is not None:
+        values |= saved.model_dump() | changed
+    elif not by_hand:  # papermill -f injects every value of the file
+        values |= {name: namespace[name] for name in Params.model_fields if name in namespace}
+    params = params_from_record(values, f"the parameters of {own.path.name}", [own.reference])
+    namespace.update({name: getattr(params, name) for name in own.parameters})
+    register_references(values, home())
+    return params, changed
+
+
+def _add_import_path(own: OwnNotebook | None) -> None:
+    if own is not None and str(own.path.parent) not in sys.path:
+        sys.path.append(str(own.path.parent))
 
 
 def _by_hand(namespace: Mapping[str, Any]) -> bool:
@@ -109,14 +177,14 @@ def _require_named(file: Path, params: Params, changed: Mapping[str, Any], names
         )
 
 
-def _say(phase: str, file: Path, params: Params, changed: Mapping[str, Any]) -> None:
+def _say(notebook: Path, file: Path, params: Params, changed: Mapping[str, Any]) -> None:
     """Name the file and what the notebook's own cell has in its place; give the page's commands as they are for this cluster."""
     shown = os.path.relpath(file, home())
     line = f"Parameters: {shown} (cluster {params.cluster})"
     if changed:
         line += f"; changed in this notebook: {', '.join(f'{name} = {value!r}' for name, value in changed.items())}"
     parts, plain = [tag("div", line)], [line]
-    if boxes := _commands(home() / "notebooks" / PHASES[phase].file, params, shown):
+    if boxes := _commands(notebook, params, shown):
         title = f"The commands on this page, for the cluster {params.cluster}"
         parts.append(tag("details", tag("summary", title), *(tag("pre", box) for box in boxes)))
         plain += [f"{title}:", *boxes]
@@ -136,18 +204,25 @@ def _commands(notebook: Path, params: Params, file: str) -> list[str]:
     return [here.rstrip() for there, here in zip(written, ours) if here != there]
 
 
-def _record(phase: str, book: Book, params: Params) -> None:
-    """Record what is run from now on as a run of this notebook; the one before is sealed."""
+def _record(path: Path, book: Book, params: Params, by_hand: bool) -> None:
+    """Record the cells that run from now on as a run of this notebook, after sealing the previous record."""
     from IPython import get_ipython
 
+    from swarmbook.model.results import Chapter
     from swarmbook.runner.interactive import InteractiveRecord
 
     if _records:
         _records.pop().close()
-    path = home() / "notebooks" / PHASES[phase].file
-    if path.is_file() and (shell := get_ipython()) is not None:
-        _records.append(InteractiveRecord(path, (phase, PHASES[phase].name), params, book.cluster, book.transcript))
-        _records[-1].listen(shell)
+    if not path.is_file() or (shell := get_ipython()) is None:
+        return
+    values = params.model_dump(exclude={"confirm"}, include=None if book.notebook else set(phase_params(book.phase)))
+    chapter = (
+        Chapter.of(book.notebook, values)
+        if book.notebook
+        else Chapter(path, values, book.phase, PHASES[book.phase].name)
+    )
+    _records.append(InteractiveRecord(chapter, book.cluster, book.transcript, by_hand=by_hand))
+    _records[-1].listen(shell)
 
 
 def warm(*numbers: str) -> None:
@@ -160,5 +235,5 @@ def warm(*numbers: str) -> None:
     import fabric  # noqa: F401
     import pymysql  # noqa: F401
 
-    for module in {step.partition(":")[0] for number in numbers or PHASES for step in PHASES[number].steps}:
+    for module in {step.partition(":")[0] for number in numbers or PHASES for step in phase_of(number).steps}:
         importlib.import_module(f"swarmbook.phases.{module}")

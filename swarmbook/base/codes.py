@@ -37,7 +37,9 @@ class Code(str, Enum):
 
     # Before anything is touched.
     APPROVED_ANOTHER_PLAN = "approved-another-plan"
+    APPROVAL_MISSING = "approval-missing"
     BOOK_NOT_HERE = "book-not-here"
+    NOTEBOOK_INVALID = "notebook-invalid"
     CLUSTER_NOT_THERE = "cluster-not-there"
     CLUSTER_STILL_THERE = "cluster-still-there"
     SETTINGS_REFUSED = "settings-refused"

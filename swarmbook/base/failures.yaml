@@ -30,6 +30,14 @@ book-not-here:
     Change to the project directory, or run `export SWARMBOOK_HOME=DIRECTORY`. To create a project, run `swarmbook init mybook`.
   test: tests/live/test_no_lab.py::test_a_folder_without_the_book
 
+notebook-invalid:
+  title: One of your own notebooks is missing or contains a mistake
+  codes: [notebook-invalid]
+  means: swarmbook checks your notebook before it runs it. The error names the file, and the cell and line if they are known.
+  fix: |
+    Correct the notebook and repeat the command. To see a working notebook, run `swarmbook new NAME`.
+  test: tests/runbook/test_runbook_own_notebooks.py::test_a_mistake_gets_one_message
+
 secret-not-there:
   title: A secret was not found
   codes: [secret-not-there]
@@ -125,6 +133,14 @@ approved-another-plan:
   fix: |
     Run `swarmbook plan PARAMS`, review the new plan, and approve its digest.
   test: tests/live/test_hardship.py::test_rebuild_by_an_approved_plan
+
+approval-missing:
+  title: The run was not approved by a second person
+  codes: [approval-missing]
+  means: The audit requires a signature on the run's plan from an allowed signer who is not the operator.
+  fix: |
+    A finished run cannot be approved afterwards. For future runs, save the plan with `swarmbook plan PARAMS --out plan.json`, have a colleague run `swarmbook approve plan.json --signing-key KEY`, and apply it with `swarmbook run --plan plan.json --signing-key KEY`, using your own key.
+  test: tests/runbook/test_runbook_own_notebooks.py::test_a_second_person_approves_a_destructive_plan
 
 plan-no-longer-holds:
   title: The cluster changed after the plan was created

@@ -6,7 +6,7 @@ import re
 
 from swarmbook.base.text import typed
 
-__all__ = ["use_file", "with_file"]
+__all__ = ["current_file", "use_file", "with_file"]
 
 _COMMAND = re.compile(r"(\bswarmbook (?:--debug )?[a-z-]+ )PARAMS\b(?!\.\.\.)")
 _file = ""
@@ -16,6 +16,11 @@ def use_file(file: str) -> None:
     """Set the parameter file of this process. An empty string means that the file is unknown."""
     global _file
     _file = file
+
+
+def current_file() -> str:
+    """Return the parameter file of this process; empty if it is unknown."""
+    return _file
 
 
 def with_file(text: str, file: str = "") -> str:

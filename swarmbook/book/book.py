@@ -5,25 +5,35 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import timedelta
 from pathlib import Path
+from typing import TYPE_CHECKING, Any, cast
 
-from swarmbook.base.errors import EngineUnavailable
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import EngineUnavailable, UsageError
+from swarmbook.base.secrets import Secret, mask
 from swarmbook.base.wait import scaled
 from swarmbook.book.display import display
+from swarmbook.book.result import StepResult
 from swarmbook.docker.api import Engine, connect
 from swarmbook.model.names import keep_names
 from swarmbook.model.node import Endpoint, Node
-from swarmbook.model.phases import PHASES
+from swarmbook.model.notebooks import OwnNotebook
+from swarmbook.model.phases import phase_of
 from swarmbook.model.rundir import RunFolder
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.render.widgets import confirm_box, somebody_watches
+from swarmbook.ssh.channel import Flow
+from swarmbook.ssh.commands import Script
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, Fleet, fan_out
-from swarmbook.ssh.hosts import PATIENCE_S, Host
+from swarmbook.ssh.hosts import PATIENCE_S, ChangeRefused, Host
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, operator
+
+if TYPE_CHECKING:
+    import pandas
 
 __all__ = ["Book"]
 
@@ -49,7 +59,11 @@ class Book:
         keep_names(params.names())
         self.cluster.register_secrets()
         self._fleet: Fleet | None = None
-        self._asking = False
+        #: The user's notebook that has opened this book, if any.
+        self.notebook: OwnNotebook | None = None
+        #: Set during a plan or a verification: steps do not apply changes, and cells may not run commands directly.
+        self.checks_only = False
+        self._asking = self._looking = self._trusted = False
         self._engines: dict[str, Engine] = {}
         self._tunnels: dict[tuple[str, int], Endpoint] = {}
         self._open_tunnels = contextlib.ExitStack()
@@ -85,7 +99,7 @@ class Book:
 
     @property
     def _shrinks(self) -> bool:
-        return bool(self.phase) and PHASES[self.phase].shrinks
+        return phase_of(self.phase).shrinks
 
     @property
     def nodes(self) -> list[Node]:
@@ -107,7 +121,11 @@ class Book:
         """SSH to every node that can be asked."""
         if self._fleet is None:
             self._fleet = Fleet(
-                self.cluster, self.nodes, self.transcript, lambda: self._asking, max(PATIENCE_S, self._all.wait_timeout)
+                self.cluster,
+                self.nodes,
+                self.transcript,
+                lambda: self._read_only and not self._trusted,
+                max(PATIENCE_S, self._all.wait_timeout),
             )
         return self._fleet
 
@@ -201,14 +219,105 @@ class Book:
             for name, content in files.items():
                 folder.keep(name, content)
 
+    @property
+    def _read_only(self) -> bool:
+        return self._asking or (self.checks_only and not self._looking)
+
     @contextlib.contextmanager
-    def asking(self) -> Iterator[None]:
-        """Let hosts answer probes, and refuse everything else, while a step observes."""
-        self._asking = True
+    def _while(self, flag: str) -> Iterator[None]:
+        before = getattr(self, flag)
+        setattr(self, flag, True)
         try:
             yield
         finally:
-            self._asking = False
+            setattr(self, flag, before)
+
+    def asking(self) -> contextlib.AbstractContextManager[None]:
+        """Let hosts answer probes, and refuse everything else, while a step observes."""
+        return self._while("_asking")
+
+    def looking(self) -> contextlib.AbstractContextManager[None]:
+        """Allow commands while a step that only checks is running."""
+        return self._while("_looking")
+
+    def run(
+        self,
+        command: str,
+        hosts: str | Iterable[str] | None = None,
+        *,
+        check: bool = True,
+        input: str | bytes | Secret | None = None,
+    ) -> pandas.DataFrame:
+        """Run a shell command as root on nodes, in parallel, and record it.
+
+        Args:
+            command: The command. Use ``sh`` to insert values safely.
+            hosts: A node or several nodes; all by default.
+            check: Raise ``CommandFailed`` if the command fails on any node.
+            input: Its standard input, which is not recorded. Pass secrets this way.
+
+        Returns:
+            One row per node: host, exit_code, stdout and stderr.
+        """
+        import pandas
+
+        if self._read_only and not self._asking:
+            raise ChangeRefused("a plan or a verification runs commands only in a step; move this call into a step")
+        names = self.ready([hosts] if isinstance(hosts, str) else hosts)
+        if unknown := [name for name in names if name not in self.params.nodes]:
+            raise UsageError(
+                f"there is no node {', '.join(unknown)}",
+                wanted=", ".join(self.params.nodes),
+                next="swarmbook status PARAMS",
+                code=Code.NODE_UNKNOWN,
+            )
+        data = input.reveal() if isinstance(input, Secret) else input
+        flow = Flow(sent=None if data is None else [data.encode() if isinstance(data, str) else data])
+        with self._while("_trusted"):  # like a probe, a command in observe is trusted to be read-only
+            outputs = self.fleet.each(lambda host: host.run(cast("Script", command), check=check, flow=flow), names)
+        rows = [
+            (name, out.exit, mask(out.stdout.rstrip("\n")), mask(out.stderr.rstrip("\n")))
+            for name, out in outputs.items()
+        ]
+        return pandas.DataFrame(rows, columns=["host", "exit_code", "stdout", "stderr"])
+
+    def sql(
+        self, query: str, args: Sequence[Any] | Mapping[str, Any] | None = None, *, member: str = "writer"
+    ) -> pandas.DataFrame:
+        """Run one SQL statement as the database's root user, and record it.
+
+        Args:
+            query: The statement, with ``%s`` or ``%(name)s`` for each argument.
+            args: The values to bind. A ``Secret`` is masked in the record.
+            member: ``writer``, a node's or member's name, or ``all``. With ``all``, the statement cannot write.
+
+        Returns:
+            The rows, with a first column ``member`` for ``all``. A statement without rows returns ``rows_affected``.
+        """
+        from swarmbook.components.galera import query as implementation
+
+        return implementation.query(self, query, args, member, read_only=self._read_only or self.checks_only)
+
+    def secret(self, name: str) -> Secret:
+        """Return the value of a parameter that the notebook declares as a ``Secret``."""
+        declared = self.notebook.parameters.get(name) if self.notebook else None
+        if declared is None or not declared.secret:
+            raise UsageError(
+                f"the notebook declares no secret {name}",
+                next=f'add to the parameters cell: {name}: Secret = "generate"',
+                code=Code.NOTEBOOK_INVALID,
+            )
+        return self.cluster.secret(f"notebook-{name}", getattr(self.params, name))
+
+    def plans(self, step: Any) -> StepResult | None:
+        """Return None, so that a step runs. While a plan is made, the book plans the step and returns its result."""
+        return None
+
+    def __enter__(self) -> Book:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
 
     def close(self) -> None:
         """Close every connection."""

@@ -12,7 +12,9 @@ from typing import Any
 
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.book.book import Book
-from swarmbook.book.step import Step
+from swarmbook.book.result import StepResult
+from swarmbook.book.step import Step, changes_of
+from swarmbook.model.checks import CheckTable
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.plan import PlannedStep
 from swarmbook.params import Params
@@ -54,6 +56,18 @@ class PlannedBook(Book):
     def __init__(self, phase: str, params: Params, cluster: Cluster) -> None:
         super().__init__(phase, params, cluster=cluster)
         self.ahead = Forecast()
+        #: While a user's notebook is planned: a step is being planned; an earlier cell got no real result.
+        self.observing = self.incomplete = False
+
+    def plans(self, step: Step[Any, Any] | None) -> StepResult:
+        """Plan a step that a user's cell calls, and return an empty result. None stands for a step that only checks."""
+        if step is not None:
+            if self.notebook and any((each.phase, each.step) == (self.phase, step.name) for each in self.ahead.steps):
+                raise self.notebook.mistake(f"two steps are named {step.name}", next="give each step its own name")
+            self.observing = True
+            foresee(self, step)
+        self.observing, self.incomplete = False, True
+        return StepResult((), CheckTable(()), (), 0, 0.0)
 
     @property
     def nodes(self) -> list[Node]:
@@ -95,18 +109,19 @@ def foresee(book: PlannedBook, step: Step[Any, Any]) -> None:
         ahead.steps.append(PlannedStep(book.phase, step.name, unknown=ahead.unknown))
         return
     found: Any = None
+    observed = False
     assumed: tuple[str, ...] = ()
     if not step.asks_nodes or book.ready():
         try:
             with book.asking():
-                found = step.observe(book)
+                found, observed = step.observe(book), True
         except OutOfOrder:
             # Where an earlier step makes what this one stands on, nothing can be asked yet.
-            if not step.asks_nodes or not any(earlier.changes for earlier in ahead.steps):
+            if book.notebook or not step.asks_nodes or not any(earlier.changes for earlier in ahead.steps):
                 raise
     if step.asks_nodes:
-        assumed = tuple(name for name in book.params.nodes if found is None or name in ahead.absent)
+        assumed = tuple(name for name in book.params.nodes if not observed or name in ahead.absent)
     seen = step.assume(ahead, book.params, found)
-    changes = step.plan(step.want(book, seen), seen)
+    changes = changes_of(step, step.want(book, seen), seen)
     step.forecast(ahead, seen, changes)
     ahead.steps.append(PlannedStep(book.phase, step.name, tuple(changes), assumed))

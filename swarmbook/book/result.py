@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.secrets import mask, mask_data
@@ -17,7 +17,10 @@ from swarmbook.render.changes import grouped, sentence
 from swarmbook.render.commands import as_html
 from swarmbook.render.drawing import as_image
 
-__all__ = ["StepResult"]
+if TYPE_CHECKING:
+    import pandas
+
+__all__ = ["Displayed", "StepResult"]
 
 
 @dataclass(frozen=True)
@@ -39,6 +42,16 @@ class StepResult:
     def failed(self) -> list[Check]:
         """Checks that are not as wanted."""
         return self.table.failed if isinstance(self.table, CheckTable) else []
+
+    @property
+    def frame(self) -> pandas.DataFrame:
+        """The checks as host, check, expected, actual and ok; or the table of a step that has no checks."""
+        import pandas
+
+        if not isinstance(self.table, CheckTable):
+            return self.table.frame
+        rows = [(check.host, *map(mask, check.displayed()), check.ok) for check in self.table.checks]
+        return pandas.DataFrame(rows, columns=["host", "check", "expected", "actual", "ok"]).astype({"ok": bool})
 
     def summary(self) -> str:
         """Sum up in one line what was changed."""
@@ -84,6 +97,13 @@ class StepResult:
             "text/html": str(page),
             STEP_MIME: mask_data(self.output().to_json(), keys=False),
         }
+
+
+class Displayed(StepResult):
+    """A result that the notebook already shows."""
+
+    def _ipython_display_(self) -> None:
+        pass
 
 
 def _recorded(change: Change) -> RecordedChange:

@@ -7,7 +7,7 @@ from typing import TypeVar
 
 from swarmbook.base import probe_cache
 from swarmbook.book.book import Book
-from swarmbook.model.phases import PHASES, Kind
+from swarmbook.model.phases import Kind, phase_of
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, understood
 
@@ -32,7 +32,7 @@ def ask_lately(book: Book, host: Host, probe: Probe[T], *, quiet: bool = False) 
         Refused: The answer is not what it should be.
         CommandFailed: It ran out of time, or said too much.
     """
-    if not probe_cache.shared() or PHASES[book.phase].kind is not Kind.BUILD:
+    if not probe_cache.shared() or phase_of(book.phase).kind is not Kind.BUILD:
         return host.ask(probe, quiet=quiet)
     question = f"{host.name}\0{probe.command}"
     if (facts := probe_cache.known(question)) is not None:

@@ -12,21 +12,24 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, ClassVar, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar, cast
 
-from swarmbook.base.errors import CheckFailed, SwarmbookError
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import CheckFailed, SwarmbookError, UsageError
 from swarmbook.base.probe_cache import forget
+from swarmbook.base.secrets import mask
+from swarmbook.base.text import typed
 from swarmbook.base.titles import title_of
 from swarmbook.base.translate import foreign, ours
 from swarmbook.book.approval import confirm, held_plan
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
 from swarmbook.book.lease import leased
-from swarmbook.book.result import StepResult
+from swarmbook.book.result import Displayed, StepResult
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.model.deployed import Material
-from swarmbook.model.phases import PHASES
+from swarmbook.model.phases import Kind, phase_of
 from swarmbook.model.plan import Plan
 from swarmbook.params import Params
 from swarmbook.render.changes import refuse, sentence
@@ -36,8 +39,9 @@ from swarmbook.render.progress import AtWork
 if TYPE_CHECKING:
     from swarmbook.book.forecast import Forecast
 
-__all__ = ["Look", "Step", "look"]
+__all__ = ["Look", "Step", "changes_of", "look"]
 
+T = TypeVar("T")
 Seen = TypeVar("Seen")
 Wanted = TypeVar("Wanted")
 
@@ -57,6 +61,11 @@ class Step(ABC, Generic[Seen, Wanted]):
     #: Its name within its phase: plans, records and messages know it by this.
     name: ClassVar[str]
 
+    def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
+        if not hasattr(cls, "name"):
+            cls.name = cls.__name__
+
     @abstractmethod
     def observe(self, book: Book) -> Seen:
         """Return how things are. Reads only.
@@ -65,12 +74,13 @@ class Step(ABC, Generic[Seen, Wanted]):
             OutOfOrder: What it stands on is not there: an earlier notebook was not run.
         """
 
-    @abstractmethod
     def want(self, book: Book, seen: Seen) -> Wanted:
         """Return how things should be, by the parameters and the cluster's folder.
 
         Keys and secrets that are missing are generated aside, and kept only when something is applied.
+        By default, the desired state is the parameters.
         """
+        return cast("Wanted", book.params)
 
     @abstractmethod
     def plan(self, wanted: Wanted, seen: Seen) -> list[Change]:
@@ -96,8 +106,7 @@ class Step(ABC, Generic[Seen, Wanted]):
             params: The parameters.
             seen: What was observed; None where nothing could be asked. A step that asks no node never gets None.
         """
-        assert seen is not None
-        return seen
+        return cast("Seen", seen)
 
     def forecast(self, ahead: Forecast, seen: Seen, changes: list[Change]) -> None:
         """Note, in a plan-only run, what the changes mean for the steps to come."""
@@ -135,16 +144,29 @@ class Step(ABC, Generic[Seen, Wanted]):
             PlanMismatch: The run is held to a plan, and this is not it.
             CheckFailed: Something is not as wanted in the end.
         """
+        if (planned := book.plans(self)) is not None:
+            return planned
         course = _Course(book)
+        if book.checks_only:
+            with course, book.asking(), book.cluster.untouched():
+                seen = self.observe(book)
+                wanted = self.want(book, seen)
+                pending = [
+                    Check(c.host, "pending change", "none", sentence(c), False) for c in changes_of(self, wanted, seen)
+                ]
+                table = CheckTable(
+                    [*pending, *_checks_of(self, wanted, seen)], f"swarmbook run PARAMS --only {typed(book.phase)}"
+                )
+            return course.result((), table, self.hosts(book), looked=True)
         with course:
             done, wanted, seen = self._once(book, held_plan())
-            checks = self.verify(wanted, seen)
+            checks = _checks_of(self, wanted, seen)
             while all(check.ok for check in checks) and self.advance(book):
                 forget()
                 # What a later stage does, the plan of the first one stands for.
                 changes, wanted, seen = self._once(book)
                 done += changes
-                checks = self.verify(wanted, seen)
+                checks = _checks_of(self, wanted, seen)
             book.keep_files(self.files(book, wanted))
             if book.transcript.recorded and all(check.ok for check in checks):
                 with book.asking():
@@ -153,7 +175,7 @@ class Step(ABC, Generic[Seen, Wanted]):
 
     def _alone(self, book: Book, what: str) -> contextlib.AbstractContextManager[None]:
         """Hold the nodes; where machines are made or taken away, there is nothing yet, or soon, to hold them by."""
-        phase = PHASES[book.phase]
+        phase = phase_of(book.phase)
         return contextlib.nullcontext() if phase.orders or "01" in phase.takes_away else leased(book, what)
 
     def _once(self, book: Book, held: Plan | None = None) -> tuple[list[Change], Wanted, Seen]:
@@ -161,7 +183,7 @@ class Step(ABC, Generic[Seen, Wanted]):
             seen = self.observe(book)
         with book.cluster.staged() as keep:
             wanted = self.want(book, seen)
-            changes = self.plan(wanted, seen)
+            changes = changes_of(self, wanted, seen)
             if held is not None:
                 refuse(held, book.phase, self.name, held.mismatch(book.phase, self.name, changes))
             if changes:
@@ -204,10 +226,14 @@ class Look:
         Raises:
             CheckFailed: Something is not as wanted.
         """
+        if (planned := book.plans(None)) is not None:
+            return planned
         course = _Course(book)
-        with course:
-            found = self.work(book)
-        table = found if isinstance(found, Table) else CheckTable(found)
+        with course, book.looking():
+            found: Any = self.work(book)
+        if hasattr(found, "itertuples"):  # a DataFrame
+            found = Table([str(column) for column in found.columns], found.itertuples(index=False))
+        table = found if isinstance(found, Table) else CheckTable(_list_of(Check, found, self.work.__name__))
         return course.result((), table, self.hosts(book), looked=True, traces=self.traces, said=self.sentence)
 
 
@@ -231,6 +257,28 @@ def look(
         return step
 
     return made
+
+
+def changes_of(step: Step[Seen, Wanted], wanted: Wanted, seen: Seen) -> list[Change]:
+    """Plan a step, and check the type of the result."""
+    return _list_of(Change, step.plan(wanted, seen), f"plan of the step {step.name}")
+
+
+def _checks_of(step: Step[Seen, Wanted], wanted: Wanted, seen: Seen) -> list[Check]:
+    return _list_of(Check, step.verify(wanted, seen), f"verify of the step {step.name}")
+
+
+def _list_of(kind: type[T], found: object, source: str) -> list[T]:
+    """Check the type of what a step's method has returned."""
+    items: list[Any] = list(found) if isinstance(found, Iterable) else [found]
+    if not all(isinstance(item, kind) for item in items):
+        raise UsageError(
+            f"{source} must return a list of {kind.__name__} objects",
+            seen=mask(f"{found!r:.200}"),
+            next="correct the step; see docs/own-notebooks.md",
+            code=Code.NOTEBOOK_INVALID,
+        )
+    return items
 
 
 class _Course:
@@ -283,7 +331,11 @@ class _Course:
         if result.failed:
             display(result)
             assert isinstance(shown, CheckTable)
-            phase = PHASES[book.phase]
+            phase = phase_of(book.phase)
+            if phase.kind is Kind.OWN:
+                shown.raise_for_failures(
+                    f"fix the cause, then: swarmbook run PARAMS --only {typed(book.phase)}" if book.phase else ""
+                )
             notebook = phase.file.removesuffix(".ipynb")
             # What only checks finds the same again, however often it runs.
             shown.raise_for_failures(
@@ -291,4 +343,7 @@ class _Course:
                 if phase.verifies
                 else f"review the step's commands and output in {notebook}; then: swarmbook run PARAMS --from {book.phase}"
             )
+        if book.notebook is not None:  # the record counts what is displayed, and a user's cell may discard the result
+            display(result)
+            return Displayed(**vars(result))
         return result

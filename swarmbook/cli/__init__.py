@@ -16,15 +16,15 @@ import click
 from swarmbook import __version__
 from swarmbook.base.hints import use_file
 from swarmbook.base.process import handled
+from swarmbook.base.terminal import say
 from swarmbook.base.translate import ours
-from swarmbook.cli.terminal import say
 from swarmbook.runner.forks import start_ahead
 
 __all__ = ["main"]
 
 #: The modules that hold the commands. One is imported when one of its commands is meant: the shell's Tab would otherwise wait for all.
 _MODULES = {
-    "run": ("cancel", "destroy", "plan", "rebuild", "run", "verify"),
+    "run": ("approve", "cancel", "destroy", "plan", "rebuild", "run", "verify"),
     "batch": ("batch",),
     "maintenance": ("drill", "recover", "replace", "roll", "scale"),
     "backup": ("archive", "backup", "find-statement", "restore"),
@@ -40,6 +40,7 @@ _MODULES = {
     "inventory": ("export", "hosts"),
     "monitoring": ("alerts", "dashboard", "metrics", "prometheus"),
     "simulators": ("lab-hosts", "rehearse"),
+    "new": ("new",),
     "init": ("completion", "init"),
 }
 

@@ -9,21 +9,14 @@ from typing import Any
 
 import click
 
+from swarmbook.api.selection import COMMANDS, with_services
+from swarmbook.api.session import Session, known_secrets
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
+from swarmbook.base.hints import current_file
 from swarmbook.base.text import typed
 from swarmbook.base.titles import title_of
-from swarmbook.cli.common import (
-    example,
-    known_secrets,
-    require_machines,
-    say,
-    screen,
-    typed_file,
-    with_json,
-    with_parameters,
-)
-from swarmbook.cli.run import COMMANDS, approvals, signing_key_option, with_services
-from swarmbook.cli.session import Session
+from swarmbook.cli.common import example, finish, require_machines, say, screen, with_json, with_parameters
+from swarmbook.cli.run import approvals, record_options
 from swarmbook.model.checks import CheckTable
 from swarmbook.model.pitr import read_moment, shown
 from swarmbook.params import Params, params_from_record
@@ -39,7 +32,7 @@ _PATIENCE_S = 50
 @click.option(
     "--verify", is_flag=True, help="Run a test restore and read every table.  [default: the backup_verify parameter]"
 )
-@signing_key_option
+@record_options
 @with_json
 def backup(params: Params, verify: bool, **options: Any) -> None:
     """Back up the database to a restic repository.
@@ -49,7 +42,7 @@ def backup(params: Params, verify: bool, **options: Any) -> None:
     """
     require_machines(params, "backup")
     params = params.model_copy(update={"backup_verify": verify or params.backup_verify})
-    Session(params, ["26"], "backup", **options).run()
+    finish(Session(params, ["26"], "backup", **options).run())
 
 
 @click.command(epilog=example("swarmbook archive params/lab.yaml"))
@@ -142,7 +135,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
         found = list(find_statements(repository_of(book), pieces, text, limit, start))
     finally:
         book.close()
-    file, of = typed(typed_file()), f" --of {typed(owner)}" if owner else ""
+    file, of = typed(current_file()), f" --of {typed(owner)}" if owner else ""
     if as_json:
         say(json.dumps([{**asdict(one), "started": one.started.isoformat()} for one in found], indent=2))
     else:
@@ -169,7 +162,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
 )
 @click.option("--of", "owner", metavar="CLUSTER", help="Restore a backup that was taken from this other cluster.")
 @approvals
-@signing_key_option
+@record_options
 @with_json
 def restore(params: Params, snapshot: str | None, moment: str | None, owner: str | None, **options: Any) -> None:
     """Restore the database from a backup.
@@ -184,4 +177,4 @@ def restore(params: Params, snapshot: str | None, moment: str | None, owner: str
     given = {"restore_snapshot": snapshot, "restore_to": moment, "restore_cluster": owner}
     values = {**params.model_dump(), **{key: value for key, value in given.items() if value}}
     params = params_from_record(values, "the command line")
-    Session(params, with_services(COMMANDS["restore"], params), "restore", **options).run()
+    finish(Session(params, with_services(COMMANDS["restore"], params), "restore", **options).run())

@@ -14,14 +14,15 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from swarmbook.api.approval import approve
+from swarmbook.api.selection import selected, whole_run
+from swarmbook.api.session import known_secrets, planned, wants_approval
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, Interrupted, ParameterError, SwarmbookError, UsageError
 from swarmbook.base.hints import with_file
 from swarmbook.base.text import cut, many
-from swarmbook.cli.approval import approve
-from swarmbook.cli.common import example, given_option, known_secrets, say, screen, with_json
-from swarmbook.cli.run import whole_run
-from swarmbook.cli.session import planned, wants_approval
+from swarmbook.cli.common import example, given_option, say, screen, with_json
+from swarmbook.cli.run import only_option, reason_option
 from swarmbook.model import states
 from swarmbook.model.plan import DIGEST, Plan
 from swarmbook.params import Params, load_params
@@ -50,6 +51,8 @@ _LAST_WORDS = 12
 @click.option(
     "--jobs", type=click.IntRange(1, 64), default=2, show_default=True, help="Number of clusters to process at once."
 )
+@only_option
+@reason_option
 @click.option("--each", is_flag=True, help="Ask for confirmation separately for each cluster.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option(
@@ -65,6 +68,8 @@ def batch(
     given: tuple[str, ...],
     what: str,
     jobs: int,
+    only: str | None,
+    reason: str | None,
     each: bool,
     yes: bool,
     digests: tuple[str, ...],
@@ -76,7 +81,7 @@ def batch(
     """
     from swarmbook.runner.batch import Job, Outcome, run_jobs
 
-    wanted = _read(files, given)
+    wanted = _read(files, given, only)
     refused: dict[str, Outcome] = {}
     with tempfile.TemporaryDirectory(prefix="swarmbook-") as aside:
         held: dict[str, tuple[str, ...]] = {}
@@ -84,7 +89,7 @@ def batch(
             plans = {}
             for name, (_, params) in wanted.items():
                 try:
-                    plans.update(_to_approve(params))
+                    plans.update(_to_approve(params, only))
                 except (
                     SwarmbookError
                 ) as error:  # a cluster that cannot be looked at is no reason to leave out the others
@@ -93,8 +98,9 @@ def batch(
                 refused[name] = Outcome(name, why.exit_code, 0.1, err=f"{type(why).__name__}: {why}")
             held = {name: _apply(plan, Path(aside)) for name, plan in plans.items()}
         options = [word for one in given for word in (OPTION, one)]
+        options += ["--reason", reason] if reason and what != "plan" else []
         started = [
-            Job(name, (what, path, *options, "--json", *held.get(name, ())))
+            Job(name, (what, path, *options, "--json", *held.get(name, ("--only", only) if only else ())))
             for name, (path, _) in wanted.items()
             if name not in refused
         ]
@@ -102,13 +108,13 @@ def batch(
     _show([{**done, **refused}[name] for name in wanted], {name: path for name, (path, _) in wanted.items()}, as_json)
 
 
-def _read(files: Sequence[str], given: Sequence[str]) -> dict[str, tuple[str, Params]]:
+def _read(files: Sequence[str], given: Sequence[str], only: str | None) -> dict[str, tuple[str, Params]]:
     """Read all files before anything runs: by the cluster's name, its file and its parameters."""
     found: dict[str, tuple[str, Params]] = {}
     wrong = []
     for path in files:
         try:
-            params = load_params(path, given=given)
+            params = load_params(path, given=given, notebook=only)
         except ParameterError as error:
             wrong.append(str(error))
             continue
@@ -130,9 +136,9 @@ def _read(files: Sequence[str], given: Sequence[str]) -> dict[str, tuple[str, Pa
     return found
 
 
-def _to_approve(params: Params) -> dict[str, Plan]:
+def _to_approve(params: Params, only: str | None) -> dict[str, Plan]:
     """Plan what has to be approved of a cluster, if anything has to."""
-    numbers = whole_run(params)
+    numbers = selected(params, None, None, only) if only else whole_run(params)
     if not wants_approval(params, numbers):
         return {}
     known_secrets(params)

@@ -6,32 +6,32 @@ import shutil
 import sys
 from collections.abc import Callable, Sequence
 from functools import wraps
-from typing import Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.base.hints import use_file
+from swarmbook.base.terminal import say
 from swarmbook.cli.completion import node_names
-from swarmbook.cli.terminal import say
-from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params
 from swarmbook.params.overrides import OPTION
 from swarmbook.params.without import left_out
 
+if TYPE_CHECKING:
+    from swarmbook.api.results import Run
+
 __all__ = [
     "can_leave_out",
     "example",
+    "finish",
     "given_option",
-    "known_secrets",
     "open_book",
     "read_params",
     "require_machines",
     "say",
     "screen",
-    "typed_file",
-    "with_03",
     "with_json",
     "with_named_cluster",
     "with_parameters",
@@ -44,11 +44,9 @@ def example(text: str) -> str:
     return f"\b\nExample:\n  {text}"
 
 
-def typed_file() -> str:
-    """Return the parameter file of this command as it was typed; nothing where none was."""
-    context = click.get_current_context(silent=True)
-    given = context.params if context else {}
-    return str(given.get("params") or given.get("path") or "")
+def finish(run: Run) -> NoReturn:
+    """End the program with a run's exit code."""
+    sys.exit(run.exit_code)
 
 
 def read_params(file: str, *, names_cluster: bool = False, given: Sequence[str] = ()) -> Params:
@@ -57,7 +55,10 @@ def read_params(file: str, *, names_cluster: bool = False, given: Sequence[str] 
     If ``-p`` overrides the cluster, hints keep the placeholder, because the file alone would select a different cluster.
     """
     use_file("" if any(one.startswith("cluster=") for one in given) else file)
-    return load_params(file, names_cluster=names_cluster, given=given)
+    context = click.get_current_context(silent=True)
+    return load_params(
+        file, names_cluster=names_cluster, given=given, notebook=context.params.get("only") if context else None
+    )
 
 
 def screen() -> int:
@@ -124,22 +125,6 @@ def require_machines(params: Params, verb: str) -> None:
         )
 
 
-def with_03(numbers: list[str], params: Params) -> list[str]:
-    """Return the numbers of a run that leaves out nodes: 03 has the swarm count on them no longer, before anything is replaced.
-
-    Args:
-        numbers: Of the notebooks.
-        params: The parameters; 01 is left out, since machines are taken as they are.
-    """
-    if not params.without:
-        return numbers
-    left = [number for number in numbers if number not in ("01", "03")]
-    if all(PHASES[number].verifies for number in left) and "03" not in numbers:
-        return left
-    first = [number for number in left if number in ("02", "29")]
-    return [*first, "03", *(number for number in left if number not in first)]
-
-
 def can_leave_out(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add ``--without`` to a command that has parameters."""
 
@@ -159,26 +144,3 @@ def open_book(params: Params) -> Any:
     from swarmbook.book.book import Book
 
     return Book("", params)
-
-
-def known_secrets(params: Params) -> None:
-    """Register the secrets that the parameters refer to, so that they are masked.
-
-    Raises:
-        UsageError: One leads nowhere: its value could neither be used nor masked. Or it is one that may not be a secret.
-    """
-    from swarmbook.base import secrets
-    from swarmbook.model.names import keep_names
-    from swarmbook.state.cluster import Cluster
-
-    makers = {
-        "consul_gossip_key": secrets.gossip_key,
-        "consul_management_token": secrets.token,
-        "mariadb_password": secrets.password,
-        "backup_password": secrets.password,
-    }
-    keep_names(params.names())
-    for name, make in makers.items():
-        reference = getattr(params, name)
-        if reference != "generate":
-            secrets.resolve(name, reference, Cluster(params.cluster).folder / "secrets", make)

@@ -7,7 +7,8 @@ from collections.abc import Iterable
 
 import click
 
-from swarmbook.state.cluster import Cluster, home
+from swarmbook.model.rundir import home
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["cluster_names", "failure_names", "node_names"]
 

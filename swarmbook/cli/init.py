@@ -14,7 +14,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import many, typed
 from swarmbook.cli.common import example, say, with_json
-from swarmbook.state.cluster import home
+from swarmbook.model.rundir import home
 
 __all__ = ["completion", "init"]
 

@@ -13,10 +13,11 @@ from swarmbook.base.errors import ForeignData, UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.cli.common import example, require_machines, say, with_json, with_parameters
 from swarmbook.inventory import FORMATS, read_hosts
+from swarmbook.model.rundir import home
 from swarmbook.params import Params, mistakes_in
 from swarmbook.params.kinds import near_name
 from swarmbook.ssh.config_parser import look_up
-from swarmbook.state.cluster import Cluster, home
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["export", "hosts"]
 

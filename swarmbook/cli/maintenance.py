@@ -7,10 +7,11 @@ from typing import Any, get_args
 
 import click
 
-from swarmbook.cli.common import example, read_params, require_machines, with_json, with_parameters
+from swarmbook.api.selection import COMMANDS, with_services
+from swarmbook.api.session import Session
+from swarmbook.cli.common import example, finish, read_params, require_machines, with_json, with_parameters
 from swarmbook.cli.completion import node_names
-from swarmbook.cli.run import COMMANDS, approvals, signing_key_option, with_services
-from swarmbook.cli.session import Session
+from swarmbook.cli.run import approvals, record_options
 from swarmbook.params import Params
 
 __all__ = ["drill", "recover", "replace", "roll", "scale"]
@@ -19,7 +20,7 @@ _FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
 
 
 def _asks(command: Callable[..., Any]) -> Callable[..., Any]:
-    return with_parameters(approvals(signing_key_option(with_json(command))))
+    return with_parameters(approvals(record_options(with_json(command))))
 
 
 @click.command(epilog=example("swarmbook drill params/lab.yaml --fault power"))
@@ -36,7 +37,7 @@ def _asks(command: Callable[..., Any]) -> Callable[..., Any]:
     metavar="N",
     help="Random seed for the fault's start time, target and duration.  [default: the drill_seed parameter]",
 )
-@signing_key_option
+@record_options
 @with_json
 def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -> None:
     """Inject a fault into a lab cluster and check for data loss.
@@ -52,7 +53,7 @@ def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -
     require_machines(params, "drill")
     given = {"drill_fault": fault, "drill_seed": seed}
     wanted = {key: value for key, value in given.items() if value is not None}
-    Session(params.model_copy(update=wanted), ["30"], "drill", **options).run()
+    finish(Session(params.model_copy(update=wanted), ["30"], "drill", **options).run())
 
 
 @click.command(epilog=example("swarmbook recover params/lab.yaml"))
@@ -74,7 +75,7 @@ def recover(params: Params, member: str, **options: Any) -> None:
     lose. Choose a member with --member, then confirm by typing LOSE and the number of transactions.
     """
     require_machines(params, "recover")
-    Session(params.model_copy(update={"recover_member": member}), ["25"], "recover", **options).run()
+    finish(Session(params.model_copy(update={"recover_member": member}), ["25"], "recover", **options).run())
 
 
 @click.command(epilog=example("swarmbook replace params/lab.yaml sw3"))
@@ -91,13 +92,13 @@ def replace(params: Params, nodes: tuple[str, ...], **options: Any) -> None:
     """
     require_machines(params, "replace")
     given = params.model_copy(update={"replace": list(nodes)})
-    Session(given, with_services(COMMANDS["replace"], params), "replace", **options).run()
+    finish(Session(given, with_services(COMMANDS["replace"], params), "replace", **options).run())
 
 
 @click.command(epilog=example("swarmbook roll params/lab.yaml system"))
 @click.argument("params", type=click.Path(dir_okay=False), metavar="PARAMS")
 @click.argument("what", type=click.Choice(["members", "engines", "system"]))
-@signing_key_option
+@record_options
 @with_json
 def roll(params: str, what: Any, **options: Any) -> None:
     """Restart or update the nodes one at a time.
@@ -110,7 +111,7 @@ def roll(params: str, what: Any, **options: Any) -> None:
     """
     given = read_params(params).model_copy(update={"roll": what})
     require_machines(given, "roll")
-    Session(given, ["22"], "roll", **options).run()
+    finish(Session(given, ["22"], "roll", **options).run())
 
 
 @click.command(epilog=example("swarmbook scale params/lab.yaml"))
@@ -123,4 +124,4 @@ def scale(params: Params, **options: Any) -> None:
     are added afterwards (notebooks 01 to 08).
     """
     require_machines(params, "scale")
-    Session(params, with_services(COMMANDS["scale"], params), "scale", **options).run()
+    finish(Session(params, with_services(COMMANDS["scale"], params), "scale", **options).run())

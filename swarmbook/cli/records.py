@@ -13,7 +13,7 @@ import click
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.text import typed
 from swarmbook.cli.common import example, say, with_json
-from swarmbook.state.cluster import home
+from swarmbook.model.rundir import home
 
 if TYPE_CHECKING:
     from swarmbook.record.audit import Report
@@ -93,7 +93,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
 @click.option(
     "--allowed-signers",
     metavar="FILE",
-    help="File that lists the trusted signing keys.  [default: Git's gpg.ssh.allowedSignersFile and the cluster's allowed signers]",
+    help="File that lists the trusted keys of operators and approvers.  [default: Git's gpg.ssh.allowedSignersFile and the cluster's allowed signers]",
 )
 @click.option(
     "--cluster",
@@ -106,9 +106,21 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
     is_flag=True,
     help="If there is no allowed signers file, trust this run's signing key from now on. Confirm the fingerprint with the signer first.",
 )
+@click.option(
+    "--require-second-approver",
+    "second",
+    is_flag=True,
+    help="Fail unless an allowed signer other than the operator approved the run's plan. Runs of `swarmbook verify` are exempt.",
+)
 @with_json
 def audit(
-    folder: Path, allowed_signers: str | None, cluster: str | None, run: str | None, remember: bool, as_json: bool
+    folder: Path,
+    allowed_signers: str | None,
+    cluster: str | None,
+    run: str | None,
+    remember: bool,
+    second: bool,
+    as_json: bool,
 ) -> None:
     """Check that a run record has not been modified.
 
@@ -133,12 +145,12 @@ def audit(
                 where=str(folder),
                 next=f"name one run: swarmbook audit {typed(folder)}/RUN",
             )
-        report = audit_all(folder, home(), allowed_signers, cluster=cluster)
+        report = audit_all(folder, home(), allowed_signers, cluster=cluster, second_approver=second)
     else:
-        report = hold(folder, home(), allowed_signers, cluster=cluster, run=run)
+        report = hold(folder, home(), allowed_signers, cluster=cluster, run=run, second_approver=second)
         if remember and report.exit_code == UNVOUCHED:
             remember_signer(folder, home(), cluster)
-            report = hold(folder, home(), allowed_signers, cluster=cluster, run=run)
+            report = hold(folder, home(), allowed_signers, cluster=cluster, run=run, second_approver=second)
     say(json.dumps(report.to_json(), indent=2) if as_json else report.to_text())
     sys.exit(report.exit_code)
 

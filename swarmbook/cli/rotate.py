@@ -6,18 +6,19 @@ from typing import Any
 
 import click
 
+from swarmbook.api.selection import with_03
+from swarmbook.api.session import Session
 from swarmbook.cli.common import (
     can_leave_out,
     example,
+    finish,
     open_book,
     require_machines,
     say,
-    with_03,
     with_json,
     with_parameters,
 )
-from swarmbook.cli.run import approvals, signing_key_option
-from swarmbook.cli.session import Session
+from swarmbook.cli.run import approvals, record_options
 from swarmbook.model.phases import ROTATIONS, rotation_chapters
 from swarmbook.params import Params
 
@@ -29,7 +30,7 @@ __all__ = ["rotate"]
 @can_leave_out
 @click.argument("what", nargs=-1, type=click.Choice(["all", *ROTATIONS]), metavar="WHAT...", required=True)
 @approvals
-@signing_key_option
+@record_options
 @with_json
 def rotate(params: Params, what: tuple[str, ...], **options: Any) -> None:
     """Rotate secrets and certificate authorities (CAs).
@@ -51,12 +52,16 @@ def rotate(params: Params, what: tuple[str, ...], **options: Any) -> None:
     names = list(ROTATIONS) if "all" in what else [name for name in ROTATIONS if name in what]
     given = params.model_copy(update={"rotate": ["all"] if "all" in what else names})
     try:
-        Session(
-            given,
-            list(dict.fromkeys([*with_03(rotation_chapters(names), params), *(["24"] if params.with_watch else [])])),
-            "rotate",
-            **options,
-        ).run()
+        finish(
+            Session(
+                given,
+                list(
+                    dict.fromkeys([*with_03(rotation_chapters(names), params), *(["24"] if params.with_watch else [])])
+                ),
+                "rotate",
+                **options,
+            ).run()
+        )
     finally:
         for line in two_stages(open_book(given)):
             say(f"{line}; then: swarmbook rotate PARAMS {line.partition(':')[0]}", err=True)

@@ -12,8 +12,8 @@ import click
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.cli.common import example, read_params, require_machines, say
+from swarmbook.model.rundir import home
 from swarmbook.render.schedule import COMMANDS, EVERY, Schedule, cron_line, units
-from swarmbook.state.cluster import home
 from swarmbook.state.ssh_config import ENVIRONMENT
 
 __all__ = ["schedule"]

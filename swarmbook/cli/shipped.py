@@ -21,6 +21,8 @@ __all__ = ["MARK", "Difference", "copy_to", "differences", "shipped"]
 #: Remembers in a copy which version it came from, and what each file was then.
 MARK = ".swarmbook.json"
 _FILES = (
+    "examples/*.ipynb",
+    "examples/*.py",
     "notebooks/*.ipynb",
     "params/*.yaml",
     "docs/*.md",

@@ -12,8 +12,8 @@ import click
 from swarmbook.base.errors import ForeignData, UsageError
 from swarmbook.base.text import typed
 from swarmbook.cli.common import example, say, with_parameters
+from swarmbook.model.rundir import home
 from swarmbook.params import Params, load_params
-from swarmbook.state.cluster import home
 
 if TYPE_CHECKING:
     from swarmbook.providers.softlayer.simulator import Fault

@@ -6,9 +6,9 @@ from typing import Any
 
 import click
 
-from swarmbook.cli.common import example, require_machines, with_json, with_parameters
-from swarmbook.cli.run import approvals, signing_key_option
-from swarmbook.cli.session import Session
+from swarmbook.api.session import Session
+from swarmbook.cli.common import example, finish, require_machines, with_json, with_parameters
+from swarmbook.cli.run import approvals, record_options
 from swarmbook.params import Params
 
 __all__ = ["standby"]
@@ -23,7 +23,7 @@ __all__ = ["standby"]
     help="Promote this cluster. `switch` first blocks writes on the source, so no transactions are lost. Use `lost` if the source is down.  [default: the takeover parameter]",
 )
 @approvals
-@signing_key_option
+@record_options
 @with_json
 def standby(params: Params, takeover: Any, **options: Any) -> None:
     """Replicate from another cluster, or take over from it.
@@ -36,4 +36,4 @@ def standby(params: Params, takeover: Any, **options: Any) -> None:
     """
     require_machines(params, "standby")
     params = params.model_copy(update={"takeover": takeover or params.takeover})
-    Session(params, ["28"] if params.takeover != "no" else ["07", "28"], "standby", **options).run()
+    finish(Session(params, ["28"] if params.takeover != "no" else ["07", "28"], "standby", **options).run())

@@ -11,23 +11,16 @@ from pathlib import Path
 
 import click
 
+from swarmbook.api.session import known_secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError, WorldError
-from swarmbook.cli.common import (
-    example,
-    known_secrets,
-    open_book,
-    require_machines,
-    say,
-    screen,
-    with_json,
-    with_parameters,
-)
+from swarmbook.cli.common import example, open_book, require_machines, say, screen, with_json, with_parameters
 from swarmbook.cli.completion import cluster_names, failure_names, node_names
 from swarmbook.model.node import Node
 from swarmbook.model.phases import PHASES
+from swarmbook.model.rundir import home
 from swarmbook.params import Params
-from swarmbook.state.cluster import Cluster, home
+from swarmbook.state.cluster import Cluster
 
 __all__ = ["explain", "logs", "ls", "scp", "show_params", "ssh", "status"]
 

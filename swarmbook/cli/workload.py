@@ -11,16 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from swarmbook.cli.common import (
-    example,
-    known_secrets,
-    open_book,
-    require_machines,
-    say,
-    screen,
-    with_json,
-    with_parameters,
-)
+from swarmbook.api.session import known_secrets
+from swarmbook.cli.common import example, open_book, require_machines, say, screen, with_json, with_parameters
 from swarmbook.params import Params
 
 if TYPE_CHECKING:

@@ -6,6 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 
+from swarmbook.base.secrets import mask
+
 __all__ = ["NEW_NODE", "WAITS", "Action", "Change", "Todo", "Word", "by_host", "refuse_unknown", "typed"]
 
 
@@ -27,6 +29,8 @@ class Action(str, Enum):
     same action is a new ``FORMAT`` of the plan.
     """
 
+    # A user's own step
+    CUSTOM = "custom"  # the description
     # 01: the key, the machines, the inventory
     TAKE_KEY = "take-key"  # the key's file
     GENERATE_KEY = "generate-key"
@@ -197,10 +201,26 @@ class Change:
 
     def __post_init__(self) -> None:
         if not isinstance(self.action, Action):
-            raise TypeError(f"not an Action: {self.action!r}")
+            raise TypeError(f"not an Action: {self.action!r}; in your own steps, use Change.custom(host, description)")
         if isinstance(self.things, str) or not all(isinstance(thing, str) for thing in self.things):
             raise TypeError(f"things must be a tuple of strings: {self.things!r}")
         object.__setattr__(self, "things", tuple(self.things))
+
+    @classmethod
+    def custom(cls, host: str, description: str, *, destructive: bool = False) -> Change:
+        """Create a change for a step of your own.
+
+        Args:
+            host: A node's name, or ``cluster``.
+            description: What will be done. Plans show it, and an approval covers exactly this text.
+            destructive: Require the confirmation DESTROY.
+        """
+        return cls(host, Action.CUSTOM, (mask(description),), Word.DESTROY if destructive else None)
+
+    @property
+    def description(self) -> str:
+        """The description of a custom change."""
+        return " ".join(self.things)
 
     def is_part_of(self, other: Change) -> bool:
         """Tell whether this does no more than another one: the same action on the same host, on some of its things."""

@@ -43,6 +43,11 @@ class Check:
     ok: bool
     code: Code = Code.CHECK_FAILED
 
+    def __post_init__(self) -> None:
+        # A user's check may hold numbers, also those of NumPy.
+        for name, convert in (("wanted", str), ("seen", str), ("ok", bool)):
+            object.__setattr__(self, name, convert(getattr(self, name)))
+
     def displayed(self) -> tuple[str, str, str]:
         """Return the title, the expected value and the actual value, worded for display."""
         return title_of("check", self.name), title_of("value", self.wanted), title_of("value", self.seen)

@@ -1,6 +1,6 @@
 """The registry of phases, with one entry per notebook.
 
-A new notebook is one entry below, one folder (or file) in ``swarmbook/phases``, and one notebook.
+A new built-in notebook is one entry below, one folder (or file) in ``swarmbook/phases``, and one notebook.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from enum import Enum
 from types import MappingProxyType
 
-__all__ = ["PHASES", "ROTATIONS", "Kind", "Phase", "numbers_of", "rotation_chapters"]
+__all__ = ["PHASES", "ROTATIONS", "Kind", "Phase", "numbers_of", "phase_of", "rotation_chapters"]
 
 
 class Kind(Enum):
@@ -20,6 +20,7 @@ class Kind(Enum):
     BUILD = "build"  # `swarmbook run` runs these, in order
     CARE = "care"  # looks after what stands; runs when it is asked for
     TAKE_AWAY = "take-away"  # destroys, and asks first
+    OWN = "own"  # a user's notebook
 
 
 @dataclass(frozen=True)
@@ -91,11 +92,11 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         ),
         Phase("02", "post_provision", Kind.BUILD, ("post_provision:system", "post_provision:lay_out"), _MACHINE, wipes=True),
         Phase(
-            "03", "build_swarm", Kind.BUILD, ("firewall:build", "renewal:renew", "engine:configure", "swarm:build"), ("node", "engine", "disk", "kernel", "swarm"),
+            "03", "build_swarm", Kind.BUILD, ("firewalls:build", "renewal:renew", "engine:configure", "swarm:build"), ("node", "engine", "disk", "kernel", "swarm"),
             builds="swarm",
         ),
         Phase("04", "deploy_consul", Kind.BUILD, ("consul:deploy", "consul:prove"), _CONSUL, builds="consul"),
-        Phase("05", "verify_swarm", Kind.BUILD, ("swarm:nodes_table", "dns:from_containers", "firewall:from_outside", "certificates:left"), _CONSUL, verifies=True),
+        Phase("05", "verify_swarm", Kind.BUILD, ("swarm:nodes_table", "dns:from_containers", "firewalls:from_outside", "certificates:left"), _CONSUL, verifies=True),
         Phase("06", "create_overlay", Kind.BUILD, ("overlay:create", "overlay:anchor", "overlay:reach"), ("node", "swarm", "engine", "kernel", "disk")),
         Phase("07", "bootstrap_galera", Kind.BUILD, ("galera:bootstrap", "galera:accounts", "galera:convert"), _GALERA, builds="galera", serves=True),
         Phase("08", "verify_galera", Kind.BUILD, ("galera:state", "galera:replication", "certificates:of_members", "history:course"), _GALERA, serves=True, verifies=True),
@@ -151,3 +152,8 @@ def rotation_chapters(names: Iterable[str]) -> list[str]:
 def numbers_of(*kinds: Kind) -> list[str]:
     """List the numbers of the phases of some kinds, in the order of the book."""
     return [phase.number for phase in PHASES.values() if phase.kind in kinds]
+
+
+def phase_of(reference: str) -> Phase:
+    """Return a built-in phase by its number, or a phase without special properties for any other reference."""
+    return PHASES.get(reference) or Phase(reference, "", Kind.OWN, ())

@@ -152,6 +152,12 @@ class Plan:
         """Every change with its step."""
         return [(step, change) for step in self.steps for change in step.changes]
 
+    @property
+    def order(self) -> list[str]:
+        """The notebooks in the order in which they run. The file sorts them by number, but ``rebuild`` starts with 90."""
+        leading = [step.phase for step in self.steps[:1] if step.phase in self.notebooks and step.phase > "20"]
+        return [*leading, *(number for number in self.notebooks if number not in leading)]
+
     def words(self) -> dict[Word, list[Change]]:
         """Return what has to be approved: by the word, the changes that it stands for."""
         found: dict[Word, list[Change]] = {}
@@ -194,9 +200,9 @@ class Plan:
         """Return the plan of the steps that a person has to approve: what was shown is what is done."""
         return replace(self, steps=tuple(s for s in self.steps if any(c.word for c in s.changes)), partial=True)
 
-    def save(self, path: Path) -> None:
+    def save(self, path: str | Path) -> None:
         """Write it."""
-        write_atomic(path, self.canonical())
+        write_atomic(Path(path), self.canonical())
 
     def mismatch(self, phase: str, step: str, changes: Sequence[Change]) -> Mismatch:
         """Compare changes with those of this plan; with a partial one, only in what they are more than it.

@@ -39,7 +39,7 @@ class Approved:
         time: When, as the ledger writes it.
         word: The word that was typed or given.
         by: Who.
-        how: ``typed``, ``--yes`` or ``--approve DIGEST``.
+        how: ``typed``, ``--yes``, ``--approve DIGEST`` or ``signature``.
         what: What it stands for, a line each.
     """
 
@@ -116,6 +116,9 @@ class Record:
         materials: What was found deployed, last of each.
         head: Hash of the ledger's last line.
         broken: Where the ledger does not hold together; empty if it does.
+        reason: The ticket or sentence that the operator gave.
+        paths: The path of each notebook that has no number, by its name.
+        checks_only: The steps of the user's notebooks were not allowed to apply changes.
     """
 
     folder: Path
@@ -141,6 +144,15 @@ class Record:
     materials: tuple[Material, ...] = ()
     head: str = ""
     broken: str = ""
+    reason: str = ""
+    paths: Mapping[str, str] = field(default_factory=dict)
+    checks_only: bool = False
+
+    @property
+    def operator(self) -> str:
+        """Who started the run, as USER@HOST; empty if that is not recorded."""
+        user = self.facts.get("sudo_user") or self.facts.get("user")
+        return f"{user}@{self.facts.get('hostname', '')}" if user else ""
 
     @property
     def steps(self) -> tuple[StepRecord, ...]:

@@ -12,6 +12,7 @@ from swarmbook.base.text import many
 from swarmbook.base.titles import title_of
 from swarmbook.model import states
 from swarmbook.model.checks import Check
+from swarmbook.model.notebooks import OwnNotebook
 from swarmbook.model.transcript import Command
 
 __all__ = ["Chapter", "ChapterRecord", "Counts", "RecordedChange", "RunResult", "StepRecord", "read_check"]
@@ -51,6 +52,8 @@ class Chapter:
 
     ``before``: an earlier run, which this one resumes, says that it completed it. That is proven, not believed.
     ``file``: the parameter file as a person types it, for the commands that the notebook shows.
+    ``own``: set for a user's notebook. If it has no number, ``number`` is its file's stem and ``name`` is empty.
+    ``checks_only``: the steps of a user's notebook must not apply changes.
     """
 
     path: Path
@@ -59,11 +62,26 @@ class Chapter:
     name: str
     before: bool = False
     file: str = ""
+    own: OwnNotebook | None = None
+    checks_only: bool = False
+
+    @classmethod
+    def of(cls, notebook: OwnNotebook, parameters: Mapping[str, Any]) -> Chapter:
+        """Return the chapter for a user's notebook.
+
+        Raises:
+            UsageError: Its name would collide with a phase or a file of the record.
+        """
+        stem = notebook.path.stem
+        number, _, name = stem.partition("_") if notebook.reference.isdigit() else (stem, "", "")
+        if not name and (stem.isdigit() or stem == "report" or stem.startswith(".")):
+            raise notebook.mistake(f"a notebook cannot be named {notebook.path.name}", next="rename the file")
+        return cls(notebook.path, parameters, number, name, own=notebook)
 
     @property
     def notebook(self) -> str:
         """File name of the executed notebook in the run's folder."""
-        return f"{self.number}_{self.name}.ipynb"
+        return f"{self.number}_{self.name}.ipynb" if self.name else f"{self.number}.ipynb"
 
 
 @dataclass(frozen=True)

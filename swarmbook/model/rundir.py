@@ -8,7 +8,7 @@ from pathlib import Path
 
 from swarmbook.base.files import write_atomic
 
-__all__ = ["RunFolder"]
+__all__ = ["RunFolder", "home"]
 
 _VARIABLE = "SWARMBOOK_RUN_DIR"
 
@@ -46,3 +46,19 @@ class RunFolder:
             content: What is in it; nothing masks it.
         """
         write_atomic(self.path / name, content)
+
+
+def home() -> Path:
+    """Return the folder that holds ``clusters/`` and ``runs/``.
+
+    ``SWARMBOOK_HOME`` if set, else the nearest folder from here upwards that holds a book (``notebooks/`` and
+    ``params/``), else the working folder: a notebook opened in JupyterLab runs inside ``notebooks/``.
+    """
+    chosen = os.environ.get("SWARMBOOK_HOME")
+    if chosen:
+        return Path(chosen).expanduser().resolve()
+    here = Path.cwd()
+    for folder in (here, *here.parents):
+        if (folder / "notebooks").is_dir() and (folder / "params").is_dir():
+            return folder
+    return here

@@ -2,9 +2,22 @@
 
 from __future__ import annotations
 
-__all__ = ["COMPLETED", "FAILED", "INTERRUPTED", "KERNEL_DIED", "NOT_RUN", "PENDING", "RUNNING", "TIMEOUT", "UNREACHED"]
+__all__ = [
+    "COMPLETED",
+    "FAILED",
+    "INTERRUPTED",
+    "KERNEL_DIED",
+    "NOT_RUN",
+    "PARTIAL",
+    "PENDING",
+    "RUNNING",
+    "TIMEOUT",
+    "UNREACHED",
+]
 
 PENDING, RUNNING, COMPLETED, FAILED = "pending", "running", "completed", "failed"
 TIMEOUT, INTERRUPTED, KERNEL_DIED, NOT_RUN = "timeout", "interrupted", "kernel-died", "not-run"
+#: Some steps of a notebook were run interactively, and the others were skipped.
+PARTIAL = "partial"
 #: A run did not get as far as these.
 UNREACHED = (NOT_RUN, PENDING)

@@ -8,6 +8,7 @@ from swarmbook.params.reading import (
     mistakes_in,
     params_from_namespace,
     params_from_record,
+    with_own_values,
 )
 from swarmbook.params.schema import Params, phase_params
 
@@ -21,4 +22,5 @@ __all__ = [
     "params_from_namespace",
     "params_from_record",
     "phase_params",
+    "with_own_values",
 ]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -14,6 +14,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import ParameterError
 from swarmbook.base.secrets import REFERENCE
 from swarmbook.base.text import many
+from swarmbook.model.notebooks import reference
 from swarmbook.model.phases import PHASES
 from swarmbook.params.checks import Mistake, cross_checks
 from swarmbook.params.flat import RETIRED, read_flat
@@ -22,15 +23,30 @@ from swarmbook.params.kinds import (
     near_name,
 )  # fmt: skip
 from swarmbook.params.overrides import OPTION, read_given
+from swarmbook.params.own import ExtendedParams, declarations, own_mistakes
 from swarmbook.params.schema import Params, phase_params
 from swarmbook.params.server_settings import as_entries
 
-__all__ = ["changed_in", "differing", "load_params", "mistakes_in", "params_from_namespace", "params_from_record"]
+__all__ = [
+    "changed_in",
+    "differing",
+    "load_params",
+    "mistakes_in",
+    "params_from_namespace",
+    "params_from_record",
+    "with_own_values",
+]
 
 _OF_ONE_RUN = {"confirm", "recover_member", "rotate", "without"}
 
 
-def load_params(path: str | Path, *, names_cluster: bool = False, given: Iterable[str] = ()) -> Params:
+def load_params(
+    path: str | Path,
+    *,
+    names_cluster: bool = False,
+    given: Iterable[str] = (),
+    notebook: str | int | Path | None = None,
+) -> Params:
     """Read a parameter file.
 
     Example:
@@ -41,6 +57,7 @@ def load_params(path: str | Path, *, names_cluster: bool = False, given: Iterabl
         path: A flat YAML file.
         names_cluster: Refuse one that leaves the cluster's name to its default: what destroys is meant for one by name.
         given: Parameters that count in the place of the file's, ``NAME=VALUE`` each.
+        notebook: A notebook without a number whose parameters are accepted too.
 
     Returns:
         The parameters, defaults filled in.
@@ -88,7 +105,7 @@ def load_params(path: str | Path, *, names_cluster: bool = False, given: Iterabl
                 "set the cluster name, such as cluster: lab",
             )
         )
-    params, more = _validate(values)
+    params, more = _validate_all(values, [reference(notebook)] if notebook else [], beside)
     mistakes += [
         replace(m, key=f"{OPTION} {m.key}") if m.key in beside else replace(m, line=lines.get(m.key, 1)) for m in more
     ]
@@ -135,20 +152,21 @@ def params_from_namespace(phase: str, namespace: Mapping[str, Any], file: Params
 
 def mistakes_in(values: Mapping[str, Any]) -> list[Mistake]:
     """List everything that is wrong with parameters, given by name; what is not among them has its default."""
-    return _validate(values)[1]
+    return _validate_all(values, ())[1]
 
 
-def params_from_record(values: Mapping[str, Any], source: str) -> Params:
+def params_from_record(values: Mapping[str, Any], source: str, notebooks: Iterable[str] = ()) -> Params:
     """Read parameters as a run or a plan has kept them.
 
     Args:
         values: By name.
         source: Where they were kept, for the message.
+        notebooks: The notebooks that they are for.
 
     Raises:
         ParameterError: This swarmbook does not take them.
     """
-    params, mistakes = _validate({name: value for name, value in values.items() if name not in RETIRED})
+    params, mistakes = _validate_all({name: value for name, value in values.items() if name not in RETIRED}, notebooks)
     _raise(mistakes, source)
     assert params is not None
     return params
@@ -158,7 +176,29 @@ def differing(kept: Params, given: Params, named: Iterable[str] = ()) -> str:
     """List what two sets of parameters differ in, a line each; what is of one run alone is compared only if it is ``named``."""
     passed_over = _OF_ONE_RUN - set(named)
     old, new = kept.model_dump(exclude=passed_over), given.model_dump(exclude=passed_over)
-    return "\n".join(f"{name}: was {old[name]!r}, now {new[name]!r}" for name in old if old[name] != new[name])
+    return "\n".join(
+        f"{name}: was {old.get(name, 'the default')!r}, now {new.get(name, 'the default')!r}"
+        for name in old | new
+        if old.get(name) != new.get(name)
+    )
+
+
+def with_own_values(params: Params, values: Mapping[str, Any]) -> Params:
+    """Return the parameters with those of ``values`` that are not built in. The values must be valid already."""
+    own = {name: value for name, value in values.items() if name not in Params.model_fields}
+    return ExtendedParams.model_construct(**(dict(params) | own)) if own else params
+
+
+def _validate_all(
+    values: Mapping[str, Any], notebooks: Iterable[str], texts: Collection[str] = ()
+) -> tuple[Params | None, list[Mistake]]:
+    """Validate built-in parameters and those of the user's notebooks, which are read only if a name is unknown."""
+    unknown = values.keys() - Params.model_fields.keys() - RETIRED.keys()
+    declared = declarations(notebooks, unknown) if unknown else {}
+    own = {name: value for name, value in values.items() if name in unknown and name in declared}
+    params, mistakes = _validate({name: value for name, value in values.items() if name not in own})
+    mistakes += own_mistakes(own, declared, texts)
+    return (with_own_values(params, own) if params is not None and not mistakes else None), mistakes
 
 
 def _raise(mistakes: list[Mistake], source: str) -> None:

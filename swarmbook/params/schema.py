@@ -7,7 +7,7 @@ A parameter never holds a secret, only a reference to one (see :mod:`swarmbook.b
 
 from __future__ import annotations
 
-from typing import Any, Literal, cast
+from typing import Annotated, Any, Literal, cast
 
 from pydantic import BaseModel, ConfigDict, Field
 
@@ -347,6 +347,9 @@ class Params(BaseModel):
         "20",
         "make swarmbook run deploy the application endpoints MARIADB_CLUSTER_NAME-writer and -reader (notebook 20)",
     )
+    with_notebooks: list[Annotated[int, Field(ge=40, le=89)]] = _p(
+        [], "00", "numbers of your own notebooks that swarmbook run and swarmbook verify run last, such as [40, 41]"
+    )
     endpoint_writer_port: int = _p(
         0,
         "01 03 05 07 09 20 30",
@@ -430,12 +433,12 @@ class Params(BaseModel):
         return self.undo_packages == "always" or (self.undo_packages == "auto" and self.provider == "generic")
 
     def view(self, phase: str) -> Params:
-        """Return these parameters as one phase may see them: all of them for no phase.
+        """Return these parameters as one phase may see them: all of them unless it is a built-in phase.
 
         What the type says is :class:`Params`; what it is refuses, at once, a parameter that the phase's notebook does
         not declare.
         """
-        return cast("Params", Guarded(self, phase, phase_params(phase) if phase else Params.model_fields))
+        return cast("Params", Guarded(self, phase, phase_params(phase) if phase in PHASES else Params.model_fields))
 
 
 def phase_params(phase: str) -> list[str]:

@@ -9,18 +9,19 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook import __version__
-from swarmbook.base.codes import Code
-from swarmbook.base.errors import UsageError
 from swarmbook.book.forecast import PlannedBook, foresee
+from swarmbook.book.notebook_plan import plan_notebook
 from swarmbook.book.step import Look, Step
 from swarmbook.model.change import NEW_NODE
-from swarmbook.model.phases import PHASES
+from swarmbook.model.notebooks import notebook_path
+from swarmbook.model.phases import PHASES, phase_of
 from swarmbook.model.plan import Cost, Plan
 from swarmbook.params import Params
+from swarmbook.params.own import own_notebook
 from swarmbook.providers import provider_for
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["make_plan", "notebook_file", "notebook_hash", "steps_of"]
+__all__ = ["make_plan", "notebook_hash", "steps_of"]
 
 
 def steps_of(number: str) -> list[Step[Any, Any] | Look]:
@@ -36,30 +37,11 @@ def steps_of(number: str) -> list[Step[Any, Any] | Look]:
     return found
 
 
-def notebook_file(root: Path, number: str) -> Path:
-    """Return the path of a phase's notebook.
-
-    Args:
-        root: The book's folder.
-        number: Of the phase.
-
-    Raises:
-        UsageError: It is not there.
-    """
-    path = root / "notebooks" / PHASES[number].file
-    if not path.exists():
-        raise UsageError(
-            "a notebook was not found",
-            where=str(path),
-            next="change to the project directory, or: export SWARMBOOK_HOME=DIRECTORY",
-            code=Code.BOOK_NOT_HERE,
-        )
-    return path
-
-
 def notebook_hash(root: Path, number: str) -> str:
-    """Return the SHA-256 of a phase's notebook as it is on disk."""
-    return hashlib.sha256(notebook_file(root, number).read_bytes()).hexdigest()
+    """Return the SHA-256 of a notebook as it is on disk. For a user's notebook, it covers the imported modules too."""
+    if number not in PHASES:
+        return own_notebook(number).digest()
+    return hashlib.sha256(notebook_path(number, root).read_bytes()).hexdigest()
 
 
 def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
@@ -78,12 +60,15 @@ def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
     try:
         with cluster.untouched():
             for number in numbers:
+                if number not in PHASES:
+                    plan_notebook(own_notebook(number), params, book)
+                    continue
                 book.turn_to(number)
                 for step in steps_of(number):
                     if isinstance(step, Step):
                         foresee(book, step)
             costs: tuple[Cost, ...] = ()
-            if orders := next((number for number in numbers if PHASES[number].orders), None):
+            if orders := next((number for number in numbers if phase_of(number).orders), None):
                 book.turn_to(orders)
                 planned = (change for step in book.ahead.steps if step.phase == orders for change in step.changes)
                 new = {change.host for change in planned if change.action in NEW_NODE}

@@ -15,10 +15,11 @@ from swarmbook.model import ledger
 from swarmbook.model.ledger import RUN_FORMAT, BrokenChain, Chain, read_chain
 from swarmbook.record import chain as links
 from swarmbook.record import envelope, manifest
+from swarmbook.record.approvals import audit_approvals
 from swarmbook.record.mismatch import CHANGED, UNREAD, UNVOUCHED, AuditMismatch
 from swarmbook.record.policy import Policy, policy_for
 from swarmbook.record.reader import from_chain
-from swarmbook.record.signing import BadSignature, fingerprint, verify
+from swarmbook.record.signing import BadSignature, Verdict, fingerprint, verify
 
 __all__ = ["Report", "audit"]
 
@@ -45,6 +46,7 @@ class Report:
         envelope: What the in-toto envelope is worth.
         next: What to do about the finding.
         notes: What is odd, and explained.
+        approvals: Who signed its plan.
     """
 
     folder: str
@@ -61,6 +63,7 @@ class Report:
     envelope: str = ""
     next: str = ""
     notes: tuple[str, ...] = ()
+    approvals: tuple[str, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
         """Return the report for programs."""
@@ -80,6 +83,7 @@ class Report:
             f"  ledger:    {self.events} events, hash chain intact",
             f"  files:     {self.files}, all match the manifest",
             f"  signature: {self.signature}",
+            *(f"  approval:  {approval}" for approval in self.approvals),
             *([f"  before:    {self.before}"] if self.before else []),
             *([f"  in-toto:   {self.envelope}"] if self.envelope else []),
         ]
@@ -87,7 +91,13 @@ class Report:
 
 
 def audit(
-    folder: Path, root: Path, named: str | None = None, *, cluster: str | None = None, run: str | None = None
+    folder: Path,
+    root: Path,
+    named: str | None = None,
+    *,
+    cluster: str | None = None,
+    run: str | None = None,
+    second_approver: bool = False,
 ) -> Report:
     """Audit a run's folder; it may be a copy, anywhere.
 
@@ -102,11 +112,12 @@ def audit(
         named: The allowed_signers file to use.
         cluster: Whose run it has to be; the folder's place says it otherwise.
         run: Which run it has to be; the folder's name says it otherwise.
+        second_approver: Require that an allowed signer other than the operator approved the plan, unless the run only verified.
 
     Raises:
         UsageError: The named allowed_signers file is not there, or the folder is another cluster's.
     """
-    policy = policy_for(folder, root, signers=named, cluster=cluster, run=run)
+    policy = replace(policy_for(folder, root, signers=named, cluster=cluster, run=run), second_approver=second_approver)
     facts: dict[str, Any] = {"folder": str(folder)}
     try:
         _audit(folder, policy, facts)
@@ -149,15 +160,19 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
     assert signed is not None
     _results_fit(folder, chain)
     facts["signature"] = "unsigned"
+    signer = Verdict(key)
     if key:
         facts["signature"] = f"signed by {key}, not checked against any allowed_signers"
-        facts["signature"] = _trusted(folder, raw, signed, chain, policy) or facts["signature"]
+        signer = _trusted(folder, raw, signed, chain, policy)
+        if signer.who:
+            facts["signature"] = f"by {signer.who}, {signer.key}, as {signer.file} allows"
     elif policy.signers:
         lists = ", ".join(map(str, policy.signers))
         raise AuditMismatch(f"unsigned, but a signature from a key in {lists} is required", code=Code.RECORD_UNSIGNED)
     facts["envelope"] = envelope.fits(folder, raw, signed, key)
     links.seen_here(chain, policy)
     facts["before"] = links.run_before_fits(folder, chain, policy)
+    facts["approvals"] = audit_approvals(from_chain(folder, chain), signer, policy)
     _vouched(key, policy)
 
 
@@ -346,8 +361,8 @@ def _results_fit(folder: Path, chain: Chain) -> None:
         ) from None
 
 
-def _trusted(folder: Path, raw: bytes, signed: dict[str, Any], chain: Chain, policy: Policy) -> str:
-    """Say who signed, by the lists that count; nothing where there is no list."""
+def _trusted(folder: Path, raw: bytes, signed: dict[str, Any], chain: Chain, policy: Policy) -> Verdict:
+    """Identify the signer by the lists that count. Without a list, the verdict names only the key."""
     cluster = policy.cluster or signed["cluster"]
     try:
         when = datetime.strptime((chain.end or {})["time"], "%Y-%m-%dT%H:%M:%S.%fZ").replace(tzinfo=timezone.utc)
@@ -359,7 +374,7 @@ def _trusted(folder: Path, raw: bytes, signed: dict[str, Any], chain: Chain, pol
             f"all other checks passed, but {error.what}", error.exit_code, Code.RECORD_NOT_READ
         ) from None
     if verdict.who:
-        return f"by {verdict.who}, {verdict.key}, as {verdict.file} allows"
+        return verdict
     if policy.signers:
         known = (
             f"the key of {verdict.elsewhere}, which is valid only for that cluster, and " if verdict.elsewhere else ""
@@ -372,4 +387,4 @@ def _trusted(folder: Path, raw: bytes, signed: dict[str, Any], chain: Chain, pol
     signer = folder / manifest.SIGNER
     if signer.is_file() and fingerprint(signer.read_text("utf-8")) != verdict.key:
         raise AuditMismatch(f"{manifest.SIGNER} is not the key that signed", code=Code.RECORD_FOREIGN_KEY)
-    return ""
+    return verdict

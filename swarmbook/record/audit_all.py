@@ -65,7 +65,9 @@ class HistoryAudit:
         return "\n".join(lines + [f"  ✘ {finding}" for finding, _ in self.findings])
 
 
-def audit_all(folder: Path, root: Path, named: str | None = None, *, cluster: str | None = None) -> HistoryAudit:
+def audit_all(
+    folder: Path, root: Path, named: str | None = None, *, cluster: str | None = None, second_approver: bool = False
+) -> HistoryAudit:
     """Audit every run in a cluster's folder of runs, and their order.
 
     A run that was killed has no signature; the next run that is believed vouches for it, since it holds its head.
@@ -75,6 +77,7 @@ def audit_all(folder: Path, root: Path, named: str | None = None, *, cluster: st
         root: The book's folder.
         named: The allowed_signers file to use.
         cluster: Whose runs they have to be; by default the folder's name says it.
+        second_approver: As for :func:`swarmbook.record.audit.audit`.
 
     Raises:
         UsageError: There are no runs in it, or the named list is not there.
@@ -88,7 +91,7 @@ def audit_all(folder: Path, root: Path, named: str | None = None, *, cluster: st
             next="ls runs",
             code=Code.RECORD_NOT_READ,
         )
-    reports = [audit(run, root, named, cluster=cluster) for run in runs]
+    reports = [audit(run, root, named, cluster=cluster, second_approver=second_approver) for run in runs]
     chains = {run.name: _chain(run) for run in runs}
     for at, report in enumerate(reports):
         heirs = [r for r in reports[at + 1 :] if r.exit_code == 0 and _before(chains, r) == runs[at].name]

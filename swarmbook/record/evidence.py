@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 from swarmbook import __version__
 from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.files import write_atomic
+from swarmbook.base.secrets import mask
 from swarmbook.model.ledger import FORMAT, Ledger
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.plan import Approval, Plan
@@ -29,7 +30,7 @@ from swarmbook.record.chain import link_to_last
 from swarmbook.record.journal import Journal
 from swarmbook.record.manifest import seal
 from swarmbook.record.resume import Parent
-from swarmbook.record.signing import Signing
+from swarmbook.record.signing import Signing, Verdict
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -115,6 +116,8 @@ class Evidence:
         signing: Signs the manifest; None leaves it unsigned.
         parent: The run that this one resumes.
         note: What every reader of the record must see, such as that it is one of a rehearsal.
+        reason: Why the run is made; by default the environment variable SWARMBOOK_REASON.
+        signatures: The signed approvals of its plan.
     """
 
     def __init__(
@@ -124,7 +127,10 @@ class Evidence:
         signing: Signing | None = None,
         parent: Parent | None = None,
         note: str = "",
+        reason: str = "",
+        signatures: Sequence[tuple[Path, Verdict]] = (),
     ) -> None:
+        self._reason, self._signatures = reason or os.environ.get("SWARMBOOK_REASON", ""), signatures
         self.folder, self.cluster, self.signing, self.parent, self.note = (
             folder.absolute(),
             cluster,
@@ -168,7 +174,8 @@ class Evidence:
 
     def began(self, chapters: Sequence[Chapter], parameters: Mapping[str, Any]) -> None:
         sources = [
-            {"number": c.number, "name": c.name, "notebook": c.notebook, "sha256": _source(c.path)} for c in chapters
+            {"number": c.number, "name": c.name, "notebook": c.notebook, "sha256": _source(c.path), **self._own(c)}
+            for c in chapters
         ]
         root = self.cluster.root if self.cluster else Path.cwd()
         self._existed = self.cluster is not None and self.cluster.exists()
@@ -179,6 +186,10 @@ class Evidence:
         }
         if self.note:
             about["note"] = self.note
+        if self._reason:
+            about["reason"] = self._reason
+        if chapters and all(chapter.checks_only for chapter in chapters):
+            about["checks_only"] = True
         if self.cluster is not None:
             about["before"] = link_to_last(self.folder)
         if self.parent is not None:
@@ -195,11 +206,28 @@ class Evidence:
         with contextlib.suppress(OSError):  # the ledger reports a folder that cannot be written
             write_atomic(self.folder / environment.FILE, environment.python_sbom())
 
+    def _own(self, chapter: Chapter) -> dict[str, Any]:
+        """Copy the modules of a user's notebook into the record, and return the notebook's path and their hashes."""
+        if chapter.own is None:
+            return {}
+        modules = {str(path.relative_to(chapter.path.parent)): path for path in chapter.own.modules}
+        for name, path in modules.items():
+            with contextlib.suppress(OSError):  # the ledger reports a folder that cannot be written
+                write_atomic(self.folder / "modules" / name, mask(path.read_text("utf-8", "replace")))
+        return {"path": chapter.own.reference, "modules": {name: _source(path) for name, path in modules.items()}}
+
     def planned(self, plan: Plan | None, approvals: Sequence[Approval]) -> None:
         """Record the plan that the run is held to, which is kept beside the ledger, and who approved what."""
         if plan is not None:
             plan.save(self.folder / PLAN_FILE)
             self._tell("plan", digest=plan.digest, file=PLAN_FILE, changes=len(plan.changes), partial=plan.partial)
+            for path, signer in self._signatures:
+                name = PLAN_FILE + path.name[path.name.rindex(".approval-") :]
+                write_atomic(self.folder / name, path.read_bytes())
+                by = f"{signer.who} ({signer.key})" if signer.who else signer.key
+                self._tell(
+                    "approval", word="", by=by, how="signature", what=["the whole plan"], digest=plan.digest, file=name
+                )
         for approval in approvals:
             self._tell("approval", **asdict(approval), **({"digest": plan.digest} if plan is not None else {}))
 

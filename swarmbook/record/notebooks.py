@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import os
+import re
 from collections.abc import Mapping
 from datetime import date, datetime
 from pathlib import Path
@@ -99,17 +100,23 @@ def recorded_steps(nb: Any, number: str, chapter: str) -> tuple[StepRecord, ...]
 def step_titles(nb: Any) -> list[str | None]:
     """Return for every cell the ID of the step it belongs to; None for cells that are no step's code.
 
-    Headings above the ``parameters`` cell are front matter. A cell tagged ``bootstrap`` is no step.
+    Headings above the ``parameters`` cell are front matter. The cell that opens the book is no step.
+    After that cell, code without a heading is named by its position.
     """
     tags = [cell.metadata.get("tags", []) for cell in nb.cells]
     start = max((i for i, found in enumerate(tags) if set(found) & set(PARAMETER_TAGS)), default=-1)
     titles: list[str | None] = []
     title: str | None = None
+    opened = False
     for index, cell in enumerate(nb.cells):
         if cell.cell_type == "markdown" and index > start:
             title = _heading(cell.source) or title
         is_step = cell.cell_type == "code" and cell.source.strip() and "bootstrap" not in tags[index]
-        titles.append(title if is_step and index > start else None)
+        if cell.cell_type == "code" and not opened and "open_book(" in cell.source:
+            # A user's cell may go on to do work, which the record must not omit.
+            opened, is_step = True, re.search(r"\bbook\b", cell.source.partition("open_book(")[2])
+        untitled = f"Code cell {1 + sum(map(bool, titles))}" if opened else None
+        titles.append((title or untitled) if is_step and index > start else None)
     return titles
 
 

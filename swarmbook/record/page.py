@@ -22,6 +22,7 @@ _VERDICTS: Mapping[str, tuple[str, str, str]] = {
     states.KERNEL_DIED: ("bad", "✘", "Failed: the kernel died"),
     states.TIMEOUT: ("bad", "✘", "Failed: timed out"),
     states.INTERRUPTED: ("warn", "■", "Interrupted"),
+    states.PARTIAL: ("warn", "■", "Partial: steps were skipped"),
     states.RUNNING: ("warn", "?", "No end recorded: still running, or killed"),
     states.NOT_RUN: ("muted", "·", "not run"),
     states.PENDING: ("muted", "·", "not run"),

@@ -25,6 +25,8 @@ class Policy:
         cluster: Whose run it has to be; empty where neither the folder's place nor an option says it.
         in_place: It lies in ``runs/CLUSTER``, where the run before it has to lie as well.
         signers: The lists of keys that count; empty where there is none.
+        named: The auditor supplied the list, so every approver must be in it.
+        second_approver: Someone other than the operator must have signed the plan.
     """
 
     root: Path
@@ -32,6 +34,8 @@ class Policy:
     cluster: str = ""
     in_place: bool = False
     signers: tuple[Path, ...] = ()
+    named: bool = False
+    second_approver: bool = False
 
 
 def policy_for(
@@ -61,7 +65,8 @@ def policy_for(
             seen=here.parent.name,
             next="omit --cluster, or choose a run of that cluster",
         )
-    return Policy(root, run or here.name, name, in_place, tuple(allowed_signers(root, name, signers or named_list())))
+    signers = signers or named_list()
+    return Policy(root, run or here.name, name, in_place, tuple(allowed_signers(root, name, signers)), bool(signers))
 
 
 def named_list() -> str | None:

@@ -180,7 +180,7 @@ class _Walk:
                 commands=tuple(self._ran.get(at, ())),
             )
         began = _time(run.get("time")) or _stamp(folder)
-        parent = run.get("parent") or {}
+        parent, chapters = run.get("parent") or {}, run.get("chapters") or ()
         versions = {name: run[name] for name in ("swarmbook", "python", "interpreter") if run.get(name)}
         return Record(
             folder,
@@ -203,10 +203,19 @@ class _Walk:
             str(run.get("note") or ""),
             _texts({key: run[key] for key in _FACTS if run.get(key)}),
             _texts({**versions, **(run.get("packages") or {})}),
-            _texts({str(c.get("notebook")): c.get("sha256") for c in run.get("chapters") or ()}),
+            _texts(
+                {
+                    name: sha
+                    for c in chapters
+                    for name, sha in (*c.get("modules", {}).items(), (str(c.get("notebook")), c.get("sha256")))
+                }
+            ),
             self._host_keys,
             self._addresses,
             tuple(self._materials.values()),
+            reason=str(run.get("reason") or ""),
+            paths={str(c["number"]): str(c["path"]) for c in chapters if c.get("path")},
+            checks_only=bool(run.get("checks_only")),
         )
 
     def _pass_over(self, event: Event) -> None:

@@ -29,8 +29,9 @@ class Parent:
         status: How it ended; ``running`` when it was killed.
         head: Hash of its ledger's last line, so that the two records hold together.
         parameters: As they were resolved; secrets are references.
-        chapters: Numbers of its notebooks, in order.
+        chapters: Numbers or paths of its notebooks, in order.
         completed: Those that it says it completed.
+        checks_only: It was a verification.
     """
 
     folder: Path
@@ -41,6 +42,7 @@ class Parent:
     parameters: Mapping[str, Any]
     chapters: tuple[str, ...]
     completed: frozenset[str]
+    checks_only: bool = False
 
     def link(self) -> Link:
         """Return what the resuming run's ledger says of it."""
@@ -96,6 +98,7 @@ def read_parent(folder: Path, believed: Chain | None = None) -> Parent:
         whole.status,
         whole.head,
         record.parameters,
-        tuple(chapter.number for chapter in record.chapters),
-        frozenset(chapter.number for chapter in record.chapters if chapter.status == states.COMPLETED),
+        tuple(record.paths.get(chapter.number, chapter.number) for chapter in record.chapters),
+        frozenset(record.paths.get(c.number, c.number) for c in record.chapters if c.status == states.COMPLETED),
+        record.checks_only,
     )

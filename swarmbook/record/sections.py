@@ -45,12 +45,34 @@ def head(record: Record, signature: str) -> Markup:
     parts: list[object] = [tag("b", f"{sign} {words}{where}")]
     if record.note:
         parts.append(tag("p", tag("b", record.note)))
-    parts.append(tag("p", _counted(record)))
+    parts += [tag("p", _authorization(record)), tag("p", _counted(record))]
+    if skipped := [
+        step.heading for step in record.steps if step.status == states.NOT_RUN and record.status == states.PARTIAL
+    ]:
+        parts.append(tag("p", f"Skipped: {'; '.join(skipped)}."))
     parts += [tag("pre", with_file(failure.text())) for failure in record.failures]
     if record.broken:
         broken = tag("b", f"■ The ledger failed verification: {record.broken}.")
         parts.append(tag("p", broken, " The information below may have been modified."))
     return joined((tag("div", *parts, class_=f"verdict {kind}"), _tiles(record, signature)))
+
+
+def _authorization(record: Record) -> str:
+    """Say who ran it and why, whether there was a plan, and who approved it."""
+    signers = ", ".join(each.by for each in record.approvals if each.how == "signature")
+    confirmers = ", ".join(dict.fromkeys(each.by for each in record.approvals if each.how != "signature"))
+    plan = record.plan
+    sentences = [
+        f"Run by {record.operator or 'an unrecorded user'}.",
+        f"Reason: {record.reason.rstrip('.')}." if record.reason else "",
+        "No plan."
+        if plan is None
+        else f"Plan {plan.digest[:23]}{', for the steps that need confirmation' if plan.partial else ''}.",
+        f"Approved with a signature by {signers}." if signers else "",
+        f"Confirmed by {confirmers}." if confirmers else "",
+        "" if record.approvals else "No approval is recorded.",
+    ]
+    return " ".join(filter(None, sentences))
 
 
 def _counted(record: Record) -> str:
@@ -160,6 +182,8 @@ def approval(record: Record) -> Markup:
             for a in record.approvals
         ]
         parts += [tag("h3", "Approved"), table(("time", "user", "confirmation", "method", "changes"), rows)]
+    if record.plan is None and any(step.planned for step in record.steps):
+        parts.append(tag("p", "There was no plan. The steps decided on these changes as they ran."))
     for step in record.steps:
         if step.planned:
             hosts: dict[str, list[str]] = {}

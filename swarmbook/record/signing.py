@@ -174,6 +174,11 @@ class Signing:
         for file in (own, own.with_suffix(".pub")):
             file.unlink(missing_ok=True)
 
+    @property
+    def personal(self) -> bool:
+        """Whether the key is the user's own, and not the cluster's."""
+        return self.at_hand() and not self._private
+
     def at_hand(self) -> bool:
         """Tell whether there is a key already; the cluster's own one may still have to be made."""
         return bool(self._public or self._path)
@@ -213,8 +218,8 @@ class Signing:
         """Return the fingerprint of :meth:`public`."""
         return fingerprint(self.public())
 
-    def sign(self, message: bytes) -> bytes:
-        """Sign a message; the cluster's folder remembers the key as one of its signers.
+    def sign(self, message: bytes, namespace: str = NAMESPACE) -> bytes:
+        """Sign a message. A key that signs a record or a plan is added to the cluster's allowed signers.
 
         Raises:
             Unsigned: The key, or the agent, does not sign.
@@ -226,10 +231,11 @@ class Signing:
                 key = Path(aside) / ("key" if self._private else "key.pub")
                 write_private(key, self._private or self._public + "\n")
             try:
-                signature = _ssh_keygen("-Y", "sign", "-q", "-n", NAMESPACE, "-f", str(key), stdin=message)
+                signature = _ssh_keygen("-Y", "sign", "-q", "-n", namespace, "-f", str(key), stdin=message)
             except WorldError as error:
                 raise Unsigned(f"{self.source}: {_short(error)}") from None
-        self._remember()
+        if namespace == NAMESPACE:
+            self._remember()
         return signature
 
     def sign_ed25519(self, message: bytes) -> bytes:
@@ -335,7 +341,12 @@ def _armoured(signature: bytes) -> bytes:
 
 
 def verify(
-    message: bytes, signature: Path, signers: Sequence[Path], when: datetime | None = None, cluster: str = ""
+    message: bytes,
+    signature: Path,
+    signers: Sequence[Path],
+    when: datetime | None = None,
+    cluster: str = "",
+    namespace: str = NAMESPACE,
 ) -> Verdict:
     """Hold a signature against its message, then its key against those that are allowed.
 
@@ -345,6 +356,7 @@ def verify(
         signers: Files of allowed signers.
         when: When it was signed, for keys that are allowed for a time; now, if not given.
         cluster: Whose run it is: another cluster's own key does not count. Empty for any.
+        namespace: What the signature must be for.
 
     Raises:
         BadSignature: It does not fit the message, or was made for something else.
@@ -354,7 +366,7 @@ def verify(
         raise WorldError(
             "the signature cannot be checked: ssh-keygen is not installed", next="install the OpenSSH client"
         )
-    sign = ("-n", NAMESPACE, "-s", str(signature))
+    sign = ("-n", namespace, "-s", str(signature))
     try:
         said = _ssh_keygen("-Y", "check-novalidate", *sign, stdin=message).decode("utf-8", "replace")
     except WorldError as error:

@@ -163,7 +163,8 @@ def remember_signer(folder: Path, root: Path, cluster: str | None = None) -> Non
 
 
 def _takes_away(numbers: Iterable[str]) -> bool:
-    return any(number in PHASES and PHASES[number].removes for number in numbers)
+    """Tell whether notebooks may destroy something. A user's notebook may do anything."""
+    return any(number not in PHASES or PHASES[number].removes for number in numbers)
 
 
 def _beside(option: str, cluster: str | None) -> str:

@@ -139,6 +139,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.TAG: lambda change: f"tagged {', '.join(change.things)}",
     Action.INVENTORY: _with("written to the inventory"),
     Action.PIN: _with("host key pinned"),
+    Action.CUSTOM: lambda change: change.description,
     Action.REMOVE: _with("{} removed"),
     Action.UPDATE: _why("packages upgraded"),
     Action.INSTALL: _with("installed {}"),

@@ -1,4 +1,4 @@
-"""Record a notebook that is run interactively, and sign the record when its kernel ends."""
+"""Record a notebook that is run interactively or by plain papermill, and sign the record when its kernel ends."""
 
 from __future__ import annotations
 
@@ -9,19 +9,17 @@ import sys
 import time
 from dataclasses import replace
 from datetime import datetime, timezone
-from pathlib import Path
 from typing import Any
 
 from nbformat import v4
 
-from swarmbook.base.errors import SwarmbookError, UsageError
+from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.titles import title_of
 from swarmbook.base.translate import border
 from swarmbook.model import states
 from swarmbook.model.ledger import Ledger
-from swarmbook.model.results import Chapter, ChapterRecord, RunResult
+from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
-from swarmbook.params import Params, phase_params
 from swarmbook.record.evidence import BY_HAND, Evidence
 from swarmbook.record.notebooks import read_notebook, recorded_step, step_titles
 from swarmbook.record.runs import new_folder
@@ -34,6 +32,7 @@ from swarmbook.state.cluster import Cluster
 __all__ = ["InteractiveRecord"]
 
 _NOTE = f"{BY_HAND}: these cells were run interactively in a notebook, in the order shown"
+_PAPERMILL = "PAPERMILL: this notebook was executed by papermill or a similar tool, not by swarmbook run"
 #: The title of a cell that the book does not have.
 _OWN = "A cell of one's own"
 
@@ -65,27 +64,24 @@ class InteractiveRecord:
     """Records one notebook from its first step on; nothing is written before that.
 
     Args:
-        path: The notebook, as the book has it: its headings name the steps.
-        chapter: Number and name of its phase.
-        params: Its parameters.
+        chapter: The notebook and its parameters. Its headings name the steps.
         cluster: The cluster.
         transcript: Where its steps note what they run.
+        by_hand: A person runs it. Otherwise, the record ends at the first error or after the last cell.
     """
 
-    def __init__(
-        self, path: Path, chapter: tuple[str, str], params: Params, cluster: Cluster, transcript: Transcript
-    ) -> None:
+    def __init__(self, chapter: Chapter, cluster: Cluster, transcript: Transcript, *, by_hand: bool) -> None:
         self.cluster, self.transcript = cluster, transcript
-        self._titles: dict[str, str] = {}
-        with contextlib.suppress(UsageError):  # an editor may be saving it just now
-            nb = read_notebook(path)
-            self._titles = {cell.source.strip(): title for cell, title in zip(nb.cells, step_titles(nb)) if title}
-        values = {name: getattr(params, name) for name in phase_params(chapter[0]) if name != "confirm"}
-        self._chapter = Chapter(path, values, *chapter)
+        self._chapter, self._by_hand = chapter, by_hand
+        nb = read_notebook(chapter.path)
+        #: The title and code of each step that has not run yet.
+        self._skipped = [(title, cell.source.strip()) for cell, title in zip(nb.cells, step_titles(nb)) if title]
+        self._titles = {source: title for title, source in self._skipped}
+        values = chapter.parameters
         code = "\n".join(f"{name} = {value!r}" for name, value in values.items())
         self._nb = v4.new_notebook(metadata={"language_info": {"name": "python"}})
         self._nb.cells = [v4.new_code_cell(code, metadata={"tags": ["parameters"]})]
-        self._record = ChapterRecord(*chapter, states.RUNNING, notebook=self._chapter.notebook)
+        self._record = ChapterRecord(chapter.number, chapter.name, states.RUNNING, notebook=self._chapter.notebook)
         self._evidence: Evidence | None = None
         self._began = time.monotonic()
         self._cell: Any = None
@@ -105,12 +101,19 @@ class InteractiveRecord:
         shell.events.register("post_run_cell", self._ends)
         shell.display_pub.register_hook(self._shows)
         atexit.register(self.close)
+        if opening := next((source for _, source in self._skipped if "open_book(" in source), ""):
+            self._start(opening)  # the running cell opens the book, and then uses it
 
     def _starts(self, info: Any) -> None:
         source = str(info.raw_cell).strip()
-        if not source or "open_book(" in source:  # that one closes this record, and begins the next
-            return
-        self._title = self._titles.get(source, _OWN)
+        if source and "open_book(" not in source:  # that one closes this record, and begins the next
+            self._start(source)
+
+    def _start(self, source: str) -> None:
+        step = next((step for step in self._skipped if step[1] == source), None)
+        self._title = step[0] if step else self._titles.get(source, _OWN)
+        if step:
+            self._skipped.remove(step)
         with contextlib.suppress(SwarmbookError), border():
             if self._evidence is None:
                 self._begin()
@@ -137,7 +140,8 @@ class InteractiveRecord:
             return
         if result.result is not None:
             data, metadata = self._shell.display_formatter.format(result.result)
-            cell.outputs.append(v4.new_output("execute_result", data, metadata=metadata, execution_count=None))
+            if data:
+                cell.outputs.append(v4.new_output("execute_result", data, metadata=metadata, execution_count=None))
         error = result.error_before_exec or result.error_in_exec
         if error is not None:
             said = {"ename": type(error).__name__, "evalue": str(error)}
@@ -152,12 +156,16 @@ class InteractiveRecord:
         with contextlib.suppress(SwarmbookError), border():
             self._evidence.step_ended(step)
             self._save()
+        if not self._by_hand and (error is not None or not self._skipped):
+            self.close()  # now, because papermill gives the kernel only seconds to exit
 
     # -- the folder --------------------------------------------------------------------------------
 
     def _begin(self) -> None:
         folder = new_folder(self.cluster.root / "runs" / self.cluster.name)
-        self._evidence = Evidence(folder, self.cluster, Signing(self.cluster, None), note=_NOTE)
+        self._evidence = Evidence(
+            folder, self.cluster, Signing(self.cluster, None), note=_NOTE if self._by_hand else _PAPERMILL
+        )
         self._evidence.began([self._chapter], self._chapter.parameters)
         self._evidence.chapter_began(self._chapter)
         self.transcript.record_in(Ledger(folder))
@@ -175,7 +183,7 @@ class InteractiveRecord:
         summarize(result, Console(io.StringIO()))
 
     def close(self) -> None:
-        """Seal the folder: the last try of each step says how the notebook ended."""
+        """Seal the folder: the last try of each step says how the notebook ended, and a skipped step makes it partial."""
         atexit.unregister(self.close)
         if self._shell is not None:
             for event, heard in (("pre_run_cell", self._starts), ("post_run_cell", self._ends)):
@@ -187,16 +195,21 @@ class InteractiveRecord:
             return
         last = {step.title: step.status for step in self._record.steps}
         status = next((word for word in last.values() if word != states.COMPLETED), states.COMPLETED)
+        number, name = self._record.number, self._record.name
+        skipped = [StepRecord(number, name, title, states.NOT_RUN) for title, _ in self._skipped]
         self._record = replace(
             self._record,
-            status=status,
+            status=states.PARTIAL if skipped and status == states.COMPLETED else status,
+            steps=(*self._record.steps, *skipped),
             seconds=round(time.monotonic() - self._began, 3),
             error=None if status == states.COMPLETED else self._record.error,
         )
         with contextlib.suppress(SwarmbookError), border():
             self._save()
+            for step in skipped:
+                self._evidence.step_ended(step)
             self._evidence.chapter_ended(self._record)
-            finish(self._result(status), self._evidence, Console(io.StringIO()))
+            finish(self._result(self._record.status), self._evidence, Console(io.StringIO()))
         self._evidence = None
         self.transcript.record_in(None)  # a sealed ledger takes no more
 

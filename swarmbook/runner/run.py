@@ -23,9 +23,11 @@ from swarmbook.base.shadows import shadows
 from swarmbook.base.translate import ours
 from swarmbook.model import states
 from swarmbook.model.names import keep_names
+from swarmbook.model.notebooks import INJECTED
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.model.results import Chapter, ChapterRecord, RunResult
 from swarmbook.model.rundir import RunFolder
+from swarmbook.params import Params
 from swarmbook.params.names import for_cluster
 from swarmbook.record.evidence import Evidence
 from swarmbook.record.notebooks import (
@@ -254,10 +256,19 @@ def _execute(
     try:
         nb = read_notebook(chapter.path)
         known = parameter_names(nb, chapter.path)
+        parameters = {key: plain(value) for key, value in chapter.parameters.items() if key in known}
+        if chapter.own is not None:
+            fields = Params.model_fields
+            changed = {k: v for k, v in chapter.parameters.items() if k not in fields or v != fields[k].default}
+            parameters[INJECTED] = {
+                "notebook": chapter.own.reference,
+                "checks_only": chapter.checks_only,
+                "parameters": plain(changed),
+            }
         execute_notebook(
             str(chapter.path).replace("{", "{{").replace("}", "}}"),  # papermill formats paths
             None,
-            parameters={key: plain(value) for key, value in chapter.parameters.items() if key in known},
+            parameters=parameters,
             engine_name="swarmbook",
             kernel_name=OWN,
             language="python",
@@ -271,6 +282,10 @@ def _execute(
         )
     except PapermillExecutionError as failure:
         error = {"ename": str(failure.ename), "evalue": str(failure.evalue), **steps.code}
+        if chapter.own is not None and not steps.code:
+            error["evalue"] += (
+                f"\n  where:    {os.path.relpath(chapter.path)}, {steps.title or 'before the first step'}"
+            )
         if not steps.code and (hiding := shadows()):  # a fault of no one's that we know
             error["evalue"] += f"; these files shadow standard library modules: {', '.join(hiding)}"
         status, exit_code = states.FAILED, exit_code_for(error["ename"])

@@ -43,7 +43,7 @@ from swarmbook.ssh.probe import MOST_ANSWER, Probe
 from swarmbook.ssh.upload import taking
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["PATIENCE_S", "Host", "Output", "door", "logging_in", "transport"]
+__all__ = ["PATIENCE_S", "ChangeRefused", "Host", "Output", "door", "logging_in", "transport"]
 
 #: Fewer than ten: sshd takes a while to see that one is in.
 _AT_A_DOOR = 5
@@ -63,6 +63,10 @@ _SLOWEST = 64 << 10
 _NO_EXIT = -1  # paramiko's word for a command that ended without an exit code: by a signal, or with its connection
 #: What a shell, or timeout(1), says in that case of what it ran: ended by SIGINT, SIGKILL, SIGTERM. Which of the two words comes is a race.
 _ENDED = (130, 137, 143)
+
+
+class ChangeRefused(AssertionError):
+    """Code tried to change something during a plan, a verification or a step's observation."""
 
 
 class Host:
@@ -249,7 +253,7 @@ class Host:
 
     def _refuse_changes(self) -> None:
         if self._only_asked():
-            raise AssertionError(f"{self.name} is read-only while a step observes; only probes are allowed")
+            raise ChangeRefused(f"{self.name} is read-only while a step observes; only probes are allowed")
 
     def _run(
         self,
@@ -389,6 +393,22 @@ class Host:
 
         with forwarded(opened) as local:
             yield local
+
+    @contextlib.contextmanager
+    def stream(self, *words: str) -> Iterator[Any]:
+        """Start a command as root, and yield a socket-like object for its standard input and output."""
+        frame = Frame()
+        channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.patience_s))
+        with contextlib.closing(channel):
+            channel.settimeout(self.patience_s)
+            channel.exec_command(frame.command(self.node.user, *words))
+            banner = b""
+            while not banner.endswith(frame.begins):
+                byte = channel.recv(1)
+                if not byte or len(banner) > MOST_ANSWER:
+                    raise not_root(self.name, self.node.user, self.node.ssh, Output(1, "", "the command did not start"))
+                banner += byte
+            yield channel
 
 
 def _close(connection: Any) -> None:

@@ -40,9 +40,10 @@ from swarmbook.base.files import write_atomic, write_private
 from swarmbook.base.text import subject
 from swarmbook.model.formats import Format
 from swarmbook.model.node import Identity, Jump, Node, known_name
+from swarmbook.model.rundir import home
 from swarmbook.state.ssh_config import ssh_config_of
 
-__all__ = ["FORMAT", "Cluster", "home"]
+__all__ = ["FORMAT", "Cluster"]
 
 #: Files that applications or running services depend on, and the file that lists those which have existed.
 _IRREPLACEABLE, _GENERATED = ("pki/*/authority.json", "secrets/*-password", "secrets/consul-gossip-key"), "generated"
@@ -57,22 +58,6 @@ _FORMAT = Format(
 #: Ends the name of the file of a secret that was replaced and still holds.
 _EARLIER = ".earlier"
 _LOCK_ENV = "SWARMBOOK_LOCK_OWNER"
-
-
-def home() -> Path:
-    """Return the folder that holds ``clusters/`` and ``runs/``.
-
-    ``SWARMBOOK_HOME`` if set, else the nearest folder from here upwards that holds a book (``notebooks/`` and
-    ``params/``), else the working folder: a notebook opened in JupyterLab runs inside ``notebooks/``.
-    """
-    chosen = os.environ.get("SWARMBOOK_HOME")
-    if chosen:
-        return Path(chosen).expanduser().resolve()
-    here = Path.cwd()
-    for folder in (here, *here.parents):
-        if (folder / "notebooks").is_dir() and (folder / "params").is_dir():
-            return folder
-    return here
 
 
 class Cluster:

@@ -30,8 +30,8 @@ from swarmbook.components.firewall.nftables import FirewallState
 from swarmbook.model.checks import Check
 from swarmbook.net.tls import NamedAdapter, NamedContext
 from swarmbook.params import Params
-from swarmbook.phases.firewall import apply, step
-from swarmbook.phases.firewall.step import Build, DesiredFirewalls
+from swarmbook.phases.firewalls import apply, step
+from swarmbook.phases.firewalls.step import Build, DesiredFirewalls
 from swarmbook.ssh import hosts
 from swarmbook.ssh.hosts import Host
 from swarmbook.state.cluster import Cluster

@@ -58,10 +58,12 @@ def test_cells_by_hand_are_a_run(root: Path, type_in: Callable[[str], str]) -> N
     assert type_in(bootstrap) == "ok", "this ends it"
 
     summary = json.loads((run / "summary.json").read_text())
-    assert (summary["status"], summary["exit_code"]) == (states.COMPLETED, 0)
+    assert (summary["status"], summary["exit_code"]) == (states.PARTIAL, 1)
     (chapter,) = summary["chapters"]
     titles = ["Check the prerequisites", "A cell of one's own", "See what will be built", "A cell of one's own"]
-    ended = [states.COMPLETED, states.FAILED, states.COMPLETED, states.COMPLETED]
+    titles += [chapter["steps"][-1]["title"]]
+    assert "Skipped: " in (run / "report.html").read_text() and "parameters" in titles[-1]
+    ended = [states.COMPLETED, states.FAILED, states.COMPLETED, states.COMPLETED, states.NOT_RUN]
     assert [(step["title"], step["status"]) for step in chapter["steps"]] == list(zip(titles, ended))
     kept = nbformat.read(run / NOTEBOOK, 4)
     nbformat.validate(kept)

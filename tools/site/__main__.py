@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.state.cluster import home
+from swarmbook.model.rundir import home
 from tools.site import player
 from tools.site.executed import held, newest
 from tools.site.links import faults

@@ -10,11 +10,11 @@ from swarmbook.base.errors import UsageError
 from swarmbook.model import states
 from swarmbook.model.phases import PHASES, Kind
 from swarmbook.model.record import Record
+from swarmbook.model.rundir import home
 from swarmbook.record.audit import audit
 from swarmbook.record.notebooks import read_executed
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import runs_in
-from swarmbook.state.cluster import home
 
 __all__ = ["executed", "held", "newest"]
 

@@ -9,10 +9,10 @@ from pathlib import Path
 
 from swarmbook.base.text import many
 from swarmbook.model.phases import PHASES
+from swarmbook.model.rundir import home
 from swarmbook.record.audit import audit
 from swarmbook.record.page import span, utc
 from swarmbook.record.reader import read_record
-from swarmbook.state.cluster import home
 
 __all__ = ["copy", "place", "run_page"]
 

@@ -11,8 +11,8 @@ from typing import Any
 
 from swarmbook.base.errors import LockHeld, OutOfOrder
 from swarmbook.base.files import write_atomic
+from swarmbook.model.rundir import home
 from swarmbook.record.runs import new_folder
-from swarmbook.state.cluster import home
 
 __all__ = ["FIGURES", "claimed", "figures_of", "keep_figures", "last", "made"]
 

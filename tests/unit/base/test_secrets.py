@@ -27,6 +27,7 @@ from cryptography.x509 import load_pem_x509_certificate
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmbook.api.session import known_secrets
 from swarmbook.base import secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
@@ -42,7 +43,6 @@ from swarmbook.base.secrets import (
     resolve,
     token,
 )
-from swarmbook.cli.common import known_secrets
 from swarmbook.components.galera.users import ED25519, password_hash
 from swarmbook.model.names import keep_names
 from swarmbook.model.phases import PHASES

@@ -13,10 +13,10 @@ import pytest
 from click.testing import CliRunner
 
 from swarmbook import __version__
+from swarmbook.api.approval import approve
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing
 from swarmbook.cli import main
-from swarmbook.cli.approval import approve
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.plan import Cost, Plan, PlannedStep

@@ -92,7 +92,7 @@ def test_values_and_yes_go_to_all(started: list[dict[str, Any]]) -> None:
 
 def test_the_runs_options_are_understood_by_run(started: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch) -> None:
     """What a job is called with is held against the real command, up to the point where the notebooks would begin."""
-    from swarmbook.cli.session import Session
+    from swarmbook.api.session import Session
 
     reached: list[Any] = []
 

@@ -15,8 +15,8 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
+from swarmbook.api.session import Session
 from swarmbook.cli import main
-from swarmbook.cli.session import Session
 from swarmbook.providers.lab import provider
 
 TEMPLATES = {"github.yml": "vendor.github-workflows", "gitlab.yml": "vendor.gitlab-ci"}
@@ -86,7 +86,7 @@ def test_the_digest_that_a_plan_ends_with_approves_the_run(
     run = CliRunner().invoke
     digest = run(main, ["plan", "shop.yaml"]).output.partition("digest ")[2].split()[0]
     assert run(main, ["run", "shop.yaml", "--approve", digest]).exit_code == 0
-    ((_, _, plan, approvals),) = held
+    ((_, _, plan, approvals, _),) = held
     assert plan.digest == digest and approvals[0].how == f"--approve {digest}"
     (home / "shop.yaml").write_text("cluster: shop\nnodes: [sw1, sw2]\nswarm_managers: 1\nlab_hourly_cost: 0.5\n")
     assert run(main, ["run", "shop.yaml", "--approve", digest]).exit_code == 2 and len(held) == 1

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from swarmbook.api.results import Run
 from swarmbook.base.errors import ParameterError
 from swarmbook.cli import main
-from swarmbook.cli import run as running
 from swarmbook.model.plan import read_plan
 from swarmbook.params import Params, load_params
 from swarmbook.providers.lab import provider
@@ -107,10 +107,10 @@ def test_run_and_verify_go_by_them(file: Path, monkeypatch: pytest.MonkeyPatch) 
         def __init__(self, params: Params, *_: Any, **__: Any) -> None:
             seen.append(params)
 
-        def run(self) -> None:
-            pass
+        def run(self) -> Run:
+            return Run(None)
 
-    monkeypatch.setattr(running, "Session", Session)
+    monkeypatch.setattr("swarmbook.api.functions.Session", Session)
     assert cli("run", str(file), "-p", "wait_timeout=90", "-p", "mariadb_port=3310")[0] == 0
     assert cli("verify", str(file), "--parameter", "wait_timeout=91")[0] == 0
     assert [(params.wait_timeout, params.mariadb_port) for params in seen] == [(90, 3310), (91, 0)]

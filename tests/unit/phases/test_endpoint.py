@@ -12,9 +12,9 @@ from unittest.mock import MagicMock
 
 import pytest
 
+from swarmbook.api.selection import selected
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout, WorldError
-from swarmbook.cli.run import _numbers
 from swarmbook.components.endpoint import switch
 from swarmbook.components.endpoint.haproxy import haproxy_cfg
 from swarmbook.components.firewall.ports import Users, wanted_ports
@@ -117,11 +117,11 @@ def test_who_the_writer_is() -> None:
 
 def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
     wanted = Params(with_endpoint=True)
-    assert _numbers(Params(), None, None, None)[-1] == "08"
-    assert _numbers(wanted, None, None, None)[-2:] == ["08", "20"]
-    assert _numbers(wanted, "07", None, None) == ["07", "08", "20"]
-    assert _numbers(wanted, None, "08", None)[-1] == "08"
-    assert _numbers(Params(), None, None, "20") == ["20"]
+    assert selected(Params(), None, None, None)[-1] == "08"
+    assert selected(wanted, None, None, None)[-2:] == ["08", "20"]
+    assert selected(wanted, "07", None, None) == ["07", "08", "20"]
+    assert selected(wanted, None, "08", None)[-1] == "08"
+    assert selected(Params(), None, None, "20") == ["20"]
     assert "20" in PHASES["90"].takes_away
 
 

@@ -15,8 +15,8 @@ import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
 from swarmbook.agent.status import Status, metrics
+from swarmbook.api.selection import selected
 from swarmbook.base.codes import Code
-from swarmbook.cli.run import _numbers
 from swarmbook.components.ca_rotation import alarm_days
 from swarmbook.components.monitoring.api import _alert, _series
 from swarmbook.components.monitoring.config import node_targets, prometheus_yml, rules_yaml
@@ -150,9 +150,9 @@ def test_what_does_not_run_yet() -> None:
 
 
 def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
-    assert _numbers(Params(with_watch=True), None, None, None)[-2:] == ["08", "24"]
-    assert _numbers(Params(with_watch=True, with_endpoint=True), "07", None, None) == ["07", "08", "20", "24"]
-    assert _numbers(Params(), None, None, "24") == ["24"]
+    assert selected(Params(with_watch=True), None, None, None)[-2:] == ["08", "24"]
+    assert selected(Params(with_watch=True, with_endpoint=True), "07", None, None) == ["07", "08", "20", "24"]
+    assert selected(Params(), None, None, "24") == ["24"]
     assert {"24"} <= set(PHASES["90"].takes_away) & set(PHASES["91"].takes_away)
 
 

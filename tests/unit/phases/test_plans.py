@@ -44,7 +44,7 @@ from swarmbook.phases.consul import step as consul
 from swarmbook.phases.destroy.probe import Installation
 from swarmbook.phases.endpoint import step as front
 from swarmbook.phases.engine import step as engine
-from swarmbook.phases.firewall import step as walls
+from swarmbook.phases.firewalls import step as walls
 from swarmbook.phases.monitoring import step as watching
 from swarmbook.phases.overlay import step as overlay
 from swarmbook.phases.post_provision import disks, software

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from swarmbook.api.selection import with_03
 from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
-from swarmbook.cli.common import with_03
 from swarmbook.components.monitoring.services import password_of
 from swarmbook.model.change import Action
 from swarmbook.model.phases import ROTATIONS, rotation_chapters

@@ -10,10 +10,10 @@ import pymysql
 import pytest
 from click.testing import CliRunner
 
+from swarmbook.api.selection import BUILD, _numbers
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.cli import main
-from swarmbook.cli.run import BUILD, _numbers
 from swarmbook.cli.workload import words
 from swarmbook.components.workload.connections import Direct, ThroughSsh, login_of, of_role
 from swarmbook.components.workload.folder import claimed, keep_figures, last, made

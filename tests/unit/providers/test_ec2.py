@@ -18,6 +18,7 @@ from moto.core import DEFAULT_ACCOUNT_ID
 from moto.core.exceptions import ServiceException
 from moto.ec2.models import EC2Backend, ec2_backends
 
+from swarmbook.api.session import Session
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import (
     ConfirmationMissing,
@@ -28,7 +29,6 @@ from swarmbook.base.errors import (
     UsageError,
     WaitTimeout,
 )
-from swarmbook.cli.session import Session
 from swarmbook.model.change import Action, Change
 from swarmbook.model.plan import read_plan
 from swarmbook.params.reading import mistakes_in

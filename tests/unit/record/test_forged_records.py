@@ -19,6 +19,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from cryptography.hazmat.primitives.serialization import load_pem_public_key, load_ssh_public_key
 
 from swarmbook import __version__
+from swarmbook.api.results import Run
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.cli import main
@@ -62,10 +63,10 @@ def started(monkeypatch: pytest.MonkeyPatch) -> list[dict[str, Any]]:
         def __init__(self, params: Params, numbers: list[str], what: str, **options: Any) -> None:
             found.append({"params": params, "numbers": numbers, **options})
 
-        def run(self) -> None:
-            pass
+        def run(self) -> Run:
+            return Run(None)
 
-    monkeypatch.setattr(running, "Session", Session)
+    monkeypatch.setattr("swarmbook.api.functions.Session", Session)
     return found
 
 

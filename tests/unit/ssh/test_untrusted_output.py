@@ -104,7 +104,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.monitoring.access:login_of": [("galera_sw1",)],
     "swarmbook.phases.monitoring.verify:listeners": [()],
     "swarmbook.phases.monitoring.step:on_node": [(Params(),)],
-    "swarmbook.phases.firewall.apply:unanswered_from": [([NODES[1]], PORTS)],
+    "swarmbook.phases.firewalls.apply:unanswered_from": [([NODES[1]], PORTS)],
     "swarmbook.components.host.packages:added_on": [(), ("/dev/disk/by-id/second",)],
     "swarmbook.components.host.packages:what_stays": [("debian", ["docker.io", "lvm2"]), ("rhel", ["lvm2"])],
 }  # fmt: skip

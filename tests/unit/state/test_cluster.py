@@ -17,7 +17,8 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import LockHeld, UsageError, WorldError
 from swarmbook.cli.status import the_cluster
 from swarmbook.model.node import Endpoint, Node
-from swarmbook.state.cluster import FORMAT, Cluster, home
+from swarmbook.model.rundir import home
+from swarmbook.state.cluster import FORMAT, Cluster
 from swarmbook.testing.errors import raises
 
 MakeNode = Callable[..., Node]

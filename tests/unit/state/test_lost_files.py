@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from swarmbook.api.session import _preflight
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
-from swarmbook.cli.session import _preflight
 from swarmbook.params import Params
 from swarmbook.phases import provision
 from swarmbook.state.cluster import Cluster

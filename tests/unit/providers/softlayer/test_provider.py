@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from swarmbook.api.session import Session
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import (  # fmt: skip
     ConfirmationMissing,
@@ -24,7 +25,6 @@ from swarmbook.base.errors import (  # fmt: skip
     WorldError,
 )
 from swarmbook.book.book import Book
-from swarmbook.cli.session import Session
 from swarmbook.docker.api import local_engine
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.node import Endpoint, Node

@@ -17,7 +17,7 @@ from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.node import Node
 from swarmbook.params import Params
-from swarmbook.phases.firewall.apply import confirm_all, pull_down, put_up, still_reached, take_back, unanswered
+from swarmbook.phases.firewalls.apply import confirm_all, pull_down, put_up, still_reached, take_back, unanswered
 from swarmbook.ssh.commands import Script
 
 __all__ = ["DesiredFirewalls", "build", "from_outside", "stands", "wanted_walls"]

@@ -1,4 +1,4 @@
-"""One run from the command line: approval first, then the notebooks."""
+"""One run: approval first, then the notebooks."""
 
 from __future__ import annotations
 
@@ -10,32 +10,37 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from swarmbook.api.approval import approve
+from swarmbook.api.results import Run
 from swarmbook.base.codes import Code
+from swarmbook.base.hints import current_file
 from swarmbook.base.process import allow_open_files
+from swarmbook.base.terminal import say
 from swarmbook.base.text import many
-from swarmbook.cli.approval import approve
-from swarmbook.cli.common import known_secrets, open_book, say, typed_file
 from swarmbook.model.change import typed
 from swarmbook.model.checks import CheckTable
-from swarmbook.model.phases import PHASES, Kind
+from swarmbook.model.notebooks import notebook_path
+from swarmbook.model.phases import PHASES, Kind, phase_of
 from swarmbook.model.plan import Approval, Plan
-from swarmbook.model.rundir import RunFolder
+from swarmbook.model.rundir import RunFolder, home
 from swarmbook.params import Params
+from swarmbook.params.own import own_notebook
 from swarmbook.render.changes import summary
-from swarmbook.state.cluster import Cluster, home
+from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
     from swarmbook.model.results import Chapter, ChapterRecord, RunResult
     from swarmbook.record.resume import Parent
+    from swarmbook.record.signing import Verdict
     from swarmbook.runner.console import Console
     from swarmbook.runner.failure import OnFailure
 
-__all__ = ["Session", "planned", "wants_approval"]
+__all__ = ["Session", "known_secrets", "planned", "wants_approval"]
 
 #: Seconds between two signs of life.
 _SIGN_S = 15.0
@@ -62,6 +67,9 @@ class Session:
         yes: Do not ask.
         approve: Digest of the plan that was approved elsewhere.
         on_change: Say nothing, and call no hook, where the run finds the same as the last one of its kind.
+        reason: A ticket or a sentence for the record.
+        plan_file: The file of ``plan``. Signed approvals beside it go into the record.
+        checks_only: The steps of the user's notebooks report pending changes instead of applying them.
     """
 
     params: Params
@@ -76,6 +84,9 @@ class Session:
     yes: bool = False
     approve: str | None = None
     on_change: bool = False
+    reason: str | None = None
+    plan_file: Path | None = None
+    checks_only: bool = False
 
     def approved(self, cluster: Cluster) -> tuple[Plan | None, list[Approval]]:
         """Return the plan that the run is held to, and who said yes to it.
@@ -85,73 +96,87 @@ class Session:
             ConfirmationMissing: It was not confirmed.
         """
         plan = self.plan
-        if plan is None and (wants_approval(self.params, self.numbers) or self.approve):
+        if plan is None and not self.checks_only and (wants_approval(self.params, self.numbers) or self.approve):
             plan = planned(self.params, self.numbers, cluster)
             approvals = approve(plan, yes=self.yes, digest=self.approve, err=self.as_json)
             return (plan if self.approve else plan.approved_part()), approvals
         return plan, approve(plan, yes=self.yes, digest=self.approve, err=self.as_json) if plan is not None else []
 
-    def run(self) -> None:
-        """Execute the notebooks, show what became of it, and end the program with the run's exit code."""
-        from swarmbook.model.results import Chapter
-        from swarmbook.phases.planner import notebook_file
+    def run(self) -> Run:
+        """Execute the notebooks, and show the result."""
         from swarmbook.runner.hooks import call, hooks_of
 
         cluster = Cluster(self.params.cluster, home())
-        notebooks = {number: notebook_file(cluster.root, number) for number in self.numbers}
+        chapters = {number: self._chapter(number, cluster) for number in self.numbers}
         _preflight(self.params, cluster, list(self.numbers))
         hooks = hooks_of(self.params, cluster.root)
+        signatures = self._signatures(cluster)
         plan, approvals = self.approved(cluster)
-        if (
-            plan is not None
-            and not plan.changes
-            and all(PHASES[number].kind is Kind.TAKE_AWAY for number in self.numbers)
-        ):
+        changes = plan.changes if plan is not None else []
+        if plan is not None and not changes and all(phase_of(number).kind is Kind.TAKE_AWAY for number in self.numbers):
             say(f"Nothing to {'cancel' if '91' in self.numbers else 'destroy'}.")
-            return
-        words = (
-            {step.phase: typed(change.word, [change]) for step, change in plan.changes if change.word}
-            if plan is not None
-            else {}
-        )
-        chapters = []
-        for number, path in notebooks.items():
-            before = self.parent is not None and number in self.parent.completed
-            chapters.append(
-                Chapter(
-                    path,
-                    {**self.params.model_dump(), "confirm": words.get(number, "")},
-                    number,
-                    PHASES[number].name,
-                    before,
-                    typed_file(),
-                )
-            )
-        result = self._execute(cluster, chapters, plan, approvals)
-        if self.on_change and not _is_news(result):
-            sys.exit(result.exit_code)
-        self._show(cluster, result)
-        for line in call(hooks, result, self.params.cluster, self.what, self.params.wait_timeout):
-            say(line, err=True)
-        sys.exit(result.exit_code)
+            return Run(None)
+        for step, change in changes:
+            if change.word:
+                # A user's notebook that borrows a built-in phase's number is planned under that number.
+                number = step.phase if step.phase in chapters else self.numbers[-1]
+                parameters = {**chapters[number].parameters, "confirm": typed(change.word, [change])}
+                chapters[number] = replace(chapters[number], parameters=parameters)
+        result = self._execute(cluster, list(chapters.values()), plan, approvals, signatures)
+        if not self.on_change or _is_news(result):
+            self._show(cluster, result)
+            for line in call(hooks, result, self.params.cluster, self.what, self.params.wait_timeout):
+                say(line, err=True)
+        return Run(result.folder, result.exit_code)
+
+    def _chapter(self, number: str, cluster: Cluster) -> Chapter:
+        from swarmbook.model.results import Chapter
+
+        values = {**self.params.model_dump(), "confirm": ""}
+        if number in PHASES:
+            chapter = Chapter(notebook_path(number, cluster.root), values, number, PHASES[number].name)
+        else:
+            notebook = own_notebook(number)
+            chapter = Chapter.of(notebook, values)
+            for name, declared in notebook.parameters.items():
+                if declared.secret and (reference := values.get(name, declared.default)) != "generate":
+                    cluster.secret(name, reference)  # fails now if it is missing, and is masked from now on
+        before = self.parent is not None and number in self.parent.completed
+        return replace(chapter, before=before, file=current_file(), checks_only=self.checks_only)
+
+    def _signatures(self, cluster: Cluster) -> list[tuple[Path, Verdict]]:
+        from swarmbook.record.approvals import signatures_of
+        from swarmbook.record.policy import named_list
+        from swarmbook.record.signing import allowed_signers
+
+        if self.plan is None or self.plan_file is None:
+            return []
+        return signatures_of(self.plan_file, self.plan, allowed_signers(cluster.root, cluster.name, named_list()))
 
     def _show(self, cluster: Cluster, result: RunResult) -> None:
         if self.as_json:
             say(json.dumps(result.to_json(), indent=2))
         elif self.quiet:
             say(result.line(self.params.cluster))
-        elif PHASES[self.numbers[-1]].measures:
+        elif phase_of(self.numbers[-1]).measures or self.numbers[0] not in PHASES:
             from swarmbook.record.reader import read_record
 
             if checks := [check for _, check in read_record(result.folder).checks]:
                 say(f"\n{CheckTable(checks)}")
-        elif result.exit_code == 0 and PHASES[self.numbers[-1]].serves and cluster.exists():
+        elif result.exit_code == 0 and phase_of(self.numbers[-1]).serves and cluster.exists():
+            from swarmbook.book.book import Book
             from swarmbook.diagnosis.status import how_to_reach
 
-            say("\nHow to reach it:\n" + how_to_reach(open_book(self.params)))
+            with Book("", self.params) as book:
+                say("\nHow to reach it:\n" + how_to_reach(book))
 
     def _execute(
-        self, cluster: Cluster, chapters: list[Chapter], plan: Plan | None, approvals: list[Approval]
+        self,
+        cluster: Cluster,
+        chapters: list[Chapter],
+        plan: Plan | None,
+        approvals: list[Approval],
+        signatures: list[tuple[Path, Verdict]],
     ) -> RunResult:
         from swarmbook.providers import rehearsed
         from swarmbook.record.evidence import Evidence
@@ -186,11 +211,11 @@ class Session:
                 cell_timeout_s=self.cell_timeout,
                 cwd=cluster.root,
                 cluster=cluster.folder,
-                evidence=Evidence(folder, cluster, signing, self.parent, note),
+                evidence=Evidence(folder, cluster, signing, self.parent, note, self.reason or "", signatures),
                 plan=plan,
                 approvals=approvals,
                 on_failure=_asks_why(self.params, folder, console),
-                go_on=all(PHASES[number].verifies for number in self.numbers),
+                go_on=self.checks_only or all(phase_of(number).verifies for number in self.numbers),
             )
             if result.exit_code == 0:
                 cluster.note_generated()
@@ -210,9 +235,15 @@ def wants_approval(params: Params, numbers: Sequence[str]) -> bool:
     """Tell whether these notebooks may do what has to be approved: order what costs, or destroy."""
     from swarmbook.providers import costs_money
 
-    phases = [PHASES[number] for number in numbers]
+    phases = [phase_of(number) for number in numbers]
     costs = any(phase.orders for phase in phases) and costs_money(params)
-    return costs or any(phase.removes or (phase.wipes and params.wipe_disks) for phase in phases)
+    # Planning executes a user's notebook, so only one that may destroy is planned. A step that this misses still refuses.
+    own = any(
+        own_notebook(number).mentions(r"destructive|\bWord\b|swarmbook\.phases")
+        for number in numbers
+        if number not in PHASES
+    )
+    return costs or own or any(phase.removes or (phase.wipes and params.wipe_disks) for phase in phases)
 
 
 def _is_news(result: RunResult) -> bool:
@@ -231,10 +262,11 @@ def _asks_why(params: Params, folder: Path, console: Console) -> OnFailure:
     began = datetime.now(timezone.utc)
 
     def ask(record: ChapterRecord, stopped: Callable[[], bool]) -> list[str]:
+        from swarmbook.book.book import Book
         from swarmbook.diagnosis.logs import collect
 
-        book = open_book(params)
-        if not book.cluster.exists() or (record.error or {}).get("code") in _SAYS_IT_ALL:
+        book, code = Book("", params), (record.error or {}).get("code")
+        if not book.cluster.exists() or code in _SAYS_IT_ALL or record.number not in PHASES:
             return []
         console.note(f"collecting logs from {', '.join(book.params.nodes)} (at most 45 s)")
         found = collect(book, folder / "logs", phase=record.number, fresh=began, stopped=stopped)
@@ -261,7 +293,7 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
 
         # Once the cluster is founded, no one reads them any more.
         initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())
-    if PHASES[numbers[-1]].kind is not Kind.TAKE_AWAY:
+    if phase_of(numbers[-1]).kind is not Kind.TAKE_AWAY:
         cluster.refuse_lost()
     if "91" in numbers and (files := _referring_to(cluster)):
         say(
@@ -269,8 +301,8 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
             "Copy them elsewhere and update those parameters first.",
             err=True,
         )
-    shrinks = any(PHASES[number].shrinks for number in numbers)
-    if cluster.exists() and PHASES[numbers[-1]].kind is not Kind.TAKE_AWAY and not shrinks:
+    shrinks = any(phase_of(number).shrinks for number in numbers)
+    if cluster.exists() and phase_of(numbers[-1]).kind is not Kind.TAKE_AWAY and not shrinks:
         cluster.refuse_removal([*params.nodes, *params.without])
 
 
@@ -300,3 +332,26 @@ def planned(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
         return make_plan(params, numbers, cluster)
     finally:
         made.set()
+
+
+def known_secrets(params: Params) -> None:
+    """Register the secrets that the parameters refer to, so that they are masked.
+
+    Raises:
+        UsageError: One leads nowhere: its value could neither be used nor masked. Or it is one that may not be a secret.
+    """
+    from swarmbook.base import secrets
+    from swarmbook.model.names import keep_names
+    from swarmbook.state.cluster import Cluster
+
+    makers = {
+        "consul_gossip_key": secrets.gossip_key,
+        "consul_management_token": secrets.token,
+        "mariadb_password": secrets.password,
+        "backup_password": secrets.password,
+    }
+    keep_names(params.names())
+    for name, make in makers.items():
+        reference = getattr(params, name)
+        if reference != "generate":
+            secrets.resolve(name, reference, Cluster(params.cluster).folder / "secrets", make)

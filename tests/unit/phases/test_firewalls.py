@@ -14,7 +14,7 @@ from swarmbook.components.firewall.nftables import FirewallState, rules_for, sum
 from swarmbook.components.firewall.ports import Port, Users, wanted_ports
 from swarmbook.model.node import Endpoint, Jump, Node
 from swarmbook.params import Params
-from swarmbook.phases.firewall.step import stands, wanted_walls
+from swarmbook.phases.firewalls.step import stands, wanted_walls
 
 ON = Params(firewall="always", nodes=["sw1", "sw2"], swarm_managers=1, mariadb_port=3306)
 

@@ -9,9 +9,9 @@ import click
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, UsageError
+from swarmbook.base.terminal import say
 from swarmbook.base.text import many
-from swarmbook.cli.common import say
-from swarmbook.model.change import Word, typed
+from swarmbook.model.change import Action, Word, typed
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.record.evidence import user
 from swarmbook.render.changes import sentence
@@ -53,7 +53,8 @@ def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> 
     approvals = []
     for word, changes in plan.words().items():
         things = [f"{change.host}: {sentence(change)}" for change in changes]
-        say(_HEADS.get(word, _HEAD), err=err)
+        custom = any(change.action is Action.CUSTOM for change in changes)
+        say("The following changes are destructive:" if custom else _HEADS.get(word, _HEAD), err=err)
         for thing in things:
             say(f"  {thing}", err=err)
         if word is Word.ORDER:

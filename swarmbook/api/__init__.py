@@ -1,0 +1,1 @@
+"""Plan and run notebooks. The command line and scripts both use these functions."""

@@ -1,0 +1,178 @@
+"""The functions ``plan``, ``run``, ``verify``, ``status`` and ``history``. docs/api.md has examples."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from swarmbook.api import selection
+from swarmbook.api.results import PlanResult, Run
+from swarmbook.api.session import Session, known_secrets, planned
+from swarmbook.base.errors import UsageError
+from swarmbook.base.hints import use_file
+from swarmbook.model.plan import Plan
+from swarmbook.model.rundir import home
+from swarmbook.params import Params, load_params
+from swarmbook.params.without import left_out
+from swarmbook.state.cluster import Cluster
+
+if TYPE_CHECKING:
+    import pandas
+
+__all__ = ["history", "plan", "run", "status", "verify"]
+
+#: Loaded parameters, or the path of a parameter file.
+Parameters = Params | str | os.PathLike[str]
+#: A notebook's number or path.
+Notebook = str | int | Path | None
+
+
+def _loaded(params: Parameters, only: Notebook = None) -> Params:
+    if isinstance(params, Params):
+        return params
+    use_file(os.fspath(params))
+    return load_params(os.fspath(params), notebook=only)
+
+
+def plan(
+    params: Parameters, *, only: Notebook = None, first: Notebook = None, last: Notebook = None, command: str = "run"
+) -> PlanResult:
+    """Find out what a run would change, without changing anything.
+
+    Args:
+        params: The parameters, or their file.
+        only: Plan only this notebook.
+        first: The first build notebook.
+        last: The last build notebook.
+        command: The command to plan, such as ``destroy``.
+
+    Returns:
+        The plan. ``frame`` lists its changes, ``digest`` identifies it, and ``save`` writes it to a file.
+    """
+    params = _loaded(params, only)
+    if command not in selection.COMMANDS:
+        raise UsageError(f"{command} cannot be planned", next=f"choose one of {', '.join(selection.COMMANDS)}")
+    if command == "rotate" and not params.rotate:
+        params = params.model_copy(update={"rotate": ["all"]})
+    if command == "rebuild":
+        params = params.model_copy(update=selection.REBUILT)
+    numbers = selection.COMMANDS[command] or selection.selected(params, first, last, only)
+    if command in ("rebuild", "replace", "scale"):
+        numbers = selection.with_services(numbers, params)
+    return PlanResult(**vars(planned(params, numbers, Cluster(params.cluster))))
+
+
+def run(
+    params: Parameters | None = None,
+    *,
+    only: Notebook = None,
+    first: Notebook = None,
+    last: Notebook = None,
+    without: Sequence[str] = (),
+    plan: Plan | str | Path | None = None,
+    resume: str | Path | None = None,
+    overridden: Sequence[str] = (),
+    **options: Any,
+) -> Run:
+    """Run notebooks, and write a signed record. A failed notebook is a result, not an exception.
+
+    Args:
+        params: The parameters, or their file. A trusted plan or run supplies its own.
+        only: Run only this notebook.
+        first: The first build notebook.
+        last: The last build notebook.
+        without: Unavailable nodes to skip.
+        plan: Apply only the changes in this plan or plan file.
+        resume: The folder of a run to resume.
+        overridden: Names of per-run parameters that must also match those of the plan or the resumed run.
+        options: ``yes``, ``approve``, ``reason``, ``signing_key``, ``cell_timeout`` and ``quiet``; see :class:`Session`.
+
+    Raises:
+        SwarmbookError: The run could not start, for example because it was not approved.
+    """
+    given = None if params is None else _loaded(params, only)
+    if (plan or resume) and (first or last or only or without or (plan and resume)):
+        raise UsageError(
+            "--plan and --resume cannot be combined with other options that select what runs",
+            wanted="one of --plan, --resume, or --from, --to, --only, --without",
+            next="remove the conflicting options",
+        )
+    if resume is not None:
+        kept, parent = selection.resumed(Path(resume), given, overridden)
+        return Session(kept, parent.left(), "run", parent=parent, checks_only=parent.checks_only, **options).run()
+    if plan is not None:
+        file = None if isinstance(plan, Plan) else Path(plan)
+        kept, held = selection.held(
+            plan if isinstance(plan, Plan) else Path(plan), given, overridden, options.get("approve")
+        )
+        return Session(kept, held.order, "run", plan=held, plan_file=file, **options).run()
+    if given is None:
+        raise UsageError(
+            "no parameters were given",
+            wanted="a parameter file, --plan FILE or --resume RUN",
+            next="swarmbook run params/lab.yaml",
+        )
+    if without:  # machines are taken as they are
+        given = left_out(given, without)
+        numbers = selection.with_03(selection.selected(given, first, last, only), given)
+    else:
+        numbers = selection.selected(given, first, last, only) if first or last or only else selection.whole_run(given)
+    return Session(given, numbers, "run", **options).run()
+
+
+def verify(params: Parameters, *, only: Notebook = None, deep: bool = False, **options: Any) -> Run:
+    """Run the notebooks that check the cluster, and those in ``with_notebooks``. No step applies changes.
+
+    Args:
+        params: The parameters, or their file.
+        only: Run only this notebook: 05, 08 or one of your own.
+        deep: Also compare the contents of all tables between the members.
+        options: As for :func:`run`.
+    """
+    params = _loaded(params, only)
+    params = params.model_copy(update={"verify_deep": deep or params.verify_deep})
+    return Session(params, selection.verifying(params, only), "verify", checks_only=True, **options).run()
+
+
+def status(params: Parameters) -> pandas.DataFrame:
+    """Return one row per node, with the columns of ``swarmbook status`` and ``ok``."""
+    from swarmbook.book.book import Book
+    from swarmbook.diagnosis import status as diagnosis
+
+    params = _loaded(params)
+    known_secrets(params)
+    with Book("", params) as book:
+        rows = diagnosis.status(book)
+    return diagnosis.status_table(rows).frame.assign(ok=[row.fine for row in rows])
+
+
+def history(params: Parameters) -> pandas.DataFrame:
+    """Return one row per recorded run of a cluster, oldest first."""
+    import pandas
+
+    from swarmbook.record.reader import read_record
+    from swarmbook.record.runs import runs_in
+
+    records = (read_record(folder) for folder in runs_in(home() / "runs" / _loaded(params).cluster))
+    rows = [
+        (
+            pandas.Timestamp(each.began, unit="s", tz="UTC"), each.operator, " ".join(c.number for c in each.reached),
+            each.status, each.seconds, each.changes, len(each.checks), each.failed, each.reason, each.folder,
+        )
+        for each in records
+    ]  # fmt: skip
+    columns = [
+        "started",
+        "operator",
+        "notebooks",
+        "status",
+        "seconds",
+        "changes",
+        "checks",
+        "failed",
+        "reason",
+        "folder",
+    ]
+    return pandas.DataFrame(rows, columns=columns)

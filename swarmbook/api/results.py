@@ -1,0 +1,87 @@
+"""Plans and runs, with their checks and changes as DataFrames."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from swarmbook.base.titles import title_of
+from swarmbook.model.plan import Plan
+from swarmbook.model.record import Record
+from swarmbook.render.changes import sentence
+
+if TYPE_CHECKING:
+    import pandas
+
+__all__ = ["PlanResult", "Run"]
+
+_CHANGE_COLUMNS = ["notebook", "step", "host", "change", "confirmation"]
+
+
+class PlanResult(Plan):
+    """A plan, with its changes as a DataFrame."""
+
+    @property
+    def frame(self) -> pandas.DataFrame:
+        """One row per change: notebook, step, host, change and confirmation. A step that cannot be planned has one row."""
+        import pandas
+
+        rows = []
+        for step in self.steps:
+            start = (step.phase, title_of("plan", step.step))
+            rows += [(*start, c.host, sentence(c), c.word.value if c.word else "") for c in step.changes]
+            rows += [(*start, "", f"not known yet: {step.unknown}", "")] if step.unknown else []
+        return pandas.DataFrame(rows, columns=_CHANGE_COLUMNS)
+
+
+class Run:
+    """The result of a run, read from its record.
+
+    Args:
+        folder: The run's folder; None if there was nothing to do.
+        exit_code: The exit code of the equivalent command.
+    """
+
+    def __init__(self, folder: Path | None, exit_code: int = 0) -> None:
+        self.folder, self.exit_code = folder, exit_code
+
+    @property
+    def ok(self) -> bool:
+        """Whether every notebook completed, and so every check passed."""
+        return self.exit_code == 0
+
+    @cached_property
+    def record(self) -> Record:
+        """Everything that was recorded."""
+        from swarmbook.record.reader import read_record
+
+        return read_record(self.folder) if self.folder else Record(Path(), status="completed", exit_code=0)
+
+    @property
+    def checks(self) -> pandas.DataFrame:
+        """One row per check: notebook, step, host, check, expected, actual and ok."""
+        import pandas
+
+        rows = [
+            (step.number, step.heading, check.host, *check.displayed(), check.ok) for step, check in self.record.checks
+        ]
+        columns = ["notebook", "step", "host", "check", "expected", "actual", "ok"]
+        return pandas.DataFrame(rows, columns=columns).astype({"ok": bool})
+
+    @property
+    def changes(self) -> pandas.DataFrame:
+        """One row per change that a step started: notebook, step, host, change and confirmation."""
+        import pandas
+
+        rows = [
+            (step.number, step.heading, change.host, change.sentence, change.word)
+            for step in self.record.steps
+            for change in step.planned
+        ]
+        return pandas.DataFrame(rows, columns=_CHANGE_COLUMNS)
+
+    def __repr__(self) -> str:
+        return (
+            f"<Run {self.record.status}: {len(self.record.checks)} checks, {self.record.failed} failed, {self.folder}>"
+        )

@@ -1,0 +1,183 @@
+"""Select the notebooks and parameters of a run: by number, from a plan, or from an earlier run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from swarmbook import __version__
+from swarmbook.base.errors import UsageError
+from swarmbook.base.text import subject
+from swarmbook.model.notebooks import reference
+from swarmbook.model.phases import PHASES, ROTATIONS, Kind, numbers_of, rotation_chapters
+from swarmbook.model.plan import Plan, read_plan
+from swarmbook.model.rundir import home
+from swarmbook.params import Params, differing, params_from_record
+from swarmbook.params.overrides import OPTION
+from swarmbook.state.cluster import Cluster
+
+if TYPE_CHECKING:
+    from swarmbook.record.resume import Parent
+
+__all__ = [
+    "BUILD",
+    "COMMANDS",
+    "REBUILT",
+    "held",
+    "resumed",
+    "selected",
+    "verifying",
+    "whole_run",
+    "with_03",
+    "with_services",
+]
+
+BUILD = numbers_of(Kind.START, Kind.BUILD)  # 00 only when asked for by number
+_ENDPOINT, _MONITORING = "20", "24"
+#: The built-in notebooks that can run alone. Each of the others has its own command.
+_ALONE = [*BUILD, "09", _ENDPOINT, _MONITORING, "30"]
+#: Which notebooks a command runs; `run` by its options.
+COMMANDS = {
+    "run": [],
+    "destroy": ["90"],
+    "cancel": ["91"],
+    "rebuild": ["90", *(number for number in PHASES["90"].takes_away if PHASES[number].kind is Kind.BUILD)],
+    "rotate": rotation_chapters(ROTATIONS),
+    "replace": ["23", *numbers_of(Kind.BUILD)],
+    "restore": ["27", "07", "08"],
+    "scale": ["21", *numbers_of(Kind.BUILD)],
+}
+#: A rebuild continues from 03, so it keeps the packages that 02 installed.
+REBUILT = {"undo_packages": "never"}
+
+
+def with_03(numbers: list[str], params: Params) -> list[str]:
+    """Return the numbers of a run that leaves out nodes: 03 has the swarm count on them no longer, before anything is replaced.
+
+    Args:
+        numbers: Of the notebooks.
+        params: The parameters; 01 is left out, since machines are taken as they are.
+    """
+    if not params.without:
+        return numbers
+    left = [number for number in numbers if number not in ("01", "03")]
+    if all(number not in PHASES or PHASES[number].verifies for number in left) and "03" not in numbers:
+        return left
+    first = [number for number in left if number in ("02", "29")]
+    return [*first, "03", *(number for number in left if number not in first)]
+
+
+def with_services(numbers: Iterable[str], params: Params) -> list[str]:
+    """Append the notebooks of the endpoint and of monitoring, if the parameters enable them."""
+    return [*numbers, *([_ENDPOINT] if params.with_endpoint else []), *([_MONITORING] if params.with_watch else [])]
+
+
+def whole_run(params: Params) -> list[str]:
+    """List the notebooks of a run of which no part was asked for."""
+    leaving = Cluster(params.cluster).leaving(params.nodes)
+    return [*(["21"] if leaving else []), *selected(params, None, None, None)]
+
+
+def selected(
+    params: Params, first: str | int | Path | None, last: str | int | Path | None, only: str | int | Path | None
+) -> list[str]:
+    """List the notebooks that ``--from``, ``--to`` and ``--only`` select.
+
+    Raises:
+        UsageError: They select none, or a notebook that has its own command.
+    """
+    if only is not None:
+        return [_alone(only, _ALONE)]
+    start, end = reference(first or "01"), reference(last or "08")
+    numbers = [number for number in BUILD if start <= number <= end]
+    if not numbers or not {start, end} <= set(BUILD):
+        raise UsageError(
+            "these options select no notebooks", wanted=f"numbers among {' '.join(BUILD)}", next="swarmbook run --help"
+        )
+    return numbers if last else [*with_services(numbers, params), *_own(params)]
+
+
+def verifying(params: Params, only: str | int | Path | None) -> list[str]:
+    """List the notebooks of a verification."""
+    numbers = [phase.number for phase in PHASES.values() if phase.verifies]
+    return [*numbers, *_own(params)] if only is None else [_alone(only, numbers)]
+
+
+def _own(params: Params) -> list[str]:
+    return [str(number) for number in sorted(set(params.with_notebooks))]
+
+
+def _alone(notebook: str | int | Path, allowed: list[str]) -> str:
+    name = reference(notebook)
+    if name in PHASES and name not in allowed:
+        raise UsageError(
+            f"--only cannot run notebook {name} with this command",
+            wanted=f"one of {' '.join(allowed)}, or the number or path of your own notebook",
+            next="swarmbook --help lists the commands that run the other notebooks",
+        )
+    return name
+
+
+def resumed(folder: Path, params: Params | None, named: Sequence[str]) -> tuple[Params, Parent]:
+    """Read the run that is resumed, and its parameters."""
+    from swarmbook.record.resume import read_parent
+    from swarmbook.record.trust import require_believed_run
+
+    parent = read_parent(folder)
+    kept = params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters)
+    _same(params, kept, named, "the run to resume", folder)
+    believed = require_believed_run(folder, home(), parent.chapters, params.cluster if params else None)
+    parent = read_parent(folder, believed)
+    return params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters), parent
+
+
+def held(plan: Plan | Path, params: Params | None, named: Sequence[str], digest: str | None) -> tuple[Params, Plan]:
+    """Return the plan to apply and its parameters. A plan that is read from a file must be trusted."""
+    from swarmbook.phases.planner import notebook_hash
+    from swarmbook.record.trust import require_believed_plan
+
+    held, file = (plan, Path("the plan")) if isinstance(plan, Plan) else (read_plan(plan), plan)
+    kept = params_from_record(held.parameters, f"the plan {file}", held.notebooks)
+    _same(params, kept, named, "the plan", file)
+    if not isinstance(plan, Plan):
+        require_believed_plan(file, held, home(), given=params is not None, digest=bool(digest))
+    if held.swarmbook != __version__:
+        raise UsageError(
+            "the plan was created by a different version of swarmbook",
+            where=str(file),
+            wanted=__version__,
+            seen=held.swarmbook,
+            next="swarmbook plan PARAMS --out FILE",
+        )
+    changed = [number for number, digest in held.notebooks.items() if notebook_hash(home(), number) != digest]
+    if changed:
+        raise UsageError(
+            f"{subject(changed, 'was', 'were')} changed since the plan was made",
+            where=str(file),
+            wanted="the notebooks that were planned",
+            next="swarmbook plan PARAMS --out FILE",
+        )
+    return kept, held
+
+
+def _same(given: Params | None, kept: Params, named: Sequence[str], whose: str, where: Path) -> None:
+    """Refuse parameters that are given as well, and are not the same; ``named`` are those given by an option."""
+    if given is None:
+        return
+    if given.cluster != kept.cluster:
+        raise UsageError(
+            f"{whose} belongs to a different cluster",
+            where=str(where),
+            wanted=given.cluster,
+            seen=kept.cluster,
+            next="use a plan or run of this cluster",
+        )
+    if seen := differing(kept, given, named):
+        raise UsageError(
+            f"the parameters differ from those of {whose}",
+            where=str(where),
+            wanted="the same parameters",
+            seen=seen,
+            next=f"pass the original values with {OPTION} NAME=VALUE, or start a new run: swarmbook run PARAMS",
+        )

@@ -1,0 +1,88 @@
+"""Plan a user's notebook by executing its cells with a book that refuses changes."""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import os
+import sys
+import traceback
+from typing import Any
+
+from swarmbook.base.errors import SwarmbookError
+from swarmbook.base.secrets import mask
+from swarmbook.book.forecast import PlannedBook
+from swarmbook.model.notebooks import INJECTED, Cell, OwnNotebook
+from swarmbook.model.plan import PlannedStep
+from swarmbook.params import Params, with_own_values
+from swarmbook.ssh.hosts import ChangeRefused
+
+__all__ = ["plan_notebook"]
+
+
+def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -> None:
+    """Add a notebook's steps to a plan. A cell that cannot be planned becomes a step whose changes are unknown.
+
+    Args:
+        notebook: The notebook.
+        params: The parameters.
+        earlier: The book that has planned the earlier notebooks.
+
+    Raises:
+        SwarmbookError: The run would stop at this error.
+    """
+    name, steps = notebook.reference, earlier.ahead.steps
+    if earlier.ahead.unknown or earlier.ahead.absent or not notebook.mentions(r"open_book\("):
+        reason = "it does not call open_book" if not notebook.mentions(r"open_book\(") else "the cluster is not ready"
+        steps.append(PlannedStep(name, notebook.path.name, unknown=reason))
+        return
+    values = params.model_dump()
+    values = {key: values.get(key, declared.default) for key, declared in notebook.parameters.items()}
+    book = PlannedBook(name, with_own_values(params, values), earlier.cluster)
+    book.notebook, book.checks_only, book.ahead = notebook, True, earlier.ahead
+    namespace: dict[str, Any] = {"__name__": "__main__", "display": lambda *_, **__: None, INJECTED: book}
+    pending = any(step.changes for step in steps)
+    path, modules = list(sys.path), set(sys.modules)
+    os.environ.setdefault("MPLBACKEND", "Agg")
+    try:
+        with contextlib.redirect_stdout(io.StringIO()):
+            for cell in notebook.cells:
+                if reason := _execute(notebook, cell, namespace, book, pending):
+                    book.incomplete = True
+                    steps.append(PlannedStep(name, f"cell {cell.number}", unknown=reason))
+                if "parameters" in cell.tags:
+                    namespace |= values
+    finally:
+        book.close()
+        sys.path[:] = path
+        for module in set(sys.modules) - modules:  # so that the next plan reads an edited module again
+            if getattr(sys.modules[module], "__file__", None) in [str(file) for file in notebook.modules]:
+                del sys.modules[module]
+
+
+def _execute(notebook: OwnNotebook, cell: Cell, namespace: dict[str, Any], book: PlannedBook, pending: bool) -> str:
+    """Execute a cell, and return why it cannot be planned, if it cannot."""
+    if "skip-execution" in cell.tags:
+        return ""
+    if "no-plan" in cell.tags or cell.tree is None:
+        return "the cell is tagged no-plan" if cell.tree else "the cell uses IPython syntax"
+    file = f"<cell {cell.number}>"
+    try:
+        exec(compile(cell.tree, file, "exec", dont_inherit=True), namespace)  # noqa: S102 - the user's own notebook
+    except ChangeRefused:
+        if book.observing:
+            raise notebook.mistake("a step makes a change outside its apply method", cell) from None
+        return "the cell runs commands or writes outside a step"
+    except SwarmbookError:
+        if not pending:
+            raise
+        return "the cell depends on earlier changes"
+    except (Exception, SystemExit) as error:
+        if book.incomplete and not book.observing:
+            return "the cell depends on results that a plan does not have"
+        lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == file]
+        what = mask(f"{type(error).__name__}: {error}")
+        raise notebook.mistake(what, cell, lines[-1] if lines else 0, "correct the cell") from error
+    finally:
+        book.observing = False
+    return ""

@@ -1,0 +1,80 @@
+"""The command `new`."""
+
+from __future__ import annotations
+
+import os
+import re
+from pathlib import Path
+
+import click
+
+from swarmbook.base.errors import UsageError
+from swarmbook.base.text import typed
+from swarmbook.cli.common import example, say
+from swarmbook.model.notebooks import OWN_NUMBER, numbered, reference
+from swarmbook.model.rundir import home
+
+__all__ = ["new"]
+
+_PARAMETERS = """cluster: str = "lab"
+max_load: float = 100.0  # highest acceptable load average"""
+_OPEN = """from swarmbook import Check, look, open_book
+
+book = open_book("{}", globals())"""
+_STEP = """@look()
+def load(book):
+    result = book.run("cut -d ' ' -f 1 /proc/loadavg")
+    return [
+        Check(row.host, "load average", f"at most {max_load}", row.stdout, float(row.stdout) <= max_load)
+        for row in result.itertuples()
+    ]
+
+
+load(book)"""
+
+
+@click.command(epilog=example("swarmbook new check_load"))
+@click.argument("name")
+def new(name: str) -> None:
+    """Create a notebook of your own from a template.
+
+    A plain NAME becomes the next free phase, from notebooks/40_NAME.ipynb to notebooks/89_NAME.ipynb. A NAME that ends
+    in .ipynb is used as the path.
+    """
+    from nbformat import v4, writes
+
+    path = Path(name) if name.endswith(".ipynb") else _numbered_path(name)
+    notebook = v4.new_notebook(
+        metadata={"kernelspec": {"name": "python3", "display_name": "Python 3", "language": "python"}},
+        cells=[
+            v4.new_markdown_cell(f"# {path.stem.replace('_', ' ')}\n\nDescribe what this notebook does."),
+            v4.new_code_cell(_PARAMETERS, metadata={"tags": ["parameters"]}),
+            v4.new_code_cell(_OPEN.format(reference(path))),
+            v4.new_markdown_cell("## Check the load\n\nEach heading of this level names a step in the run record."),
+            v4.new_code_cell(_STEP),
+        ],
+    )
+    if path.exists():
+        raise UsageError("the notebook already exists", where=str(path), next="choose a different name")
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(writes(notebook) + "\n", "utf-8")
+    only = reference(path) if reference(path).isdigit() else typed(path)
+    say(f"created {os.path.relpath(path)}\nnext: swarmbook run params/lab.yaml --only {only}")
+
+
+def _numbered_path(name: str) -> Path:
+    folder = home() / "notebooks"
+    if not folder.is_dir():
+        raise UsageError("this is not a project directory", where=str(home()), next="swarmbook init mybook")
+    used = {path.name[:2] for path in numbered()}
+    free = [str(number) for number in range(40, 90) if str(number) not in used]
+    parts = re.fullmatch(r"(?:(\d+)_)?([\w-]+)", name)
+    number = parts and (parts[1] or next(iter(free), ""))
+    if parts is None or number not in free or not OWN_NUMBER.fullmatch(number):
+        raise UsageError(
+            f"{name} cannot be used as a notebook's name",
+            wanted="letters, digits, _ and -, optionally after a free number from 40 to 89",
+            seen=f"numbers in use: {', '.join(sorted(used)) or 'none'}",
+            next="swarmbook new check_load",
+        )
+    return folder / f"{number}_{parts[2]}.ipynb"

@@ -1,0 +1,112 @@
+"""Run a user's SQL statement on members, as root through the server's Unix socket."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import pandas
+import pymysql
+
+from swarmbook.agent.paths import SOCKET
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.base.secrets import Secret, mask
+from swarmbook.base.text import typed
+from swarmbook.base.translate import border
+from swarmbook.book.book import Book
+from swarmbook.components.galera.agents import ask_agents, writer_among
+from swarmbook.components.galera.members import member_name, running_of, service_name
+from swarmbook.ssh.hosts import ChangeRefused, Host
+
+__all__ = ["query"]
+
+_READ_ONLY_TRANSACTION = 1792
+
+
+def query(
+    book: Book, statement: str, args: Sequence[Any] | Mapping[str, Any] | None, member: str, *, read_only: bool
+) -> pandas.DataFrame:
+    """Run a statement; see :meth:`swarmbook.book.book.Book.sql`."""
+    nodes = {member_name(book.params, node): node for node in book.params.members()}
+    if member == "all":
+        frames = book.fleet.each(lambda host: _query(book, host, statement, args, True), nodes.values())
+        for name, node in nodes.items():
+            frames[node].insert(0, "member", name, allow_duplicates=True)
+        return pandas.concat(frames.values(), ignore_index=True)
+    node = _writer(book) if member == "writer" else nodes.get(member, member)
+    if node not in nodes.values():
+        raise UsageError(
+            f"there is no member {member}",
+            wanted=f"writer, all, or one of {', '.join(nodes.values())}",
+            next="swarmbook status PARAMS",
+            code=Code.NODE_UNKNOWN,
+        )
+    return _query(book, book.fleet[node], statement, args, read_only)
+
+
+def _writer(book: Book) -> str:
+    """Return the writer's node. Without the endpoint, every member accepts writes, and the first Synced one is used."""
+    reports = ask_agents(book, all_of_them=False)
+    elected = any(report.term for report in reports.values())
+    synced = (node for node, report in reports.items() if report.reader)
+    if node := writer_among(book.params, reports) if elected else next(synced, ""):
+        return node
+    raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
+
+
+def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -> pandas.DataFrame:
+    service = service_name(book.params, host.name)
+    containers = host.ask(running_of(service), quiet=True)
+    if not containers:
+        raise WorldError(
+            f"the member on {host.name} is not running", where=host.name, next="swarmbook status PARAMS", code=Code.MEMBER_DOWN
+        )  # fmt: skip
+    timeout_s, began, failure = book.params.wait_timeout, time.monotonic(), "interrupted"
+    converters: dict[Any, Any] = {**pymysql.converters.conversions, Secret: _escape_secret}
+    connection = pymysql.connect(
+        user="root", autocommit=True, ssl_disabled=True, conv=converters, defer_connect=True,
+        read_timeout=timeout_s, write_timeout=timeout_s,
+    )  # fmt: skip
+    with (
+        border(f"the statement failed on {service}", where=host.name, next="correct the statement, or: swarmbook status PARAMS"),
+        host.stream("docker", "exec", "-i", containers[0], "socat", "-", f"UNIX-CONNECT:{SOCKET}") as stream,
+    ):  # fmt: skip
+        connection.connect(stream)
+        with contextlib.closing(connection), connection.cursor() as cursor:
+            # Root ignores read_only, so the session is restricted on a member that must not accept writes.
+            cursor.execute("SHOW STATUS LIKE 'wsrep_ready'")
+            cursor.execute("SET SESSION wsrep_sync_wait = %s", (int(cursor.fetchall()[0][1] == "ON"),))
+            cursor.execute("SELECT @@read_only IN ('1', 'ON')")
+            if cursor.fetchall()[0][0] or read_only:
+                cursor.execute("SET SESSION TRANSACTION READ ONLY")
+            try:
+                text = cursor.mogrify(statement, args)
+            except (TypeError, ValueError, LookupError, pymysql.ProgrammingError) as error:
+                raise UsageError(
+                    "the arguments do not match the statement's placeholders",
+                    seen=mask(str(error)),
+                    next="write %s or %(name)s for each argument, and %% for a percent sign",
+                ) from None
+            try:
+                cursor.execute(text)
+                failure = ""
+            except pymysql.Error as error:
+                failure = str(error)
+                if error.args[0] == _READ_ONLY_TRANSACTION:
+                    raise ChangeRefused(
+                        f"{service} is read-only here. A statement can write only on the writer, and not while planning, verifying or observing."
+                    ) from None
+                raise
+            finally:
+                command = f"mariadb --execute={typed(mask(text))}   # in the container of {service}"
+                book.transcript.record(host.name, command, int(bool(failure)), time.monotonic() - began, failure)
+            if cursor.description is None:
+                return pandas.DataFrame({"rows_affected": [cursor.rowcount]})
+            return pandas.DataFrame(list(cursor.fetchall()), columns=[column[0] for column in cursor.description])
+
+
+def _escape_secret(secret: Secret, mapping: object = None) -> str:
+    return str(pymysql.converters.escape_str(secret.reveal()))

@@ -1,0 +1,251 @@
+"""Find the user's own notebooks, and read what they declare without executing them.
+
+A notebook is named by a reference: its number if it is a phase, or else its path relative to the project folder.
+"""
+
+from __future__ import annotations
+
+import ast
+import hashlib
+import json
+import os
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Literal
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError
+from swarmbook.base.files import read_settled
+from swarmbook.model.phases import PHASES
+from swarmbook.model.rundir import home
+
+__all__ = ["INJECTED", "OWN_NUMBER", "Cell", "Declared", "OwnNotebook", "notebook_path", "numbered", "reference"]
+
+OWN_NUMBER = re.compile(r"[4-8]\d")
+#: The variable through which a run or a plan tells ``open_book`` about a user's notebook.
+INJECTED = "swarmbook_run"
+_TYPES: Mapping[str, Any] = {
+    "str": str, "int": int, "float": float, "bool": bool, "list[str]": list[str], "list[int]": list[int], "Secret": str,
+}  # fmt: skip
+_GUIDE = "see docs/own-notebooks.md, or start from a template: swarmbook new NAME"
+
+
+def numbered() -> list[Path]:
+    """List the user's notebooks that are numbered 40 to 89."""
+    return sorted((home() / "notebooks").glob("[4-8][0-9]_*.ipynb"))
+
+
+def reference(notebook: str | int | Path) -> str:
+    """Convert a number, or a path relative to the working directory, to a reference."""
+    if re.fullmatch(r"\d\d?", str(notebook)):
+        return f"{notebook:0>2}"
+    path = Path(str(notebook)).expanduser().resolve()
+    number = path.name[:2]
+    if path.parent == (home() / "notebooks").resolve() and (
+        (number in PHASES and path.name == PHASES[number].file) or re.fullmatch(r"[4-8]\d_.*\.ipynb", path.name)
+    ):
+        return number
+    return str(path.relative_to(home().resolve()) if path.is_relative_to(home().resolve()) else path)
+
+
+def notebook_path(name: str, root: Path | None = None) -> Path:
+    """Return the file that a reference names.
+
+    Raises:
+        UsageError: There is no such notebook, or several have its number.
+    """
+    root = root or home()
+    if name.isdigit() and name not in PHASES:
+        found = sorted((root / "notebooks").glob(f"{name}_*.ipynb")) if OWN_NUMBER.fullmatch(name) else []
+        if len(found) == 1:
+            return found[0]
+        raise UsageError(
+            f"several notebooks have the number {name}" if found else f"there is no notebook with the number {name}",
+            where=str(root / "notebooks"),
+            wanted="a built-in notebook, or one file named NUMBER_NAME.ipynb with a number from 40 to 89",
+            seen=", ".join(path.name for path in found),
+            next="give each notebook its own number" if found else "to create a notebook: swarmbook new NAME",
+            code=Code.NOTEBOOK_INVALID,
+        )
+    path = root / "notebooks" / PHASES[name].file if name in PHASES else root / name
+    if not path.is_file():
+        raise UsageError(
+            "a notebook was not found",
+            where=str(path),
+            next="change to the project directory, or: export SWARMBOOK_HOME=DIRECTORY"
+            if name in PHASES
+            else "give the notebook's number, or the path of its .ipynb file",
+            code=Code.BOOK_NOT_HERE if name in PHASES else Code.NOTEBOOK_INVALID,
+        )
+    return path
+
+
+@dataclass(frozen=True)
+class Cell:
+    """A code cell.
+
+    Args:
+        number: Its position among all cells, from 1.
+        source: Its code.
+        tags: Its tags.
+        tree: The parsed code; None if it uses IPython syntax, such as ``%time`` or ``!ls``.
+    """
+
+    number: int
+    source: str
+    tags: tuple[str, ...]
+    tree: ast.Module | None
+
+
+@dataclass(frozen=True)
+class Declared:
+    """A parameter in a notebook's parameters cell.
+
+    Args:
+        type: The type of its values.
+        type_name: The type as it is written.
+        default: The value in the cell.
+    """
+
+    type: Any
+    type_name: str
+    default: Any
+
+    @property
+    def secret(self) -> bool:
+        """Whether the value is a reference to a secret."""
+        return self.type_name == "Secret"
+
+
+class OwnNotebook:
+    """A user's notebook.
+
+    Args:
+        name: Its reference.
+
+    Raises:
+        UsageError: It is missing or contains a mistake. The message names the cell.
+    """
+
+    def __init__(self, name: str) -> None:
+        self.reference, self.path = name, notebook_path(name)
+        self.cells = list(self._cells())
+        self.parameters = dict(self._parameters())
+        #: The Python files beside the notebook that it imports, directly or through each other.
+        self.modules: list[Path] = []
+        opened = not any("open_book(" in cell.source for cell in self.cells)
+        for cell in self.cells:
+            for statement in cell.tree.body if cell.tree else ():
+                if (imported := self._follow_imports(statement)) and not opened:
+                    raise self.mistake(
+                        f"{imported} is imported before open_book, which adds the notebook's folder to the import path",
+                        cell,
+                        statement.lineno,
+                        "move the import below the call of open_book",
+                    )
+                opened = opened or "open_book(" in ast.unparse(statement)
+            opened = opened or "open_book(" in cell.source
+
+    def mistake(self, what: str, cell: Cell | None = None, line: int | None = 0, next: str = _GUIDE) -> UsageError:
+        """Build the error for a mistake in this notebook."""
+        place = (os.path.relpath(self.path), cell and f"cell {cell.number}", line and f"line {line}")
+        return UsageError(what, where=", ".join(map(str, filter(None, place))), next=next, code=Code.NOTEBOOK_INVALID)
+
+    def mentions(self, pattern: str) -> bool:
+        """Tell whether the code of the notebook or its modules matches a regular expression."""
+        sources = [
+            *(cell.source for cell in self.cells),
+            *(path.read_text("utf-8", "replace") for path in self.modules),
+        ]
+        return any(re.search(pattern, source) for source in sources)
+
+    def digest(self) -> str:
+        """Return a SHA-256 that covers the notebook and its modules. Without modules, it is the hash of the file."""
+        digest = hashlib.sha256(self.path.read_bytes())
+        for path in self.modules:
+            digest.update(hashlib.sha256(path.read_bytes()).digest())
+        return digest.hexdigest()
+
+    def _cells(self) -> Iterator[Cell]:
+        try:
+            cells = [
+                (number, "".join(cell["source"]), tuple(cell["metadata"].get("tags", ())))
+                for number, cell in enumerate(json.loads(read_settled(self.path))["cells"], 1)
+                if cell["cell_type"] == "code"
+            ]
+        except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
+            raise self.mistake(f"the file cannot be read as a notebook: {error!r:.200}") from None
+        for number, source, tags in cells:
+            try:
+                yield Cell(number, source, tags, _parse(source))
+            except SyntaxError as error:
+                cell = Cell(number, source, tags, None)
+                raise self.mistake(f"syntax error: {error.msg}", cell, error.lineno, "correct the cell") from None
+
+    def _parameters(self) -> Iterator[tuple[str, Declared]]:
+        for cell in (cell for cell in self.cells if "parameters" in cell.tags):
+            if cell.tree is None:
+                raise self.mistake("the parameters cell must be plain Python", cell)
+            for statement in cell.tree.body:
+                if not isinstance(statement, (ast.Import, ast.ImportFrom)):
+                    try:
+                        yield _declaration(statement)
+                    except ValueError as error:
+                        raise self.mistake(str(error), cell, statement.lineno) from None
+
+    def _follow_imports(self, tree: ast.AST) -> str:
+        """Add the modules beside the notebook that this code imports. Return the name of one of them."""
+        found = ""
+        for node in ast.walk(tree):
+            names = [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
+            for name in [node.module or ""] if isinstance(node, ast.ImportFrom) and not node.level else names:
+                base = self.path.parent / name.partition(".")[0]
+                is_package = (base / "__init__.py").is_file() and base.name != "swarmbook"
+                for path in sorted(base.rglob("*.py")) if is_package else [base.with_suffix(".py")]:
+                    found = base.name if path.is_file() else found
+                    if path.is_file() and path not in self.modules:
+                        self.modules.append(path)
+                        try:
+                            self._follow_imports(ast.parse(path.read_bytes()))
+                        except SyntaxError as error:
+                            raise self.mistake(
+                                f"syntax error in {path.name}, line {error.lineno}: {error.msg}"
+                            ) from None
+        return found
+
+
+def _parse(source: str) -> ast.Module | None:
+    try:
+        return ast.parse(source)
+    except SyntaxError:
+        from IPython.core.inputtransformer2 import TransformerManager
+
+        ast.parse(TransformerManager().transform_cell(source))
+        return None
+
+
+def _declaration(statement: ast.stmt) -> tuple[str, Declared]:
+    """Read ``name: type = default``. Without a type, the default's type applies.
+
+    Raises:
+        ValueError: The statement is something else.
+    """
+    match statement:
+        case ast.AnnAssign(ast.Name(name), annotation, ast.expr() as value):
+            written = ast.unparse(annotation).strip("'").removeprefix("swarmbook.").removeprefix("typing.")
+        case ast.Assign([ast.Name(name)], value):
+            written = ""
+        case _:
+            raise ValueError("the parameters cell may contain only imports and lines of the form NAME: TYPE = DEFAULT")
+    try:
+        default = ast.literal_eval(value)
+    except (ValueError, TypeError):
+        raise ValueError(f"the default of {name} must be a constant") from None
+    written = written or ("list[str]" if isinstance(default, list) else type(default).__name__)
+    if written.startswith("Literal["):
+        return name, Declared(Literal[tuple(ast.literal_eval(written.removeprefix("Literal")))], written, default)
+    if written not in _TYPES:
+        raise ValueError(f"{name} has the type {written}; the supported types are {', '.join(_TYPES)} and Literal[...]")
+    return name, Declared(_TYPES[written], written, default)

@@ -1,0 +1,105 @@
+"""A second person's signature on a plan: how it is made, recorded and audited."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Sequence
+from datetime import datetime, timezone
+from pathlib import Path
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError
+from swarmbook.base.files import write_atomic
+from swarmbook.model.plan import DIGEST, FILE, Plan
+from swarmbook.model.record import Record
+from swarmbook.record.mismatch import AuditMismatch
+from swarmbook.record.policy import Policy
+from swarmbook.record.signing import CLUSTER_KEY, BadSignature, Signing, Unsigned, Verdict, verify
+
+__all__ = ["NAMESPACE", "audit_approvals", "sign_approval", "signatures_of"]
+
+#: It differs from the namespace of records and plans, so that an author's signature cannot pass as an approval.
+NAMESPACE = "swarmbook-approval"
+
+
+def sign_approval(file: Path, plan: Plan, signing: Signing) -> Path:
+    """Sign a plan with a personal key, and return the signature's file, which is written beside the plan.
+
+    Raises:
+        UsageError: No personal key is available, or it cannot sign.
+    """
+    try:
+        if not signing.personal:
+            raise Unsigned("no personal key was given, and the cluster's key is shared by all operators")
+        signature = signing.sign(plan.canonical(), NAMESPACE)
+        suffix = hashlib.sha256(signing.fingerprint().encode()).hexdigest()[:8]
+    except Unsigned as reason:
+        raise UsageError(
+            "the plan was not approved", seen=str(reason), next=f"swarmbook approve {file} --signing-key ~/.ssh/id_ed25519"
+        ) from None  # fmt: skip
+    target = file.with_name(f"{file.name}.approval-{suffix}.sig")
+    write_atomic(target, signature)
+    return target
+
+
+def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple[Path, Verdict]]:
+    """Return the approvals beside a plan's file, each with its key and, if ``signers`` list it, its owner.
+
+    Raises:
+        UsageError: An approval is for a different plan.
+    """
+    found = []
+    for path in sorted(each for each in file.parent.iterdir() if each.name.startswith(f"{file.name}.approval-")):
+        try:
+            found.append((path, verify(plan.canonical(), path, signers, namespace=NAMESPACE)))
+        except BadSignature as error:
+            raise UsageError(
+                "the approval is for a different plan; nothing was changed",
+                where=str(path),
+                seen=str(error),
+                next=f"delete that file, and have the plan approved again: swarmbook approve {file}",
+                code=Code.APPROVED_ANOTHER_PLAN,
+            ) from None
+    return found
+
+
+def audit_approvals(record: Record, operator: Verdict, policy: Policy) -> tuple[str, ...]:
+    """Verify the signed approvals in a run's folder, and describe each.
+
+    Args:
+        record: The run.
+        operator: The signer of its record.
+        policy: The allowed signers, and whether a second approver is required.
+
+    Raises:
+        AuditMismatch: An approval is invalid or not allowed, or a required one is missing.
+    """
+    files = sorted(record.folder.glob(f"{FILE}.approval-*"))
+    plan = (record.folder / FILE).read_bytes() if files else b""
+    if files and (record.plan is None or record.plan.digest != DIGEST + hashlib.sha256(plan).hexdigest()):
+        raise AuditMismatch(f"{FILE} is not the plan that the ledger names")
+    began, lines, independent = datetime.fromtimestamp(record.began, timezone.utc), [], False
+    for path in files:
+        try:
+            verdict = verify(plan, path, policy.signers, began, namespace=NAMESPACE)
+        except BadSignature as error:
+            raise AuditMismatch(f"{path.name} is not a signature of the run's plan ({error})") from None
+        if policy.named and not verdict.who:
+            raise AuditMismatch(
+                f"the plan was approved by {verdict.key}, which is not an allowed signer in {policy.signers[0]}",
+                code=Code.RECORD_FOREIGN_KEY,
+                next=f"if you trust the key, list it there, without a namespace or with {NAMESPACE}",
+            )
+        lines.append(f"by {verdict.who}, {verdict.key}" if verdict.who else f"by {verdict.key}, not checked")
+        is_person = bool(verdict.who) and not verdict.who.startswith(CLUSTER_KEY)
+        independent |= is_person and verdict.key != operator.key and verdict.who != operator.who
+    if policy.second_approver and not record.checks_only:
+        anonymous = not operator.who or operator.who.startswith(CLUSTER_KEY)
+        if not files or anonymous or not independent:
+            reason = (
+                "the run has no signed approval" if not files
+                else "the record is not signed with the operator's personal key" if anonymous
+                else f"no allowed signer other than the operator, {operator.who}, approved the plan"
+            )  # fmt: skip
+            raise AuditMismatch(f"a second approver is required, but {reason}", code=Code.APPROVAL_MISSING)
+    return tuple(lines)
