@@ -23,17 +23,35 @@ MOVED = {
     "swarmbook.phases.walls": "swarmbook.phases.firewall",
     "swarmbook.phases.watch": "swarmbook.phases.monitoring",
 }
+#: The modules that notebooks imported before release 0.1.0. Their steps have changed too, so an alias would not help.
+REMOVED = {
+    f"swarmbook.{name}"
+    for name in (
+        "consul", "delivery", "destroy", "dns", "engine", "form", "galera", "history",
+        "overlay", "preflight", "provision", "software", "sql", "start", "storage", "swarm",
+    )
+}  # fmt: skip
 
 
 class MovedModules:
     """An import hook that returns the module itself under its old name, so that its classes exist only once."""
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        return ModuleSpec(name, self, is_package=not MOVED[name]) if name in MOVED else None  # type: ignore[arg-type]
+        if name not in MOVED and name not in REMOVED:
+            return None
+        return ModuleSpec(name, self, is_package=not MOVED.get(name))  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
         return None
 
     def exec_module(self, module: ModuleType) -> None:
+        if module.__name__ in REMOVED:
+            from swarmbook.base.errors import UsageError
+
+            # Unlike an ImportError, a UsageError is shown without a traceback, and a run ends with exit code 2.
+            raise UsageError(
+                f"this notebook is from an earlier version of swarmbook: the module {module.__name__} no longer exists",
+                next="swarmbook init --upgrade",
+            )
         if current := MOVED[module.__name__]:
             sys.modules[module.__name__] = importlib.import_module(current)

@@ -30,6 +30,11 @@ _VARIABLE = "_SWARMBOOK_COMPLETE"
     help="Compare DIR, or the current project, with the files of the installed version. Nothing is written.",
 )
 @click.option(
+    "--upgrade",
+    is_flag=True,
+    help="Upgrade DIR, or the current project: replace the files that you have not changed, and show a diff for the rest.",
+)
+@click.option(
     "--from",
     "conf",
     type=click.Path(path_type=Path, exists=True, dir_okay=False, readable=True),
@@ -37,29 +42,27 @@ _VARIABLE = "_SWARMBOOK_COMPLETE"
     help="Convert a swarm.conf or swarm.local file from the 2016 docker-swarm-mariadb walkthrough into a parameter file in DIR/params.",
 )
 @with_json
-def init(folder: Path | None, diff: bool, conf: Path | None, as_json: bool) -> None:
+def init(folder: Path | None, diff: bool, upgrade: bool, conf: Path | None, as_json: bool) -> None:
     """Create a project directory with notebooks and parameters.
 
     Copies the notebooks, sample parameter files and documentation into DIR. Existing files are not overwritten.
 
+    With --upgrade, the previous version of each replaced file is saved in DIR/.swarmbook-backup.
+
     With --diff, exits with code 1 if the project differs from the installed version.
     """
-    from swarmbook.cli.shipped import copy_to, differences
+    from swarmbook.cli.shipped import copy_to
 
+    if diff + upgrade + (conf is not None) > 1:
+        raise UsageError(
+            "--diff, --upgrade and --from cannot be combined",
+            next="use one option at a time; to preview an upgrade, run: swarmbook init --diff",
+        )
     if diff:
-        target = folder or home()
-        found = differences(target)
-        if as_json:
-            say(json.dumps([{"path": d.path, "what": d.what, "diff": list(d.lines)} for d in found], indent=2))
-        else:
-            for difference in found:
-                say("\n".join([f"{difference.path}: {difference.what}", *difference.lines, ""]))
-            say(
-                f"{many(len(found), 'file')} {'differs' if len(found) == 1 else 'differ'}"
-                if found
-                else "no differences from the installed version"
-            )
-        sys.exit(1 if found else 0)
+        sys.exit(_compare(folder or home(), as_json))
+    if upgrade:
+        _upgrade(folder or home(), as_json)
+        return
     if folder is None:
         raise UsageError("no directory was given", wanted="a directory for the project", next="swarmbook init mybook")
     taken = _taken(folder, conf) if conf is not None else None
@@ -74,11 +77,47 @@ def init(folder: Path | None, diff: bool, conf: Path | None, as_json: bool) -> N
         say(
             f"{folder}: {many(len(written), 'file')} written"
             if written
-            else f"{folder}: all files already exist; to compare them, run: swarmbook init {typed(folder)} --diff"
+            else f"{folder}: all files already exist; to upgrade them, run: swarmbook init {typed(folder)} --upgrade"
         )
         say(
             f"next: cd {typed(folder)} && "
             + (f"swarmbook plan {typed(taken[0])}" if taken else "swarmbook run params/lab.yaml")
+        )
+
+
+def _compare(folder: Path, as_json: bool) -> int:
+    """Print how a project differs from the installed version, and return the exit code."""
+    from swarmbook.cli.shipped import differences
+
+    found = differences(folder)
+    if as_json:
+        say(json.dumps([each.to_json() for each in found], indent=2))
+    elif found:
+        say("\n".join([*map(str, found), f"{many(len(found), 'file')} {'differs' if len(found) == 1 else 'differ'}"]))
+    else:
+        say("no differences from the installed version")
+    return 1 if found else 0
+
+
+def _upgrade(folder: Path, as_json: bool) -> None:
+    """Upgrade a project, and print what was done and what is left to merge."""
+    from swarmbook.cli.shipped import differences, upgrade
+
+    written, removed, backup = upgrade(folder)
+    kept = differences(folder)
+    if as_json:
+        done = {"folder": str(folder), "written": written, "removed": removed, "backup": backup and str(backup)}
+        say(json.dumps({**done, "kept": [each.to_json() for each in kept]}))
+        return
+    for each in kept:
+        say(str(each))
+    say(f"{folder}: {many(len(written), 'file')} written, {many(len(removed), 'obsolete file')} removed")
+    if backup:
+        say(f"the previous files are saved in {backup}")
+    if kept:
+        say(f"not upgraded because of your changes: {', '.join(each.path for each in kept)}")
+        say(
+            f"next: merge the diffs above; or, to get a new copy of a file, move it away and run: swarmbook init {typed(folder)}"
         )
 
 

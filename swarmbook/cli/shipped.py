@@ -1,4 +1,4 @@
-"""The files that this version ships, and how a user's copy differs from them."""
+"""The files that this version ships, and how a user's project is created from them, compared and upgraded."""
 
 from __future__ import annotations
 
@@ -6,20 +6,25 @@ import difflib
 import hashlib
 import importlib.metadata
 import json
+import re
+import shutil
+import tempfile
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from swarmbook import __version__
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import ForeignData, OutOfOrder, WorldError
+from swarmbook.base.errors import ForeignData, OutOfOrder, UsageError, WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import typed
 
-__all__ = ["MARK", "Difference", "copy_to", "differences", "shipped"]
+__all__ = ["MARK", "Difference", "copy_to", "differences", "shipped", "upgrade"]
 
 #: Remembers in a copy which version it came from, and what each file was then.
 MARK = ".swarmbook.json"
+#: Holds a copy of each file that an upgrade replaced or removed.
+_BACKUPS = ".swarmbook-backup"
 _FILES = (
     "notebooks/*.ipynb",
     "params/*.yaml",
@@ -42,13 +47,13 @@ def shipped() -> dict[str, Path]:
     """
     checkout = Path(__file__).resolve().parents[2]
     if (checkout / "pyproject.toml").exists() and (checkout / "notebooks").is_dir():
-        return {
-            path.relative_to(checkout).as_posix(): path for pattern in _FILES for path in sorted(checkout.glob(pattern))
-        }
+        paths = (path for pattern in _FILES for path in sorted(checkout.glob(pattern)))
+        return {path.relative_to(checkout).as_posix(): path for path in paths if path.is_file()}
     found = {}
     for file in importlib.metadata.files("swarmbook") or []:
         _, share, rest = file.as_posix().partition(_SHARE)
-        if share and Path(str(file.locate())).exists():
+        # pip compiles the Python examples when it installs them.
+        if share and "__pycache__" not in file.parts and Path(str(file.locate())).exists():
             found[rest] = Path(str(file.locate())).resolve()
     if not found:
         raise WorldError(
@@ -70,7 +75,10 @@ def _mark(folder: Path) -> tuple[str, dict[str, str]]:
     """Read which version a copy came from, and the hash of each file then."""
     try:
         data = json.loads((folder / MARK).read_text(encoding="utf-8"))
-        return str(data["version"]), {str(path): str(value) for path, value in data["files"].items()}
+        files = {str(path): str(value) for path, value in data["files"].items()}
+        if outside := [path for path in files if Path(path).is_absolute() or ".." in Path(path).parts]:
+            raise ValueError(f"{outside[0]} is outside the project")
+        return str(data["version"]), files
     except FileNotFoundError:
         raise OutOfOrder(
             "this is not a swarmbook project directory",
@@ -86,6 +94,10 @@ def _mark(folder: Path) -> tuple[str, dict[str, str]]:
             seen=str(error),
             next=f"delete the file, then run: swarmbook init {typed(folder)}",
         ) from None
+
+
+def _save_mark(folder: Path, version: str, files: Mapping[str, str]) -> None:
+    write_atomic(folder / MARK, json.dumps({"version": version, "files": files}, indent=2) + "\n")
 
 
 def copy_to(folder: Path) -> list[str]:
@@ -120,8 +132,64 @@ def copy_to(folder: Path) -> list[str]:
             written.append(path)
     # A file that was there keeps the mark of the version that it came from: what differs from that is the reader's.
     marks = {**now, **{path: was[path] for path in there if path in was}}
-    write_atomic(folder / MARK, json.dumps({"version": version, "files": {**was, **marks}}, indent=2) + "\n")
+    _save_mark(folder, version, {**was, **marks})
     return written
+
+
+def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
+    """Add the new files to a project, and replace or remove the files that the user has not changed.
+
+    The previous files are backed up first, because an unchanged notebook may still hold outputs and cell tags.
+
+    Returns:
+        The paths that were written, the paths that were removed, and the backup directory if one was needed.
+
+    Raises:
+        OutOfOrder: The folder is not a project.
+        UsageError: The project is from a later version.
+    """
+    version, was = _mark(folder)
+    if _numbers(version) > _numbers(__version__):
+        raise UsageError(
+            "the project is from a later version of swarmbook; nothing was changed",
+            where=str(folder / MARK),
+            wanted=f"{__version__} or earlier",
+            seen=version,
+            next=f"install swarmbook {version} or later",
+        )
+    files = shipped()
+    now = {path: _hash(path, source.read_bytes()) for path, source in files.items()}
+    marks = {**now, **was}
+    written, removed, backup = [], [], None
+    for path in sorted(marks):
+        file = folder / path
+        mine = _hash(path, file.read_bytes()) if file.is_file() else None
+        if mine != now.get(path):
+            if mine != was.get(path) or file.is_symlink() or file.is_dir():
+                continue  # the user has edited, created or deleted it
+            if mine is not None:
+                if backup is None:
+                    (folder / _BACKUPS).mkdir(exist_ok=True)
+                    backup = Path(tempfile.mkdtemp(prefix=f"{version}-", dir=folder / _BACKUPS))
+                (backup / path).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy2(file, backup / path)
+            if path in files:
+                write_atomic(file, files[path].read_bytes())
+                written.append(path)
+            else:
+                file.unlink()
+                removed.append(path)
+        if path in now:
+            marks[path] = now[path]
+        else:
+            del marks[path]
+    # The recorded version is that of the oldest file, so that "changed since" stays true.
+    _save_mark(folder, __version__ if marks == now else version, marks)
+    return written, removed, backup
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)[:3]]
 
 
 @dataclass(frozen=True)
@@ -138,6 +206,12 @@ class Difference:
     what: str
     lines: tuple[str, ...] = ()
 
+    def __str__(self) -> str:
+        return "\n".join([f"{self.path}: {self.what}", *self.lines, ""])
+
+    def to_json(self) -> dict[str, object]:
+        return {"path": self.path, "what": self.what, "diff": list(self.lines)}
+
 
 def differences(folder: Path) -> list[Difference]:
     """Compare a copy with the book that this version ships.
@@ -149,7 +223,7 @@ def differences(folder: Path) -> list[Difference]:
     files = shipped()
     found = []
     for path in sorted({*files, *was}):
-        mine = (folder / path).read_bytes() if (folder / path).exists() else None
+        mine = (folder / path).read_bytes() if (folder / path).is_file() else None
         theirs = files[path].read_bytes() if path in files else None
         if (mine and _hash(path, mine)) == (theirs and _hash(path, theirs)):
             continue
@@ -188,7 +262,10 @@ def _text(path: str, data: bytes) -> list[str]:
         return [
             line
             for cell in cells
+            # JupyterLab adds an empty cell after the last one is run, and papermill adds cells that point to an error.
+            if "".join(cell["source"]).strip()
+            and "papermill-error-cell-tag" not in cell.get("metadata", {}).get("tags", ())
             for line in [f"# [{cell['cell_type']}] {cell.get('id', '')}", *"".join(cell["source"]).splitlines()]
         ]
-    except (ValueError, KeyError, TypeError):
+    except (ValueError, KeyError, TypeError, AttributeError):
         return text.splitlines()

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import getpass
 import json
+import subprocess
+import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
@@ -87,6 +89,24 @@ def _known_secrets() -> Iterator[None]:
 def root() -> Path:
     """The repository."""
     return ROOT
+
+
+@pytest.fixture
+def old_project(tmp_path: Path) -> Callable[[str], Path]:
+    """Creates a project with the `swarmbook init` of an earlier commit."""
+
+    def make(commit: str) -> Path:
+        source, project = tmp_path / "source", tmp_path / "project"
+        source.mkdir()
+        parts = ["swarmbook", "notebooks", "params", "docs", "pyproject.toml"]
+        archive = subprocess.run(["git", "archive", commit, *parts], cwd=ROOT, stdout=subprocess.PIPE, check=True)
+        subprocess.run(["tar", "-x"], cwd=source, input=archive.stdout, check=True)
+        init = [sys.executable, "-c", "from swarmbook.cli import main; main()", "init", str(project)]
+        subprocess.run(init, cwd=source, check=True)  # -c imports from the working directory first
+        assert json.loads((project / ".swarmbook.json").read_text())["version"] == "0.1.0"
+        return project
+
+    return make
 
 
 @pytest.fixture(scope="session")

@@ -10,15 +10,18 @@ import subprocess
 import sys
 import sysconfig
 import venv
+from collections.abc import Callable
 from pathlib import Path
 
+import nbformat
 import pytest
 from click.testing import CliRunner
 
+from swarmbook import __version__
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, WorldError
 from swarmbook.cli import main, shipped
-from swarmbook.cli.shipped import MARK, copy_to, differences
+from swarmbook.cli.shipped import MARK, copy_to, differences, upgrade
 from swarmbook.testing.errors import raises
 
 
@@ -90,12 +93,12 @@ def test_whose_change_it_is(tmp_path: Path, newer: Path) -> None:
     (newer / "notebooks" / "91_cancel_instances.ipynb").unlink()
     found = {difference.path: difference for difference in differences(mine)}
     assert {path: difference.what for path, difference in found.items()} == {
-        "notebooks/01_provision_instances.ipynb": "changed by you, and by swarmbook since 0.1.0",
+        "notebooks/01_provision_instances.ipynb": f"changed by you, and by swarmbook since {__version__}",
         "notebooks/91_cancel_instances.ipynb": "removed in this version",
         "params/lab.yaml": "changed by you",
         "params/own.yaml": "new in this version",
         "params/rehearsal.yaml": "removed by you",
-        "params/softlayer.yaml": "changed by swarmbook since 0.1.0",
+        "params/softlayer.yaml": f"changed by swarmbook since {__version__}",
     }
     both = "\n".join(found["notebooks/01_provision_instances.ipynb"].lines)
     assert "-## Reach every one" in both and "+## See what it costs" in both and '"cell_type"' not in both
@@ -131,6 +134,87 @@ def test_the_command(tmp_path: Path) -> None:
     assert (
         json.loads(run(main, ["init", str(tmp_path / "b"), "--diff", "--json"]).output)[0]["path"] == "params/lab.yaml"
     )
+
+
+def contents(folder: Path) -> dict[str, bytes]:
+    return {str(p.relative_to(folder)): p.read_bytes() for p in folder.rglob("*") if p.is_file() and p.name != MARK}
+
+
+@pytest.mark.parametrize("commit", ["b696059", "2463755"])
+def test_an_unchanged_project_of_an_earlier_version_becomes_a_new_one(
+    old_project: Callable[[str], Path], commit: str
+) -> None:
+    project = old_project(commit)
+    for path in project.glob("notebooks/*.ipynb"):  # run to the end and saved, as in JupyterLab
+        notebook = nbformat.read(path, 4)
+        notebook.metadata["language_info"] = {"name": "python", "version": "3.13.1"}
+        cell = next(cell for cell in notebook.cells if cell.cell_type == "code")
+        cell.execution_count, cell.outputs = 1, [nbformat.v4.new_output("stream", text="my results")]
+        notebook.cells.append(nbformat.v4.new_code_cell())
+        nbformat.write(notebook, path)
+    before = contents(project)
+    written, removed, backup = upgrade(project)
+    assert backup is not None and "notebooks/07_bootstrap_galera.ipynb" in written and removed
+    after = {path: data for path, data in contents(project).items() if not path.startswith(".swarmbook-backup/")}
+    assert after == {path: source.read_bytes() for path, source in shipped.shipped().items()}
+    assert before.items() <= {**after, **contents(backup)}.items(), "nothing is lost"
+    assert json.loads((project / MARK).read_text())["version"] == __version__
+    assert differences(project) == [] and upgrade(project) == ([], [], None)
+
+
+def test_an_upgrade_keeps_the_users_changes_and_shows_them(old_project: Callable[[str], Path]) -> None:
+    project = old_project("b696059")
+    edited, deleted, obsolete = "notebooks/04_deploy_consul.ipynb", "params/softlayer.yaml", "docs/obsolete.md"
+    change(project / edited, "consul.deploy(book)", "consul.deploy(book); print(42)")
+    change(project / "params/lab.yaml", "cluster: lab", "cluster: shop")
+    change(project / MARK, '"files": {', f'"files": {{"{obsolete}": "0",')
+    (project / deleted).unlink()
+    (project / "params/generic.yaml").rename(project / "shared.yaml")
+    (project / "params/generic.yaml").symlink_to(project / "shared.yaml")
+    own = ["params/ec2.yaml", "params/shop.yaml", obsolete]  # this version ships a file with the first name
+    for path in own:
+        (project / path).write_text("cluster: mine\n")
+    mine = {path: (project / path).read_bytes() for path in [edited, "params/lab.yaml", "params/generic.yaml", *own]}
+    run, command = CliRunner().invoke, ["init", str(project), "--upgrade"]
+    done = run(main, command)
+    assert done.exit_code == 0 and "-cluster: shop" in done.output and "-consul.deploy(book); print(42)" in done.output
+    assert mine.items() <= contents(project).items() and not (project / deleted).exists()
+    again = json.loads(run(main, [*command, "--json"]).output)
+    assert (again["written"], again["removed"], again["backup"]) == ([], [], None)
+    kept = {each["path"]: each["what"] for each in again["kept"]}
+    assert set(kept) == {*mine, deleted} - {"params/shop.yaml"}
+    assert kept[edited] == "changed by you, and by swarmbook since 0.1.0"
+    (project / edited).rename(project / "mine.ipynb")
+    assert copy_to(project) == [edited, deleted], "the command that the upgrade suggests"
+
+
+def test_an_interrupted_upgrade_is_completed(old_project: Callable[[str], Path]) -> None:
+    project = old_project("2463755")
+    mark = (project / MARK).read_bytes()
+    upgrade(project)
+    upgraded = (project / MARK).read_text()
+    (project / MARK).write_bytes(mark)
+    assert upgrade(project) == ([], [], None) and json.loads((project / MARK).read_text()) == json.loads(upgraded)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "options", "exit_code", "message"),
+    [
+        (__version__, "10.0.0", [], 2, "install swarmbook 10.0.0"),
+        ('"params/lab.yaml"', '"../lab.yaml"', [], 3, "outside the project"),
+        ("", "", ["--diff"], 2, "cannot be combined"),
+    ],
+)
+def test_a_refused_upgrade_changes_nothing(
+    tmp_path: Path, newer: Path, old: str, new: str, options: list[str], exit_code: int, message: str
+) -> None:
+    project = tmp_path / "mine"
+    copy_to(project)
+    change(newer / "params/softlayer.yaml", "sl_cpu: 2", "sl_cpu: 4")
+    change(project / MARK, old, new)
+    before = contents(project)
+    done = CliRunner().invoke(main, ["init", str(project), "--upgrade", *options])
+    assert done.exit_code == exit_code and message in done.output and contents(project) == before
 
 
 def test_the_wheel_carries_the_book(root: Path, tmp_path: Path) -> None:
@@ -175,4 +259,5 @@ def test_the_wheel_carries_the_book(root: Path, tmp_path: Path) -> None:
     assert sorted(p.name for p in (tmp_path / "mine" / "notebooks").iterdir()) == sorted(
         p.name for p in (root / "notebooks").glob("*.ipynb")
     )
+    assert list((tmp_path / "env" / "share").rglob("*.pyc")) and not list((tmp_path / "mine").rglob("__pycache__"))
     assert "no differences" in swarmbook("init", "mine", "--diff")
