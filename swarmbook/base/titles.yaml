@@ -204,3 +204,19 @@ value:
   until it takes over: any, until promotion
   a copy elsewhere, where backups should outlive the cluster's folder: keep a copy outside the cluster directory
   generated, in the cluster's folder: generated, stored in the cluster directory
+  "{seconds} s are wanted": "{seconds} s or less"
+  not at all: not detected
+  "not comparable: there were commits meanwhile": not comparable, because of commits during the test
+  from the last backup up to now: from the last backup until now
+  a server starts on it: a server starts on the restored data
+  left alone: not managed
+  a copy, SST or IST: initial copy, SST or IST
+  used up: consumed
+  a certificate of {subject...}: a certificate with the subject {subject}
+  a password over TLS, to read status and variables: password over TLS, read access to status and variables
+  no such login: account missing
+  another password: different password
+  no one: none
+  open to anyone: unrestricted
+  "not looked at: {reason...}": "not tested: {reason}"
+  "{tried} of {ports} reached; the others not tried: no test listener starts on a node in use": "{tried} of {ports} reached; the rest were not tested, because the nodes are in use"

@@ -31,13 +31,13 @@ def course(book: Book) -> Table:
     folder = RunFolder.of_this_process()
     work = of_run(folder.path) if folder else book.transcript.work_since(0, book.opened)
     if work:
-        title = f"Who worked when in {'this run' if folder else 'this notebook'}"
+        title = f"Timeline of {'this run' if folder else 'this notebook'}"
         show_picture(timeline(work, title), f"{title}: the table below")
     spans: dict[str, list[tuple[float, float]]] = {}
     for host, begin, end in sorted(work, key=lambda item: (item[0] != HERE, by_number(item[0]))):
         spans.setdefault(host, []).append((begin, end))
     rows = [[host, "" if host == HERE else str(len(its)), f"{busy(its):.1f}"] for host, its in spans.items()]
-    return Table(["host", "commands", "seconds at work"], rows)
+    return Table(["host", "commands", "busy seconds"], rows)
 
 
 def of_run(folder: Path) -> Work:

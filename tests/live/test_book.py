@@ -652,7 +652,7 @@ def test_a_setting_with_which_no_member_starts(lab: Lab) -> None:
     lab.need()
     began = {node: wsrep(lab, node)["cluster_size"] for node in NODES}
     lab.book("run", "--from", "07", mariadb_settings=["innodb_page_size=8k"]).refused(
-        3, "runs with the old ones again", "page size", "swarmbook explain change-put-back"
+        3, "and was rolled back", "page size", "swarmbook explain change-put-back"
     )
     assert {node: wsrep(lab, node)["cluster_size"] for node in NODES} == began
     lab.book("run", "--from", "07").expect(0)

@@ -224,7 +224,7 @@ def test_an_executed_notebook_reads_well_before_anybody_trusts_it(lab: Lab, addr
             "them => them.length > 1 && them.every(one => one.complete && one.naturalWidth > 400)"
         ),
     )
-    assert pictures.last.get_attribute("alt").startswith("Who worked when in this run: this computer ")
+    assert pictures.last.get_attribute("alt").startswith("Timeline of this run: this computer ")
     assert page.locator(".jp-OutputArea-output table").count() >= 2
 
 

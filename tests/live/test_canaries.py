@@ -119,7 +119,7 @@ def test_no_canary_is_found_and_the_search_would_find_them(lab: Lab, watch: type
     with watched:
         said["failing"] = lab.book("run", env=ENV).refused(
             3,
-            "does not bootstrap",
+            "failed to bootstrap",
             "10-talks.sh",
             "********",
             "relevant log lines:",
@@ -163,7 +163,7 @@ def test_no_canary_is_found_and_the_search_would_find_them(lab: Lab, watch: type
     # The control: the same step, the same search, no mask.
     script(lab, 1)
     lab.book("run", "--only", "07", env={**ENV, "SWARMBOOK_MASK": "off"}, mariadb_cluster_name="open").expect(
-        3, "does not bootstrap", APP
+        3, "failed to bootstrap", APP
     )
     found = search(CANARIES, files_below(lab.runs[-1]))
     assert {canary for canary, _ in found} == set(CANARIES)

@@ -305,7 +305,7 @@ def test_a_member_that_is_not_synced_does_not_become_the_writer(lab: Lab) -> Non
     lab.need()
     first = writer(lab)
     other = next(node for node in NODES if node != first)
-    lab.book("switch-writer", "e9").refused(2, "no member on e9", "e1, e2, e3")
+    lab.book("switch-writer", "e9").refused(2, "e9 has no Galera member", "e1, e2, e3")
     inside(lab, other, "mariadb -e 'SET GLOBAL wsrep_desync = 1'")
     try:
         until(lambda: word(lab, other).get("reader") is False, why="it is still Synced")
@@ -452,4 +452,4 @@ def test_destroy_takes_it_away(lab: Lab) -> None:
         # The engine is set back to what it was, and here it did not run.
         lab.machine(node).sh('! systemctl is-active -q docker.service || test -z "$(docker ps -aq)"')
     lab.unbuilt()
-    lab.book("endpoint").refused(3, "no member answers")
+    lab.book("endpoint").refused(3, "no member responds")

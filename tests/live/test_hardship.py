@@ -302,7 +302,7 @@ def squat(machine: Any, port: int) -> None:
 @pytest.mark.long
 def test_out_of_order_without_the_overlay(lab: Lab) -> None:
     at(lab, "04")
-    lab.book("run", "--only", "07").refused(2, "run 06 first", "no network backend", "--from 06")
+    lab.book("run", "--only", "07").refused(2, "run phase 06 first", "the network backend does not exist", "--from 06")
     lab.book("run", "--only", "08").refused(2, "run phase 07 first: galera_n", "has no container", "--from 07")
 
 

@@ -59,7 +59,10 @@ def test_what_someone_needs_by_now_stays_and_is_named(lab: Lab) -> None:
     )
     lab.host("h2").sh("docker pull -q nowhere.invalid/x 2>/dev/null; docker volume create mine")
     lab.book("destroy", "--yes").expect(
-        0, "nftables stays, needed by web", "btrfs-progs stays, for /dev/", "docker.io stays, with what is in it"
+        0,
+        "nftables stays, needed by web",
+        "btrfs-progs stays, for /dev/",
+        "docker.io stays, because it contains other objects",
     )
     left = packages(lab, "h1")
     assert "nftables" in left and "docker.io" not in left and "web 1 ii" in left

@@ -337,7 +337,7 @@ def test_recover_continues_without_loss_and_can_be_repeated_after_a_kill(lab: La
     before, uuid = rows(lab), history(lab, "r1")
     stopped_and_held(lab)
     lab.book("run", "--only", "07", wait_timeout=10).refused(
-        3, "no member is in service, and there is data", "swarmbook recover PARAMS", "swarmbook explain nobody-serves"
+        3, "no member is serving", "swarmbook recover PARAMS", "swarmbook explain nobody-serves"
     )
     data = DATA.removesuffix("/data")
     for node in NODES:

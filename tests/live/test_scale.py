@@ -125,7 +125,7 @@ def test_a_member_goes_and_comes_back_and_its_node_stays(lab: Lab) -> None:
     lab.need()
     lab.book("run", "--yes", nodes=THREE).expect(0)
     lab.book("run", nodes=THREE, galera_nodes=["sw2", "sw3"]).refused(
-        3, "sw1 carries a member", "swarmbook scale PARAMS"
+        3, "sw1 still has a member", "swarmbook scale PARAMS"
     )
     with written(lab, ["sw2", "sw3"], ["sw2"]):
         lab.book("scale", "--yes", nodes=THREE, galera_nodes=["sw2", "sw3"]).expect(0)

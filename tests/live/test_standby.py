@@ -173,8 +173,7 @@ def test_it_follows_on_another_member_and_from_another_one(two: Two) -> None:
     two.second.book("run", "--only", "20").expect(0)
     two.second.book("plan", "--check").expect(0, "nothing to change")
     assert (
-        f"{two.first.name}/galera"
-        in two.second.book("switch-writer", SECOND[0]).refused(3, "so no member takes writes").said
+        f"{two.first.name}/galera" in two.second.book("switch-writer", SECOND[0]).refused(3, "so it has no writer").said
     )
     assert "replica" in two.second.book("status").said
     before = replica(two)

@@ -128,7 +128,7 @@ def test_the_short_story(lab: Lab) -> None:
 
     # Every query of the dashboard is one, and gives data.
     board = json.loads(lab.swarmbook("dashboard").expect(0).out)
-    assert board == json.loads(files("swarmbook.phases.monitoring").joinpath("dashboard.json").read_text())
+    assert board == json.loads(files("swarmbook.components.monitoring").joinpath("dashboard.json").read_text())
     queries = [target["expr"] for panel in board["panels"] for target in panel["targets"]]
     counts = ask(lab, f"[(query, len(asked.value(query))) for query in {queries!r}]")
     assert not [query for query, count in counts if not count], counts
@@ -384,4 +384,4 @@ def test_destroy_leaves_nothing(lab: Lab) -> None:
         )
         assert "watch" not in lab.machine(node).sh("ls /var/lib/docker/volumes 2>/dev/null || true")
     lab.unbuilt()
-    lab.book("alerts").refused(2, "run 24 first", "swarmbook run PARAMS --only 24")
+    lab.book("alerts").refused(2, "run phase 24 first", "swarmbook run PARAMS --only 24")

@@ -165,7 +165,7 @@ def snapshots_table(snapshots: list[Snapshot]) -> Table:
             one.member,
             f"{one.size / 1e6:,.1f}" if one.complete else "",
             f"{one.seconds:.1f}" if one.complete else "",
-            one.position if one.complete else "not complete: it is removed by the next backup",
+            one.position if one.complete else "incomplete; the next backup removes it",
             one.gtid or "none",
             one.server,
         ]

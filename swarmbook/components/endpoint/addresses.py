@@ -76,17 +76,17 @@ def writer_now(book: Book) -> str:
     says = {node: one for node, one in found.items() if isinstance(one, AgentStatus)}
     if not says:
         raise WorldError(
-            "no member answers, so nothing is known of the endpoint",
+            "the endpoint's state is unknown, because no member responds",
             where=", ".join(found),
-            wanted="a member that runs",
+            wanted="a running member",
             seen="; ".join(f"{node}: {getattr(one, 'what', 'no member')}" for node, one in found.items()),
             next="swarmbook status PARAMS",
         )
     if not any(one.term for one in says.values()):
         raise OutOfOrder(
-            "run 20 first: there is no endpoint",
+            "run phase 20 first: the endpoint is not deployed",
             where=f"cluster {book.cluster.name}",
-            wanted="an election among the members, and HAProxy in front of them",
+            wanted="an elected writer and the HAProxy services",
             next="swarmbook run PARAMS --only 20",
         )
     node = writer_among(book.params, says)

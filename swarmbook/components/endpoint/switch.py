@@ -53,7 +53,7 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
     params = book.params
     if node not in params.members():
         raise UsageError(
-            f"no member on {node}",
+            f"{node} has no Galera member",
             where="NODE",
             wanted=f"one of {', '.join(params.members())}",
             seen=node,
@@ -63,18 +63,18 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
     says = _agents(book, node)
     if not any(one.term for one in says.values()):
         raise OutOfOrder(
-            "run 20 first: there is no election, and every member takes writes",
+            "run phase 20 first: writer election is not enabled, so every member accepts writes",
             where=f"cluster {book.cluster.name}",
             next="swarmbook run PARAMS --only 20",
         )
     follows = next((one.follows for one in says.values() if one.follows), "")
     if follows:
         raise WorldError(
-            f"this cluster follows {follows}, so no member takes writes",
+            f"this cluster replicates from {follows}, so it has no writer",
             where=f"cluster {book.cluster.name}",
-            wanted="a cluster that takes writes",
+            wanted="a cluster that accepts writes",
             seen=f"a standby of {follows}",
-            next="to have it take the writes: swarmbook standby PARAMS --take-over switch",
+            next="to promote this standby: swarmbook standby PARAMS --take-over switch",
             code=Code.NO_WRITER,
         )
     before = writer_among(params, says)
@@ -82,25 +82,25 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
         return SwitchResult(before, node, 0.0)
     if node not in says or not says[node].reader:
         raise WorldError(
-            f"the member on {node} is not Synced; the writer was not asked to hand over",
+            f"the member on {node} is not Synced; the writer was not changed",
             where=node,
             wanted="Synced, in the primary component",
             seen=says[node].state if node in says else "no answer",
-            next="wait until it is (swarmbook status PARAMS), or name another one",
+            next="choose another node, or wait until the member is Synced; to check: swarmbook status PARAMS",
             code=Code.WRITER_NOT_SYNCED,
         )
     if not before or not says[before].writer:
         raise WorldError(
-            "there is no writer just now that could hand over",
+            "the writer cannot be switched, because the cluster currently has no writer",
             where=", ".join(says),
-            wanted="a writer; when one is lost, the others choose another one within seconds",
+            wanted="an elected writer; an election normally takes a few seconds",
             seen="; ".join(
                 f"{name}: {says[name].role}, {says[name].state}, term {says[name].term}"
                 if name in says
-                else f"{name}: its agent does not answer"
+                else f"{name}: its agent does not respond"
                 for name in params.members()
             ),
-            next="swarmbook status PARAMS, and then again",
+            next="repeat the command when a writer has been elected; to check: swarmbook status PARAMS",
             code=Code.NO_WRITER,
         )
     sql = (  # names of parameters, which hold no quote
@@ -117,21 +117,21 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
         other = next((name for name, one in now.items() if one.writer and one.term > says[before].term), node)
         if other != node:  # it had its turn and lost it again between two looks, or could not take it
             raise WorldError(
-                f"the member on {other} is the writer by now",
+                f"the member on {other} became the writer instead",
                 where=f"{before}, {node}",
                 wanted=f"the member on {node}",
                 seen=seen,
-                next=f"swarmbook logs PARAMS {node} says why it did not stay; then the same command again",
+                next=f"find the cause in the log: swarmbook logs PARAMS {node}; then repeat the switchover",
             )
         held = now.get(before)
         dropped = held is not None and held.writer and held.asked == ""
         if dropped and asked - wished > _KNOWN_S:
             raise WorldError(
-                f"the writer did not hand over: the member on {node} did not stay Synced",
+                f"the switchover was cancelled, because the member on {node} did not stay Synced",
                 where=f"{before}, {node}",
-                wanted=f"the member on {node} Synced, and its agent within reach of the writer",
+                wanted=f"a Synced member on {node} whose agent the writer can reach",
                 seen=seen,
-                next=f"swarmbook logs PARAMS {before} {node}; then the same command again",
+                next=f"swarmbook logs PARAMS {before} {node}; then repeat the switchover",
                 code=Code.WRITER_NOT_SYNCED,
             )
         return node in now and now[node].writer, seen
@@ -159,5 +159,10 @@ def _agents(book: Book, node: str) -> dict[str, AgentStatus]:
         return ready or not any(one.term and not one.follows for one in says.values()), ""
 
     with contextlib.suppress(WaitTimeout):
-        wait_for("the writer can hand over", able, timeout_s=scaled(_LATE_S, book.params.wait_timeout), first_s=0.2)
+        wait_for(
+            "the writer is ready for a switchover",
+            able,
+            timeout_s=scaled(_LATE_S, book.params.wait_timeout),
+            first_s=0.2,
+        )
     return says

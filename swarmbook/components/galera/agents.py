@@ -142,9 +142,9 @@ def ask_agents(book: Book, *, all_of_them: bool = True) -> Mapping[str, AgentSta
     silent = [name for name, says in found.items() if says is None]
     if len(silent) == len(found) or (silent and all_of_them):
         raise OutOfOrder(
-            f"run 07 first: no member with an agent on {', '.join(silent) or 'any node'}",
+            f"run phase 07 first: no member agent responds on {', '.join(silent) or 'any node'}",
             where=", ".join(silent),
-            wanted="a member on every node of galera_nodes, of this version's image",
+            wanted="a member that runs this version's image on every node in galera_nodes",
             next="swarmbook run PARAMS --from 07",
         )
     return {name: says for name, says in found.items() if says is not None}

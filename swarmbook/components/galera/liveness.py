@@ -97,5 +97,5 @@ def at_ease(book: Book, names: Sequence[str], size: int | None) -> tuple[bool, s
         if not member.synced or wsrep is None or size not in (None, wsrep.size):
             seen.append(f"{name}: {member.state}, cluster size {wsrep.size if wsrep else 0}")
         elif wsrep.paused > MOST_PAUSED:
-            seen.append(f"{name}: flow control holds writers back {wsrep.paused:.0%} of the time")
+            seen.append(f"{name}: flow control pauses writes {wsrep.paused:.0%} of the time")
     return not seen, "; ".join(seen)

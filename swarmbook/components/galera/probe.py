@@ -160,11 +160,11 @@ def nobody_serves(members: Mapping[str, Member]) -> WorldError:
         for name, member in members.items()
     )
     return WorldError(
-        "no member is in service, and there is data: the cluster is not bootstrapped over it",
+        "no member is serving; a new cluster was not bootstrapped, because the members already have data",
         where=", ".join(members),
-        wanted="a member that is Synced and Primary, or no data on any",
+        wanted="a member that is Synced and Primary, or no data on any member",
         seen=positions,
-        next="swarmbook recover PARAMS, which asks all members how far they got, and lets the right one go on",
+        next="to restart the cluster from the most advanced member: swarmbook recover PARAMS",
         code=Code.NOBODY_SERVES,
     )
 
@@ -249,7 +249,7 @@ def _position(lines: Sequence[str]) -> Position | None:
         return None
     values = dict(line.split(" ", 1) for line in lines)
     if not _UUID.fullmatch(values["uuid"]):
-        raise ValueError(f"no uuid: {values['uuid'][:80]!r}")
+        raise ValueError(f"invalid UUID: {values['uuid'][:80]!r}")
     seqno = values["seqno"]
     return Position(values["uuid"], -1 if seqno == "-1" else number(seqno))
 

@@ -42,7 +42,7 @@ def states_shown(book: Book) -> Iterator[None]:
         if book.samples:
             shifts = {} if interrupted else _ask(book, time.time() - book.samples[0][0] + _BEFORE_S)
             show_picture(
-                states(course(book.samples, shifts), "Members' states while they joined"), "how the members joined"
+                states(course(book.samples, shifts), "Member states during startup"), "member states during startup"
             )
 
 

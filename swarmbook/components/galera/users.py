@@ -140,7 +140,7 @@ def read_logins(facts: Facts) -> Logins | None:
 def _name(text: str) -> str:
     """Parse a login's name: one that is to be removed goes into a statement, so it is held to what a parameter may be."""
     if not _NAME.fullmatch(text):
-        raise ValueError(f"no name of a login: {text[:80]!r}")
+        raise ValueError(f"invalid account name: {text[:80]!r}")
     return text
 
 

@@ -149,9 +149,9 @@ class SyncWait:
         return self._members
 
     def _failed(self, name: str, half_made: bool) -> WorldError:
-        hint = "" if half_made else "; the donor's log may say more than the joiner's"
+        hint = "" if half_made else "; also check the donor's log"
         return WorldError(
-            f"the member on {name} does not {'bootstrap' if half_made else 'join'}",
+            f"the member on {name} failed to {'bootstrap' if half_made else 'join'}",
             where=f"{name}: service {service_name(self._params, name)}",
             wanted="Synced",
             seen=last_words(self._book, name),

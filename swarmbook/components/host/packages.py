@@ -290,7 +290,7 @@ def held_back(added: AddedPackages, engine: Iterable[str], why: str) -> dict[str
         elif disks:
             found[package] = f"for {', '.join(dict.fromkeys(disks))}"
         elif package in added.claimed:
-            found[package] = "which was asked for since"
+            found[package] = "because it was later installed explicitly"
         elif package in added.changed:
             found[package] = f"{added.changed[package]} was changed"
     return found

@@ -90,7 +90,7 @@ class Prometheus:
             if not foreign(error):
                 raise
             raise WorldError(
-                f"Prometheus on {self.node} does not answer",
+                f"Prometheus on {self.node} does not respond",
                 where=self.node,
                 wanted="its HTTP API",
                 seen=words(error),
@@ -191,7 +191,7 @@ def whereabouts(book: Book) -> tuple[str, str]:
     if found is None:
         ended = "; ".join(f"{node}: {place.ended}" for node, place in places.items() if place.ended)
         raise OutOfOrder(
-            "run 24 first: Prometheus runs nowhere",
+            "run phase 24 first: Prometheus is not running on any node",
             where=f"cluster {book.cluster.name}",
             wanted=f"a running container of the service {service}",
             seen=ended or "none",

@@ -31,7 +31,7 @@ groups:
         for: "@{for}"
         labels: {severity: page}
         annotations:
-          what: "{{ $labels.member }} is in no primary component: it answers no query."
+          what: "{{ $labels.member }} is not in a primary component and rejects queries."
           next: "swarmbook status PARAMS; then: swarmbook logs PARAMS {{ $labels.node }}"
 
       # After a full outage, members start only when that cannot lose a commit. The metric's label `member` names the awaited member;
@@ -65,7 +65,7 @@ groups:
         for: "@{for}"
         labels: {severity: ticket}
         annotations:
-          what: "{{ $labels.member }} stands still {{ $value | humanizePercentage }} of the time: a member cannot keep up with the writes."
+          what: "{{ $labels.member }} is paused by flow control {{ $value | humanizePercentage }} of the time, because a member cannot keep up with the writes."
           next: "swarmbook status PARAMS; then: swarmbook logs PARAMS"
 
       # A busy server drops below its limit whenever a client disconnects, so one sample at the limit counts for a minute.
@@ -86,7 +86,7 @@ groups:
         for: "@{for}"
         labels: {severity: page}
         annotations:
-          what: "No member takes writes."
+          what: "No member accepts writes."
           next: "swarmbook explain no-writer"
 
       # There are never two (decision 0035), as far as agents have a say. So the servers themselves are asked: if two of them take writes,
@@ -96,7 +96,7 @@ groups:
         for: "@{for}"
         labels: {severity: page}
         annotations:
-          what: "{{ $value }} members take writes; one may."
+          what: "{{ $value }} members accept writes, but only one should."
           next: "swarmbook status PARAMS; then: swarmbook switch-writer PARAMS NODE"
 
   - name: standby
@@ -107,7 +107,7 @@ groups:
         for: "@{for}"
         labels: {severity: page}
         annotations:
-          what: "The standby does not follow its source."
+          what: "The standby is not replicating from its source."
           next: "swarmbook explain standby-cannot-read"
 
       # A replica that is so far behind cannot keep up, or a schema change runs: a takeover now would have to wait for as long, or lose it.
@@ -140,7 +140,7 @@ groups:
         for: "@{for}"
         labels: {severity: ticket}
         annotations:
-          what: "The {{ $labels.purpose }} certificate of {{ $labels.node }} ends in {{ printf \"%.1f\" $value }} days."
+          what: "The {{ $labels.purpose }} certificate of {{ $labels.node }} expires in {{ printf \"%.1f\" $value }} days."
           next: "swarmbook run PARAMS"
 
       # What is not asked is not watched: every other rule is blind there.
@@ -149,7 +149,7 @@ groups:
         for: "@{for}"
         labels: {severity: page}
         annotations:
-          what: "{{ $labels.job }} on {{ $labels.node }} does not answer."
+          what: "{{ $labels.job }} on {{ $labels.node }} does not respond."
           next: "swarmbook status PARAMS"
 
   - name: raft
@@ -161,8 +161,8 @@ groups:
         for: "@{for}"
         labels: {severity: page}
         annotations:
-          what: "{{ $value }} of @{managers} managers answer."
-          next: "swarmbook status PARAMS; if a machine is gone for good: swarmbook replace PARAMS NODE"
+          what: "{{ $value }} of @{managers} managers respond."
+          next: "swarmbook status PARAMS; if a machine is permanently lost: swarmbook replace PARAMS NODE"
 
       # Without a leader Consul takes no registration and answers no read but a stale one: too many servers are gone.
       - alert: RaftNoLeader
@@ -170,7 +170,7 @@ groups:
         for: "@{for}"
         labels: {severity: page}
         annotations:
-          what: "Consul has no leader: no node knows one."
+          what: "No node reports a Consul leader."
           next: "swarmbook status PARAMS; start the machines that are down: swarmbook run PARAMS --only 01"
 
   - name: backup
@@ -188,7 +188,7 @@ groups:
         for: "@{for}"
         labels: {severity: ticket}
         annotations:
-          what: "The last backup that was verified is too old, or there is none, or nothing is known of it any more."
+          what: "The last verified backup is too old, or no verified backup is recorded."
           next: "swarmbook backup PARAMS --verify"
 
       # `swarmbook archive` runs each minute where a timer was set up. What was committed since is on the members alone.
@@ -197,5 +197,5 @@ groups:
         for: "@{for}"
         labels: {severity: page}
         annotations:
-          what: "Nothing was archived for {{ $value | humanizeDuration }}: with all members, what was committed since would be lost."
+          what: "No binary logs were archived for {{ $value | humanizeDuration }}. If all members are lost, the commits since then cannot be restored."
           next: "swarmbook archive PARAMS"

@@ -120,7 +120,7 @@ def run_it(
     return WorkloadResult(folder, seen, found)
 
 
-def picture(seen: Counters, last_s: float = 0.0, title: str = "Commits per second, and how long they took") -> str:
+def picture(seen: Counters, last_s: float = 0.0, title: str = "Commits per second and latency") -> str:
     """Draw what an application did.
 
     Args:
@@ -145,15 +145,15 @@ def figures_table(found: Figures) -> Table:
         [
             ["time", f"{found.seconds:.1f} s"],
             ["commits acknowledged", f"{found.acknowledged}, {found.per_second:.1f} per second"],
-            ["... at the second try", found.again],
-            ["not done, both tries failed", found.undone],
+            ["acknowledged after a retry", found.again],
+            ["failed after a retry", found.undone],
             ["outcome unknown", found.unknown],
-            ["latency: half took no longer than", milliseconds(found.median_s)],
-            ["latency: 95 of 100 took no longer than", milliseconds(found.p95_s)],
-            ["latency: 99 of 100 took no longer than", milliseconds(found.p99_s)],
-            ["latency: the slowest", milliseconds(found.slowest_s)],
-            ["longest time without a commit", f"{found.gap_s:.2f} s, from {found.gap_at:.1f} s on"],
-            ["writers", ", then ".join(f"{member} (from {at:.1f} s on)" for at, member in found.writers) or "none"],
+            ["median latency", milliseconds(found.median_s)],
+            ["95th percentile latency", milliseconds(found.p95_s)],
+            ["99th percentile latency", milliseconds(found.p99_s)],
+            ["maximum latency", milliseconds(found.slowest_s)],
+            ["longest time without a commit", f"{found.gap_s:.2f} s, starting at {found.gap_at:.1f} s"],
+            ["writers", ", then ".join(f"{member} (from {at:.1f} s)" for at, member in found.writers) or "none"],
             ["reads", found.reads],
             ["stale reads", found.stale],
         ],

@@ -48,11 +48,11 @@ _MOST_INDEX = 1 << 30
 _MERGE_COUNT, _MERGE_BYTES = 60, 256 << 20
 
 
-@look(hosts=1, sentence="archived the binary logs of a member")
+@look(hosts=1, sentence="Archived the binary logs of one member.")
 def archive(book: Book) -> Table | list[Check]:
     """Archive the transactions committed since the last run, if binary logging is on."""
     rows = archived(book, book.params.backup_timeout)
-    return rows or Table(["binary logs"], [["none: mariadb_binlog_days is 0, so the members write none"]])
+    return rows or Table(["binary logs"], [["disabled, because mariadb_binlog_days is 0"]])
 
 
 def archived(book: Book, patience_s: float) -> list[Check]:

@@ -156,12 +156,12 @@ def at(name: str, folder: str) -> Probe[_At]:
     return Probe(script, read)
 
 
-@look(hosts=1, traces="a container and a folder with the restored data")
+@look(hosts=1, traces="a temporary container and the restored data directory")
 def prove(book: Book) -> Table | list[Check]:
     """Restore the latest backup for a trial, and read every table of it."""
     params = book.params
     if not params.backup_verify:
-        return Table(["restored for a trial"], [["no: backup_verify is false"]])
+        return Table(["test restore"], [["skipped, because backup_verify is false"]])
     restic, found = repository_of(book), contents_of(book) or Contents()
     snapshot = chosen(found.snapshots, "latest", owner_of(book))
     if snapshot is None:

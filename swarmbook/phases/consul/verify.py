@@ -31,7 +31,7 @@ class _Answers(NamedTuple):
     state: NodeState
 
 
-@look(traces="a key of its own")
+@look(traces="one key in Consul's KV store")
 def prove(book: Book) -> CheckTable:
     """Try Consul out: members and raft, a key written and read back on every server, TLS, and strangers refused."""
     manager = require_swarm(book)

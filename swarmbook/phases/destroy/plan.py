@@ -70,10 +70,10 @@ def _before(remains: Installation) -> EngineBefore:
 def engine_stays(remains: Installation) -> str:
     """Say why a node's engine stays installed; empty where it need not."""
     if not set(remains.files) - {RECORD} and remains.before is None:
-        return "" if not remains.theirs else "with what is in it"
+        return "" if not remains.theirs else "because it contains other objects"
     if _before(remains) is EngineBefore.ABSENT:
         return ""
-    return "with what is in it" if remains.theirs else "since it was there before"
+    return "because it contains other objects" if remains.theirs else "because it was already installed"
 
 
 def _short(containers: Iterable[str]) -> tuple[str, ...]:

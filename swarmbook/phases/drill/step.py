@@ -38,18 +38,18 @@ def parts(book: Book) -> Table:
         ["", "this drill"],
         [
             ["fault", fault.what],
-            ["the writer now", stage.writer],
-            ["the other member that may be hit", stage.other],
-            ["leader of the swarm", stage.leader],
-            ["the application works for", f"{fault.seconds:.0f} s"],
-            ["what you will see", fault.seen],
-            ["what the cluster does", fault.book],
-            ["what you do", fault.you],
+            ["current writer", stage.writer],
+            ["other member that may be affected", stage.other],
+            ["swarm leader", stage.leader],
+            ["workload duration", f"{fault.seconds:.0f} s"],
+            ["expected symptoms", fault.seen],
+            ["automatic recovery", fault.book],
+            ["manual action", fault.you],
         ],
     )
 
 
-@look(sentence="The fault was done, and is over.", hosts=lambda book: len(book.params.members()))
+@look(sentence="The drill has finished.", hosts=lambda book: len(book.params.members()))
 def drill(book: Book) -> CheckTable:
     """Do the fault while the application works, draw that, and hold what was acknowledged against every member.
 
@@ -62,12 +62,12 @@ def drill(book: Book) -> CheckTable:
 
     def heard(seen: Counters) -> None:
         if watched:
-            live.show(picture(seen, _LIVE_S), "the application at work")
+            live.show(picture(seen, _LIVE_S), "live workload chart")
 
     course = hold(book, book.params.drill_fault, book.params.drill_seed, heard)
     svg = course_picture(course)
-    live.show(svg, "what the application noticed") if watched else show_picture(
-        svg, "what the application noticed: the table below"
+    live.show(svg, "effect on the application") if watched else show_picture(
+        svg, "effect on the application: the table below"
     )
     data = json.dumps(asdict(course.result), indent=2)
     book.keep_files({"drill.svg": svg + "\n", "drill.json": data + "\n"})

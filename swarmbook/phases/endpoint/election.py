@@ -62,7 +62,7 @@ class Elect(Step[Mapping[str, AgentStatus], Params]):
         first = next((node for node, one in seen.items() if one.reader), None)
         if first is None:
             raise WorldError(
-                "no member is Synced, so none can be the writer",
+                "no writer can be elected, because no member is Synced",
                 where=", ".join(seen),
                 wanted="a member that is Synced, in a primary component",
                 seen="; ".join(f"{node}: {one.state}" for node, one in seen.items()),

@@ -167,7 +167,7 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
                 where=node,
                 wanted="free ports endpoint_writer_port and endpoint_reader_port",
                 seen=taken,
-                next="choose another port, or end what listens there",
+                next="choose another port, or stop the process that listens on it",
                 code=Code.MEMBER_PORT_TAKEN,
             )
         changes = [Change(node, Action.IMAGES, ("HAProxy's image",)) for node in seen.lacking]

@@ -77,12 +77,14 @@ def _heard(book: Book) -> Mapping[str, AgentStatus]:
 
     with contextlib.suppress(WaitTimeout):  # the table shows who is no reader
         wait_for(
-            "each Synced member's agent has just looked", asked, timeout_s=scaled(_LATE_S, book.params.wait_timeout)
+            "the agent of each Synced member reports a current status",
+            asked,
+            timeout_s=scaled(_LATE_S, book.params.wait_timeout),
         )
     return says
 
 
-@look(traces=f"the database {VERIFY_SCHEMA} with one row")
+@look(traces=f"the database {VERIFY_SCHEMA}, which held one test row")
 def prove(book: Book) -> CheckTable:
     """Resolve both names in a container on each node, connect by both, write through the writer, read through the reader."""
     params = book.params
@@ -124,10 +126,10 @@ def _agreed(book: Book) -> tuple[str, Mapping[str, AgentStatus], Mapping[str, tu
         writer = member_name(book.params, node) if (node := writer_among(book.params, says)) else "none"
         tries.append((writer, says, seen))
         others = sorted({takes.member for takes, _, _ in seen.values()} - {writer})
-        return not others, f"the agents say {writer}, the endpoint leads to {', '.join(others)}"
+        return not others, f"the elected writer is {writer}, but the endpoint connects to {', '.join(others)}"
 
     with contextlib.suppress(WaitTimeout):  # the table shows who is another one
-        wait_for("the endpoint leads to the writer", agree, timeout_s=scaled(_ANOTHER_S, book.params.wait_timeout))
+        wait_for("the endpoint connects to the writer", agree, timeout_s=scaled(_ANOTHER_S, book.params.wait_timeout))
     return tries[-1]
 
 

@@ -135,7 +135,7 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         for name, engine in seen.items():
             mine = _plan(wanted, wanted.targets[name], engine)
             if engine.active and (mine or engine.unread):
-                because = "" if mine else "a run wrote its settings, and was stopped before that"
+                because = "" if mine else "an earlier run changed its settings, but stopped before the restart"
                 mine.append(Change(name, Action.RESTART, because=because))
             elif not engine.active:
                 mine.append(Change(name, Action.START))
@@ -205,11 +205,12 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         down = [name for name, engine in seen.items() if engine.drop_in and not engine.api.startswith("answers")]
         locked = [change.host for change in changes if change.action is Action.UNLOCK]
         if locked:
-            ahead.unknown = f"{subject(locked, 'is', 'are')} locked until 03 has run (swarmbook run PARAMS --only 03)"
+            ahead.unknown = (
+                f"{subject(locked, 'is', 'are')} locked until phase 03 has run (swarmbook run PARAMS --only 03)"
+            )
         if down:
             ahead.unknown = (
-                f"{subject(down, 'has an engine that does', 'have engines that do')} not answer before 03 has run "
-                "(swarmbook run PARAMS --only 03)"
+                f"Docker on {', '.join(down)} is unreachable until phase 03 has run (swarmbook run PARAMS --only 03)"
             )
 
 
@@ -243,7 +244,7 @@ def _plan(wanted: DesiredEngines, target: Target, engine: Engine) -> list[Change
     if engine.certificate.encode() != target.leaf.certificate or not beside:
         renew = timedelta(days=params.certificate_renew_days)
         reason = reason_to_renew(engine.certificate.encode(), wanted.issuer, names, KeyUsage.SERVER, renew)
-        why = reason or ("another one was issued" if beside else "its key or its CA is not as wanted")
+        why = reason or ("a new certificate was issued" if beside else "its key or CA does not match")
         because = why if engine.certificate else ""
         changes.append(Change(name, Action.CERTIFICATE, tuple(names), because=because))
     if engine.settings != target.settings:

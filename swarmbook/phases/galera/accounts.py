@@ -58,7 +58,7 @@ class Accounts(Step[Logins, DesiredAccounts]):
             if found is not None:
                 return replace(found, node=node)
         raise OutOfOrder(
-            "no member serves, so no one can be let in",
+            "the database accounts cannot be created, because no member is serving",
             where=", ".join(book.params.members()),
             wanted="a member that is Synced, in a primary component",
             next="swarmbook run PARAMS --from 07",

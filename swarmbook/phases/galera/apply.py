@@ -240,7 +240,7 @@ class MemberOperations:
         except SwarmbookError:
             return  # why it did not start with what is new says more
         raise WorldError(
-            f"the member on {name} does not start with its new settings or image, and runs with the old ones again",
+            f"the member on {name} failed to start with the new settings or image, and was rolled back",
             where=failed.where,
             wanted=failed.wanted,
             seen=failed.seen,
@@ -252,7 +252,7 @@ class MemberOperations:
         """Wait before a member goes until the others can do without it: it would be one too many where another is behind."""
         others = [node for node, member in self._seen.members.items() if node != name and member.spec]
         wait_for(
-            f"the members are at ease, before that on {name} is restarted",
+            f"the other members are Synced and free of flow control, so that the member on {name} can restart",
             lambda: at_ease(self._book, others, None),
             timeout_s=self._params.wait_timeout,
             where=", ".join(others),
@@ -296,7 +296,7 @@ class MemberOperations:
 
         try:
             timeout_s = min(within_s, REUNION_S, self._params.wait_timeout)
-            wait_for("a member serves again", serving, timeout_s=timeout_s, first_s=0.2)
+            wait_for("a member is serving again", serving, timeout_s=timeout_s, first_s=0.2)
         except WaitTimeout:
             raise nobody_serves(members) from None
 
@@ -331,7 +331,7 @@ class MemberOperations:
             return not any(left.values()), ", ".join(name for name, ids in left.items() if ids)
 
         wait_for(
-            f"{subject(names, 'runs', 'run')} no member any more",
+            f"{subject(names, 'has', 'have')} no running member",
             stopped,
             timeout_s=scaled(200, self._params.wait_timeout),
             where=", ".join(names),

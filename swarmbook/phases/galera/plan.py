@@ -55,11 +55,11 @@ def plan_galera(made: GaleraStack, seen: Galera) -> list[Change]:
     params, members = made.params, seen.members
     if seen.strays:
         raise WorldError(
-            f"{subject(seen.strays, 'carries a member and is', 'carry members and are')} no longer among the parameters' "
+            f"{subject(seen.strays, 'still has a member, but is', 'still have members, but are')} no longer listed in "
             "galera_nodes",
             where=", ".join(seen.strays),
             wanted=f"members on {', '.join(members)}",
-            next=f"swarmbook scale PARAMS, which lets the member leave; or put {', '.join(seen.strays)} back into galera_nodes",
+            next=f"add {', '.join(seen.strays)} to galera_nodes again; or, to remove the member: swarmbook scale PARAMS",
             code=Code.NODE_TAKEN_OUT,
         )
     for name, member in members.items():
@@ -69,7 +69,7 @@ def plan_galera(made: GaleraStack, seen: Galera) -> list[Change]:
                 where=name,
                 wanted="a free port for the member",
                 seen=member.port_taken,
-                next="choose another mariadb_port, or end what listens there",
+                next="choose another mariadb_port, or stop the process that listens on the port",
                 code=Code.MEMBER_PORT_TAKEN,
             )
     _refuse_the_way_back(params, members)
@@ -147,11 +147,11 @@ def _refuse_the_way_back(params: Params, members: Mapping[str, Member]) -> None:
     }
     if later:
         raise UsageError(
-            f"MariaDB {params.mariadb_version} cannot go on with the data of a later one; no member was changed",
+            f"MariaDB {params.mariadb_version} cannot use data written by a later version; no member was changed",
             where=", ".join(later),
             wanted=f"mariadb_version: '{max(later.values(), key=_number)}'",
             seen=f"mariadb_version: '{params.mariadb_version}'",
-            next="set mariadb_version as it was; into a cluster of the earlier series, only a dump leads: mariadb-dump",
+            next="restore the previous mariadb_version; to downgrade, export the data with mariadb-dump and import it into a new cluster",
             code=Code.NO_DOWNGRADE,
         )
 
@@ -175,7 +175,7 @@ def _plan_first(first: str, members: Mapping[str, Member], folder: tuple[str, ..
     }
     half_made = founder.used and not founder.bootstrapped
     if half_made and founder.running and not others:
-        return [Change(first, Action.AWAIT_FIRST, because="it bootstraps")]
+        return [Change(first, Action.AWAIT_FIRST, because="its bootstrap is in progress")]
     if half_made and not others:
         # Accounts are locked until it is complete, so no user data can be in it; it is kept all the same.
         return [Change(first, Action.SET_ASIDE, folder), Change(first, Action.BOOTSTRAP)]

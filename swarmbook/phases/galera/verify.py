@@ -176,7 +176,7 @@ def _taking_writes(cursors: Mapping[str, Any], timeout_s: float) -> list[str]:
         return len(open_) in (1, len(cursors)), open_
 
     try:
-        return wait_for("all members take writes, or the writer alone", asked, timeout_s=timeout_s)
+        return wait_for("all members accept writes, or only the elected writer does", asked, timeout_s=timeout_s)
     except WaitTimeout:
         return asked()[1]
 
@@ -210,7 +210,7 @@ def _replicated_from_afar(cursors: Mapping[str, Any], source: str, timeout_s: fl
         return not names, names
 
     try:
-        behind = wait_for("all members have what came from the source", late, timeout_s=timeout_s)
+        behind = wait_for("all members have applied the source's transactions", late, timeout_s=timeout_s)
     except WaitTimeout:
         behind = late()[1]
     open_ = _open(cursors)
@@ -221,7 +221,7 @@ def _replicated_from_afar(cursors: Mapping[str, Any], source: str, timeout_s: fl
     ]  # fmt: skip
 
 
-@look(hosts=_members, traces=f"the database {_SCHEMA} with a row of each member that takes writes")
+@look(hosts=_members, traces=f"the database {_SCHEMA}, which held one test row from each writable member")
 def replication(book: Book) -> CheckTable:
     """Write a row on each member, or on the writer where there is one; read it on all members, and take it away again."""
     members, timeout_s = book.params.members(), scaled(_OPEN_S, book.params.wait_timeout)

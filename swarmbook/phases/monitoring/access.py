@@ -154,7 +154,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
             if found is not None:
                 return AccessState(replace(found, node=node), _marks(book))
         raise OutOfOrder(
-            "no member serves, so no one can be let in",
+            "the monitoring account cannot be created, because no member is serving",
             where=", ".join(params.members()),
             wanted="a member that is Synced, in a primary component",
             next="swarmbook run PARAMS --from 07",

@@ -15,16 +15,16 @@ __all__ = ["PICTURES", "pictures"]
 
 #: What is drawn: a title, the query, its unit, the label that names a curve.
 PICTURES = (
-    ("Members of the Galera cluster, as each member counts them", "mysql_global_status_wsrep_cluster_size", "", "node"),
-    ("Commits a second that a member applies", "rate(mysql_global_status_wsrep_last_committed[1m])", "/s", "node"),
+    ("Cluster size reported by each member", "mysql_global_status_wsrep_cluster_size", "", "node"),
+    ("Commits applied per second", "rate(mysql_global_status_wsrep_last_committed[1m])", "/s", "node"),
     (
-        "Part of the time that replication stands still",
+        "Fraction of time paused by flow control",
         "rate(mysql_global_status_wsrep_flow_control_paused_ns[1m]) / 1e9",
         "",
         "node",
     ),
     (
-        "Processors at work",
+        "CPU utilization",
         '1 - avg by (node) (rate(node_cpu_seconds_total{mode="idle"}[1m]))',
         "",
         "node",
@@ -49,7 +49,7 @@ def pictures(book: Book) -> Table:
             if drawn:
                 show_picture(curves(drawn, title, unit), f"{title}: the table below")
             rows += [[title, curve.name, *_figures(each)] for curve, each in zip(drawn, found)]
-    return Table(["picture", "node", "least", "most", "now"], rows)
+    return Table(["metric", "node", "minimum", "maximum", "current"], rows)
 
 
 def _figures(found: Series) -> list[str]:

@@ -209,7 +209,7 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
             return not missing, "; ".join(missing)
 
         wait_for(
-            "Prometheus and the exporters run",
+            "Prometheus and the exporters are running",
             done,
             timeout_s=wanted.params.wait_timeout,
             where="cluster",

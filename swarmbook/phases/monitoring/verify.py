@@ -78,12 +78,14 @@ def _settled(book: Book, asked: Prometheus) -> list[Target]:
         late = [f"{job} {node}" for job, node in wanted - up]
         more = [f"{job} {node}" for job, node in Counter((t.job, t.node) for t in last) - wanted]
         errors = sorted({f"{target.job} {target.node}: {target.error}" for target in last if target.error})
-        said = "; ".join([*(f"not up: {each}" for each in late), *(f"not ours: {each}" for each in more), *errors])
+        said = "; ".join(
+            [*(f"not up: {each}" for each in late), *(f"unexpected target: {each}" for each in more), *errors]
+        )
         return not late and not more and not rules, said or f"not evaluated yet: {', '.join(rules)}"
 
     try:
         wait_for(
-            "all that is watched answers",
+            "all Prometheus targets are up",
             done,
             timeout_s=min(book.params.wait_timeout, 2 * book.params.watch_interval + _SLACK_S),
             where=asked.node,

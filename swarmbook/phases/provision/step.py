@@ -145,7 +145,7 @@ def price(book: Book) -> Table:
     rows = [[o.name, o.what, f"{cost:.{digits}f}" if o.priced else "not known"] for o, cost in zip(offers, costs)]
     known = all(o.priced for o in offers)
     total = ["all", many(len(offers), "machine"), f"{sum(costs):.{digits}f}" if known else "not known"]
-    return Table(["node", "what", "per month" if monthly else "per hour"], [*rows, total])
+    return Table(["node", "machine", "per month" if monthly else "per hour"], [*rows, total])
 
 
 @dataclass(frozen=True)
@@ -245,7 +245,9 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
         ahead.absent |= {change.host for change in changes if change.action in NEW_NODE}
         late = [change.host for change in changes if change.action not in NEW_NODE]
         if late:
-            ahead.unknown = f"{', '.join(late)} cannot be asked before 01 has run (swarmbook run PARAMS --only 01)"
+            ahead.unknown = (
+                f"{', '.join(late)} cannot be inspected until phase 01 has run (swarmbook run PARAMS --only 01)"
+            )
 
 
 machines = ProvideMachines()

@@ -45,9 +45,9 @@ class Outage:
 def in_words(member: MemberState) -> str:
     """Describe a member's state."""
     if not member.reached:
-        return "its node does not answer" + (f": {member.silence}" if member.silence else "")
+        return "its node is unreachable" + (f": {member.silence}" if member.silence else "")
     if member.serves:
-        return f"serves, at {member.position}"
+        return f"serving, at {member.position}"
     if member.broken_off:
         return "a state transfer to it did not finish"
     if not member.data:
@@ -64,7 +64,7 @@ def positions(book: Book) -> Table:
     """Ask every member where it stands; nothing is touched."""
     known = known_positions(book)
     return Table(
-        ["node", "where its member stands", "when it last served"],
+        ["node", "member state", "last recorded position"],
         [
             [name, in_words(member), str(known.get(name, "not recorded"))]
             for name, member in look_around(book, 0).items()

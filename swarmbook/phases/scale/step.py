@@ -60,7 +60,7 @@ class Shrink(Step[Topology, Params]):
 
     def forecast(self, ahead: Forecast, seen: Topology, changes: list[Change]) -> None:
         if changes:
-            ahead.unknown = "what is left is looked at when these have left"
+            ahead.unknown = "the remaining nodes can be inspected only after the removal"
 
 
 shrink = Shrink()

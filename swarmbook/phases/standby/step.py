@@ -200,23 +200,23 @@ def lag(book: Book) -> Table:
     replica = here.says[holder].replica if holder in here.says else None
     row = pair.row
     follows = (
-        "nothing was followed yet"
+        "not replicating yet"
         if row is None
-        else "took over"
+        else "promoted"
         if not row.wanted
-        else "follows"
+        else "replicating"
         if row.hosts
-        else "fenced: the other one took over"
+        else "read-only, because the other cluster was promoted"
     )
     committed = there.own if there is not None else None
     rows = [
-        [pair.source.owner, "serves" if there is not None else f"does not answer: {pair.why}"],
-        ["its last transaction", f"{domain}-{domain}-{committed}" if committed is not None else "unknown"],
+        [pair.source.owner, "serving" if there is not None else f"unreachable: {pair.why}"],
+        ["last transaction on the source", f"{domain}-{domain}-{committed}" if committed is not None else "unknown"],
         ["this cluster", follows],
-        ["of it, applied here", str(pair.arrived)],
-        ["not here yet", "unknown" if committed is None or row is None else str(max(0, committed - pair.arrived))],
-        ["followed on", f"{holder}: {replica.state}" if replica is not None else "no member"],
-        ["behind, as the replica counts", f"{replica.seconds} s" if replica is not None and replica.seconds is not None else "unknown"],
-        ["what keeps it", replica.error if replica is not None and replica.error else "nothing"],
+        ["last transaction applied here", str(pair.arrived)],
+        ["transactions behind", "unknown" if committed is None or row is None else str(max(0, committed - pair.arrived))],
+        ["replicating member", f"{holder}: {replica.state}" if replica is not None else "no member"],
+        ["replication lag", f"{replica.seconds} s" if replica is not None and replica.seconds is not None else "unknown"],
+        ["replication error", replica.error if replica is not None and replica.error else "none"],
     ]  # fmt: skip
-    return Table(["", "now"], rows)
+    return Table(["", "status"], rows)

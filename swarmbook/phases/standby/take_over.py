@@ -89,7 +89,7 @@ class TakeOver(Step[Pair, DesiredPromotion]):
                     code=Code.STANDBY_LAGS,
                 )
             because = (
-                f"what it has committed behind transaction {seen.arrived} is lost, as far as it has not arrived yet"
+                f"the source's commits after transaction {seen.arrived} are lost unless they have already been received"
             )
         return [*changes, Change("cluster", Action.TAKE_OVER, (source, wanted.how), Word.PROMOTE, because)]
 

@@ -91,7 +91,8 @@ class Form:
             field.observe(lambda _: self.check(), "value")
         self.save.on_click(lambda _: self.write())
         rest = w.Accordion(
-            [w.VBox([self._row(name) for name in Params.model_fields if name not in _FIRST])], titles=("All the rest",)
+            [w.VBox([self._row(name) for name in Params.model_fields if name not in _FIRST])],
+            titles=("Other parameters",),
         )
         self.box = w.VBox([*(self._row(name) for name in _FIRST), rest, w.HBox([self.save, self.status])])
         self.check()

@@ -37,18 +37,18 @@ def picture(book: Book) -> Table:
     rows = [
         [
             name,
-            offers.get(name, "rented instance"),
+            offers.get(name, "cloud instance"),
             "engine",
             "manager" if name in managers else "worker",
             "server" if name in managers else "client",
-            ("the first member" if name == members[0] else "member") if name in members else "",
+            ("bootstrap member" if name == members[0] else "member") if name in members else "",
         ]
         for name in p.nodes
     ]
     cards = [
         Card(row[0], tuple(Part(part, word or "none", "none") for part, word in zip(_PARTS, row[2:]))) for row in rows
     ]
-    show_picture(topology(cards, "What will stand on which node"), "what will stand on which node: the table below")
+    show_picture(topology(cards, "Planned services on each node"), "planned services on each node: the table below")
     return Table(["node", "machine", "Docker", "swarm", "Consul", "Galera"], rows)
 
 

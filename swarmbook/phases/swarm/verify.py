@@ -50,15 +50,15 @@ def swarm_checks(params: Params, seen: Swarm) -> list[Check]:
 
 def _card(name: str, node: SwarmNode | None) -> Card:
     if node is None:
-        return Card(name, (Part("swarm", "not in it", "bad"),))
+        return Card(name, (Part("swarm", "not joined", "bad"),))
     fine = node.manager in IN_RAFT or node.role is Role.WORKER
     return Card(
         name,
         (
             Part("state", node.state, "ok" if node.state == "ready" else "bad"),
-            Part("takes tasks", node.availability, "ok" if node.availability == "active" else "bad"),
+            Part("availability", node.availability, "ok" if node.availability == "active" else "bad"),
             Part("role", node.role.value, "ok"),
-            Part("raft", node.manager or "no part", "ok" if fine else "bad"),
+            Part("raft", node.manager or "none", "ok" if fine else "bad"),
         ),
     )
 

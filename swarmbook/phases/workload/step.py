@@ -54,7 +54,7 @@ def _who(door: Connector) -> tuple[str, str]:
     return with_retries(door, ask)
 
 
-@look(sentence="The application worked; its tables stay until the next step.")
+@look(sentence="The workload has finished. Its tables are kept for the next step.")
 def work(book: Book) -> Table:
     """Let the application work for ``use_seconds``, and draw it: while it works where a person watches, and once in the end.
 
@@ -67,7 +67,7 @@ def work(book: Book) -> Table:
         ran = run_it(
             book,
             book.params.use_seconds,
-            lambda seen: live.show(picture(seen, _LIVE_S), "the application at work") if watched else None,
+            lambda seen: live.show(picture(seen, _LIVE_S), "live workload chart") if watched else None,
             stoppable=watched,
         )
     svg = picture(ran.seen)
@@ -78,7 +78,7 @@ def work(book: Book) -> Table:
     return figures_table(ran.figures)
 
 
-@look(sentence="Held the journals against every member.", hosts=lambda book: len(book.params.members()))
+@look(sentence="Checked every acknowledged commit on every member.", hosts=lambda book: len(book.params.members()))
 def prove(book: Book) -> CheckTable:
     """Hold the journals of the application that ran last against every member; then remove its tables.
 

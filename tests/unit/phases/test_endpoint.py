@@ -155,7 +155,7 @@ def test_a_switch_that_went_elsewhere_is_not_waited_for(monkeypatch: pytest.Monk
     looks = iter([says("sw1", 4), says("sw1", 4), says("sw3", 6)])
     monkeypatch.setattr(switch, "ask_agents", lambda *_, **__: next(looks))
     book = SimpleNamespace(params=Params(), cluster=SimpleNamespace(name="lab"), fleet=MagicMock())
-    with pytest.raises(WorldError, match="the member on sw3 is the writer by now") as caught:
+    with pytest.raises(WorldError, match="the member on sw3 became the writer instead") as caught:
         switch.switch_writer(cast("Book", book), "sw2")
     assert "term 6" in str(caught.value) and not isinstance(caught.value, WaitTimeout)
 
@@ -173,7 +173,7 @@ def test_a_wish_that_the_writer_dropped_is_not_waited_for(monkeypatch: pytest.Mo
     monkeypatch.setattr(switch, "ask_agents", lambda *_, **__: next(looks))
     monkeypatch.setattr(switch, "_KNOWN_S", -1.0)
     book = SimpleNamespace(params=Params(), cluster=SimpleNamespace(name="lab"), fleet=MagicMock())
-    with raises(Code.WRITER_NOT_SYNCED, "the writer did not hand over"):
+    with raises(Code.WRITER_NOT_SYNCED, "the switchover was cancelled"):
         switch.switch_writer(cast("Book", book), "sw2")
 
 

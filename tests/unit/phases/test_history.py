@@ -42,7 +42,7 @@ def run(home: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_of_a_run_it_is_the_whole_run(run: Path, shown: list[str]) -> None:
     result = history.course(Book("08", Params(), cluster=Cluster("lab")))
     assert result.table.rows == [["sw1", "1", "0.2"], ["sw2", "2", "1.5"]]
-    assert "Who worked when in this run: sw1" in shown[0] and result.looked and not result.commands
+    assert "Timeline of this run: sw1" in shown[0] and result.looked and not result.commands
     assert history.of_run(run) == [("sw2", 3.0, 3.0), ("sw1", 3.75, 4.0), ("sw2", 7.5, 9.0)]
 
 
@@ -64,4 +64,4 @@ def test_by_hand_it_is_this_notebook(home: Path, shown: list[str]) -> None:
     assert history.course(book).table.rows == [] and not shown, "nothing was done yet"
     book.transcript.record("sw3", "true", 0, 0.0)
     assert history.course(book).table.rows == [["sw3", "1", "0.0"]]
-    assert "Who worked when in this notebook: sw3" in shown[0]
+    assert "Timeline of this notebook: sw3" in shown[0]

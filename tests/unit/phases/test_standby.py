@@ -148,7 +148,7 @@ def test_a_source_with_a_new_history_is_refused() -> None:
 
 def test_a_takeover_by_loss() -> None:
     (change,) = TakeOver().plan(takes("lost"), pair(row=ROW, there=None, here=f"{A}-{A}-7"))
-    assert (change.action, change.word) == (Action.TAKE_OVER, Word.PROMOTE) and "behind transaction 7 is lost" in change.because  # fmt: skip
+    assert (change.action, change.word) == (Action.TAKE_OVER, Word.PROMOTE) and "after transaction 7 are lost" in change.because  # fmt: skip
     with pytest.raises(WorldError, match="cannot be treated as lost"):
         TakeOver().plan(takes("lost"), pair(row=ROW))
 

@@ -66,8 +66,8 @@ def test_the_figures_and_the_picture_say_the_same() -> None:
     found = figures(SEEN)
     assert found.gap_s == pytest.approx(3.1) and found.gap_at == pytest.approx(1.9)
     text = figures_table(found).to_text()
-    assert "70, 7.0 per second" in text and "3.10 s, from 1.9 s on" in text
-    assert "galera-sw1 (from 0.0 s on), then galera-sw2 (from 5.0 s on)" in text
+    assert "70, 7.0 per second" in text and "3.10 s, starting at 1.9 s" in text
+    assert "galera-sw1 (from 0.0 s), then galera-sw2 (from 5.0 s)" in text
     assert "no commit for 3.1 s" in picture(SEEN) and "galera-sw2 is the writer" in picture(SEEN)
     late = picture(SEEN, 4.0)
     assert "no commit" not in late and "galera-sw2 is the writer" in late, "the writer of then, though it came before"

@@ -14,5 +14,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page}
             exp_annotations:
-              what: "Nothing was archived for 15m 0s: with all members, what was committed since would be lost."
+              what: "No binary logs were archived for 15m 0s. If all members are lost, the commits since then cannot be restored."
               next: "swarmbook archive PARAMS"

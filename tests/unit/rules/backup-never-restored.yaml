@@ -12,5 +12,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations:
-              what: "The last backup that was verified is too old, or there is none, or nothing is known of it any more."
+              what: "The last verified backup is too old, or no verified backup is recorded."
               next: "swarmbook backup PARAMS --verify"

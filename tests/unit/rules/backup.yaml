@@ -13,7 +13,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations:
-              what: "The last backup that was verified is too old, or there is none, or nothing is known of it any more."
+              what: "The last verified backup is too old, or no verified backup is recorded."
               next: "swarmbook backup PARAMS --verify"
       - eval_time: 2m50s
         alertname: BackupAge
@@ -22,5 +22,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations:
-              what: "The last backup that was verified is too old, or there is none, or nothing is known of it any more."
+              what: "The last verified backup is too old, or no verified backup is recorded."
               next: "swarmbook backup PARAMS --verify"

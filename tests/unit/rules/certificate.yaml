@@ -12,7 +12,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: node, node: sw1, purpose: engine}
             exp_annotations:
-              what: "The engine certificate of sw1 ends in 10.0 days."
+              what: "The engine certificate of sw1 expires in 10.0 days."
               next: "swarmbook run PARAMS"
       - eval_time: 2m
         alertname: CertificateDays

@@ -14,11 +14,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: node, node: sw3}
             exp_annotations:
-              what: "node on sw3 does not answer."
+              what: "node on sw3 does not respond."
               next: "swarmbook status PARAMS"
           - exp_labels: {severity: page, job: mysqld, node: sw2}
             exp_annotations:
-              what: "mysqld on sw2 does not answer."
+              what: "mysqld on sw2 does not respond."
               next: "swarmbook status PARAMS"
       - eval_time: 3m
         alertname: TargetDown

@@ -13,7 +13,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: mysqld, node: sw1, member: galera-sw1}
             exp_annotations:
-              what: "galera-sw1 stands still 50% of the time: a member cannot keep up with the writes."
+              what: "galera-sw1 is paused by flow control 50% of the time, because a member cannot keep up with the writes."
               next: "swarmbook status PARAMS; then: swarmbook logs PARAMS"
       - eval_time: 5m
         alertname: GaleraFlowControl

@@ -14,7 +14,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page}
             exp_annotations:
-              what: "Consul has no leader: no node knows one."
+              what: "No node reports a Consul leader."
               next: "swarmbook status PARAMS; start the machines that are down: swarmbook run PARAMS --only 01"
       - eval_time: 3m
         alertname: RaftNoLeader

@@ -15,7 +15,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page}
             exp_annotations:
-              what: "2 of 3 managers answer."
-              next: "swarmbook status PARAMS; if a machine is gone for good: swarmbook replace PARAMS NODE"
+              what: "2 of 3 managers respond."
+              next: "swarmbook status PARAMS; if a machine is permanently lost: swarmbook replace PARAMS NODE"
       - eval_time: 3m
         alertname: SwarmManagersLost

@@ -13,7 +13,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: member, node: sw2, member: galera-sw2}
             exp_annotations:
-              what: "galera-sw2 is in no primary component: it answers no query."
+              what: "galera-sw2 is not in a primary component and rejects queries."
               next: "swarmbook status PARAMS; then: swarmbook logs PARAMS sw2"
       - eval_time: 3m
         alertname: GaleraNotPrimary

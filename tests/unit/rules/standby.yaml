@@ -20,7 +20,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page}
             exp_annotations:
-              what: "The standby does not follow its source."
+              what: "The standby is not replicating from its source."
               next: "swarmbook explain standby-cannot-read"
       - eval_time: 2m30s
         alertname: StandbyBehind

@@ -16,7 +16,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page}
             exp_annotations:
-              what: "2 members take writes; one may."
+              what: "2 members accept writes, but only one should."
               next: "swarmbook status PARAMS; then: swarmbook switch-writer PARAMS NODE"
       - eval_time: 3m
         alertname: WriterDoubled

@@ -16,7 +16,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page}
             exp_annotations:
-              what: "No member takes writes."
+              what: "No member accepts writes."
               next: "swarmbook explain no-writer"
       - eval_time: 3m
         alertname: WriterMissing

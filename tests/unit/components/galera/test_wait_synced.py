@@ -84,7 +84,7 @@ def test_a_task_that_fails_calls_for_a_close_look(around: Around) -> None:
     around.members = {"sw1": Member(ended=frozenset({"c1"})), "sw2": Member(running=True)}
     assert not waits._settled()[0]
     around.failed = frozenset({"task"})
-    with pytest.raises(WorldError, match="does not bootstrap") as failure:
+    with pytest.raises(WorldError, match="failed to bootstrap") as failure:
         waits._settled()
     assert failure.value.seen == "no space left on device"
 
@@ -96,7 +96,7 @@ def test_a_joiner_may_fail_now_and_then(around: Around) -> None:
     assert not waits._settled()[0]
     around.failed = frozenset({"task", "another"})
     around.members = {"sw1": Member(ended=frozenset(f"c{number}" for number in range(4)))}
-    with pytest.raises(WorldError, match="does not join"):
+    with pytest.raises(WorldError, match="failed to join"):
         waits._settled()
 
 

@@ -162,10 +162,13 @@ def test_what_stays_in_any_case() -> None:
     assert held_back(found, ["docker.io", "iptables"], "") == {
         "lvm2": "for /dev/sdc",
         "nftables": "/etc/nftables.conf was changed",
-        "runc": "which was asked for since",
+        "runc": "because it was later installed explicitly",
     }
-    stays = held_back(replace(found, undone=""), ["docker.io", "iptables"], "with what is in it")
-    assert stays["docker.io"] == stays["iptables"] == "with what is in it" and stays["btrfs-progs"] == "for /dev/sdb"
+    stays = held_back(replace(found, undone=""), ["docker.io", "iptables"], "because it contains other objects")
+    assert (
+        stays["docker.io"] == stays["iptables"] == "because it contains other objects"
+        and stays["btrfs-progs"] == "for /dev/sdb"
+    )
 
 
 RPM = r"""#!/bin/sh

@@ -251,5 +251,5 @@ def test_a_refusal_says_what_a_person_needs() -> None:
         STEP.plan(decide(members, {}), Outage(members))
     said = str(caught.value)
     assert caught.value.code is Code.RECOVERY_UNDECIDED
-    for words in (f"{A}:40", f"{A}:57", "sw3: its node does not answer", "sw1 would lose", "--member NODE"):
+    for words in (f"{A}:40", f"{A}:57", "sw3: its node is unreachable", "sw1 would lose", "--member NODE"):
         assert words in said, said

@@ -2,5 +2,5 @@ case: someone has removed the CA beside the certificate; the engine would not co
 observed:
   sw1: {version: 26.1.5, active: true, enabled: true, start_line: /usr/sbin/dockerd, settings: wanted, drop_in: wanted, certificate: wanted, authority: ""}
 changes:
-  - {host: sw1, action: certificate, things: [sw1, 10.9.0.1], because: its key or its CA is not as wanted}
+  - {host: sw1, action: certificate, things: [sw1, 10.9.0.1], because: its key or CA does not match}
   - {host: sw1, action: restart}

@@ -2,4 +2,4 @@ case: the record of the bootstrap is there, the data is gone
 observed:
   members: {sw1: {bootstrapped: true, used: true}, sw2: {}}
 error: WorldError
-says: ["is not bootstrapped over it"]
+says: ["a new cluster was not bootstrapped"]

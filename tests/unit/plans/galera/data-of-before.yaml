@@ -2,4 +2,4 @@ case: data on the first member, and no record of a bootstrap of ours
 observed:
   members: {sw1: {data: true, position: "u1:9"}, sw2: {}}
 error: WorldError
-says: ["is not bootstrapped over it", "sw1: u1:9"]
+says: ["a new cluster was not bootstrapped", "sw1: u1:9"]

@@ -2,4 +2,4 @@ case: the first member is empty, but another one has data
 observed:
   members: {sw1: {}, sw2: {data: true, position: "u1:57"}}
 error: WorldError
-says: ["is not bootstrapped over it", "sw2: u1:57"]
+says: ["a new cluster was not bootstrapped", "sw2: u1:57"]

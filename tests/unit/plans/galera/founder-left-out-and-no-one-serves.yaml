@@ -4,4 +4,4 @@ observed:
   left_out: [sw1]
   members: {sw2: {spec: wanted}, sw3: {spec: wanted}}
 error: WorldError
-says: ["no member is in service, and there is data", "sw2", "sw3"]
+says: ["no member is serving", "sw2", "sw3"]

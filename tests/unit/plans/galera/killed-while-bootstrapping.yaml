@@ -4,5 +4,5 @@ observed:
     sw1: {data: true, used: true, spec: wanted, running: true}
     sw2:
 changes:
-  - {host: sw1, action: await-first, because: it bootstraps}
+  - {host: sw1, action: await-first, because: its bootstrap is in progress}
   - {host: sw2, action: join-cluster}
