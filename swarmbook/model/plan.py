@@ -155,8 +155,7 @@ class Plan:
     @property
     def order(self) -> list[str]:
         """The notebooks in the order in which they run. The file sorts them by number, but ``rebuild`` starts with 90."""
-        leading = [step.phase for step in self.steps[:1] if step.phase in self.notebooks and step.phase > "20"]
-        return [*leading, *(number for number in self.notebooks if number not in leading)]
+        return sorted(self.notebooks, key=lambda number: (number not in ("21", "23", "27", "29", "90"), number))
 
     def words(self) -> dict[Word, list[Change]]:
         """Return what has to be approved: by the word, the changes that it stands for."""

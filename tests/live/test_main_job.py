@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import re
 import shutil
+import sys
 from collections.abc import Callable
 
 import pytest
 
+import swarmbook
 from swarmbook.base.calls import FILE, Kind, read_calls
+from swarmbook.record.reader import read_record
 
 from .conftest import ROOT, Done, Lab
 
@@ -65,6 +69,44 @@ def test_an_application_is_given_an_address_and_works(lab: Lab) -> None:
     for number in ("00", "20", "09"):
         lab.book("run", "--only", number).expect(0)
         show(lab)
+
+
+def test_the_examples_of_the_api_page_run(lab: Lab) -> None:
+    built(lab)
+    code = "\n".join(re.findall(r"^```python\n(.*?)^```", (ROOT / "docs/api.md").read_text(), re.DOTALL | re.MULTILINE))
+    assert all(re.search(rf"\b{name}\b", code) for name in swarmbook.__all__)
+    lab.call([sys.executable, "-c", code.replace("params/lab.yaml", lab.file())]).expect(0)
+
+
+def test_the_example_notebooks_run(lab: Lab) -> None:
+    built(lab)
+    disk, application = (str(path) for path in sorted((ROOT / "examples").glob("*.ipynb")))
+    lab.book("verify", "--only", disk, "-p", "disk_limit=0").expect(1, "3 of 3 checks failed")
+    lab.book("run", "--only", application, with_endpoint=True).expect(0, "recent heartbeats")
+    assert lab.summary()["changes"] == 1
+    commands = [command.text for command in read_record(lab.runs[-1]).commands]
+    assert any("CREATE USER" in text for text in commands)
+    assert not any(lab.secret("notebook-app_password") in text for text in commands)
+    remove = ("run", "--only", application, "-p", "app_remove=true")
+    lab.book(*remove).expect(2, "drop the database heartbeat")
+    lab.book(*remove, "--yes").expect(0)
+
+
+def test_sql_writes_only_on_the_writer(lab: Lab) -> None:
+    built(lab)
+    code = f"""
+import pytest, swarmbook
+with swarmbook.open_book({lab.file()!r}) as book:
+    roles = book.sql("SELECT @@read_only IN ('1', 'ON') AS fenced", member="all")
+    for member in ["all", *roles.query("fenced == 1").member]:
+        with pytest.raises(AssertionError, match="read-only"):
+            book.sql("CREATE DATABASE refused", member=member)
+    with pytest.raises(swarmbook.SwarmbookError, match="SQL syntax"):
+        book.sql("NOT SQL")
+    assert book.sql("SHOW DATABASES LIKE 'refused'").empty
+    print(roles.fenced.sum(), "fenced")
+"""
+    lab.call([sys.executable, "-c", code]).expect(0, "2 fenced")
 
 
 def test_a_profile_gets_the_calls_to_every_node(lab: Lab) -> None:

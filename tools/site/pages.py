@@ -21,6 +21,7 @@ ROOT = Path(__file__).resolve().parents[2]
 OWN = Path(__file__).parent / "theme"
 #: What readers of the library import: for a notebook, a phase, a provider, a program that reads records.
 MODULES = (
+    "swarmbook.api.functions", "swarmbook.api.results",
     "swarmbook.notebook", "swarmbook.book.book", "swarmbook.book.step", "swarmbook.book.result", "swarmbook.model.change",
     "swarmbook.model.checks", "swarmbook.model.record", "swarmbook.record.reader", "swarmbook.record.audit", "swarmbook.model.node",
     "swarmbook.providers.base", "swarmbook.base.errors", "swarmbook.base.wait", "swarmbook.testing.provider",
@@ -143,7 +144,7 @@ def _commands() -> str:
 
 def _api() -> str:
     """Render the page that Sphinx fills from the docstrings."""
-    head = "# Python API\n\nYour own notebooks, phases, providers and programs can import these modules."
+    head = "# Python modules\n\nThese modules define the names of the Python API."
     return (
         "\n\n".join(
             [head, *(f"## {name}\n\n```{{eval-rst}}\n.. automodule:: {name}\n   :members:\n```" for name in MODULES)]

@@ -10,7 +10,7 @@ from importlib import import_module
 import click
 import pytest
 
-from swarmbook.cli import _ROOMS, main
+from swarmbook.cli import _MODULES, main
 from swarmbook.model.results import StepRecord
 from swarmbook.runner.console import Console
 
@@ -45,7 +45,7 @@ def test_its_help_has_a_summary_and_an_example_and_fits_a_narrow_terminal(name: 
 
 
 def test_each_command_stands_where_its_module_is_looked_for_and_no_other_is_imported() -> None:
-    for room, names in _ROOMS.items():
+    for room, names in _MODULES.items():
         found = vars(import_module(f"swarmbook.cli.{room}")).values()
         own = {each.name for each in found if isinstance(each, click.Command)}
         assert own == set(names), room

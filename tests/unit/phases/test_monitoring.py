@@ -237,7 +237,7 @@ def test_numbers_are_read_by_prometheus_s_own_client(tmp_path: Path) -> None:
 
 
 def test_the_dashboard_is_one() -> None:
-    board = json.loads(files("swarmbook.phases.monitoring").joinpath("dashboard.json").read_text())
+    board = json.loads(files("swarmbook.components.monitoring").joinpath("dashboard.json").read_text())
     assert board["uid"] == "swarmbook" and board["schemaVersion"] >= 36
     ids = [panel["id"] for panel in board["panels"]]
     assert len(set(ids)) == len(ids)

@@ -235,7 +235,7 @@ def test_engine(file: Path, node: MakeNode, pki: Callable[..., tuple[Certificate
                 name: engine.configure._target(params, machine, seen[name], leaf)
                 for name, (machine, leaf) in leaves.items()
             }
-            wanted = engine.Wanted(params, authority.certificate, authority.bundle, targets)
+            wanted = engine.DesiredEngines(params, authority.certificate, authority.bundle, targets)
             return engine.configure.plan(wanted, seen)
 
         return plan
@@ -288,7 +288,7 @@ def test_consul(file: Path, node: MakeNode) -> None:
         secrets = {"consul-server-1": "-", "consul-client-1": "-"}
         accepted = params.consul_source == "debian"
         options: dict[str, Any] = {"open_raft": accepted, "version_requested": bool(params.consul_version)}
-        wanted = consul_config.Wanted("lab", document, configs, private, secrets, tokens, gossip, **options)
+        wanted = consul_config.DesiredConsul("lab", document, configs, private, secrets, tokens, gossip, **options)
         nodes = {}
         for name, state in observed["nodes"].items():
             raw = {key: value for key, value in state.items() if key not in ("role", "stale")}
@@ -466,11 +466,11 @@ def test_watch(file: Path) -> None:
         nodes = {}
         for node, raw in observed["nodes"].items():
             line = wanted.lines[node] if raw.get("line") == "wanted" else raw.get("line", "")
-            nodes[node] = watching.OnNode(line, frozenset(raw.get("running", ())), raw.get("healthy", False))
+            nodes[node] = watching.NodeServices(line, frozenset(raw.get("running", ())), raw.get("healthy", False))
         observed["prepared"] = frozenset(observed.get("prepared", params.nodes))
         lacking = {node: tuple(those) for node, those in observed.get("lacking", {}).items()}
         return partial(
-            monitoring.deploy.plan, wanted, watching.Watch(**{**observed, "nodes": nodes, "lacking": lacking})
+            monitoring.deploy.plan, wanted, watching.MonitoringState(**{**observed, "nodes": nodes, "lacking": lacking})
         )
 
     check(file, "24", prepare)

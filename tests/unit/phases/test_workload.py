@@ -10,7 +10,7 @@ import pymysql
 import pytest
 from click.testing import CliRunner
 
-from swarmbook.api.selection import BUILD, _numbers
+from swarmbook.api.selection import BUILD, selected
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.cli import main
@@ -39,8 +39,8 @@ FINE = Verdict(70, (), (), (), (), TOTAL, 1, 2)
 
 def test_it_runs_when_it_is_asked_for_alone() -> None:
     assert PHASES["09"].kind is Kind.CARE
-    assert "09" not in BUILD and "09" not in _numbers(Params(with_endpoint=True), None, None, None)
-    assert _numbers(Params(), None, None, "09") == ["09"]
+    assert "09" not in BUILD and "09" not in selected(Params(with_endpoint=True), None, None, None)
+    assert selected(Params(), None, None, "09") == ["09"]
     assert "swarmbook use params/lab.yaml" in CliRunner().invoke(main, ["use", "--help"]).output
 
 

@@ -70,7 +70,7 @@ def test_a_printed_command_parses(source: str, line: str) -> None:
 def next_commands() -> Iterator[tuple[str, str]]:
     """Yield the commands in the ``next`` line of every error and alert, except those that contain a computed value."""
     package = PAGE.parents[1] / "swarmbook"
-    rules = (package / "phases" / "watch" / "rules.yaml").read_text(encoding="utf-8")
+    rules = (package / "components" / "monitoring" / "rules.yaml").read_text(encoding="utf-8")
     lines = [("rules.yaml", re.sub("{{.*?}}", "sw1", line)) for line in re.findall(r'next: "(.*)"', rules)]
     for file in package.rglob("*.py"):
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):

@@ -539,7 +539,7 @@ def test_a_secret_is_masked_before_output_is_cut(node: MakeNode, monkeypatch: py
     with pytest.raises(LoginRefused) as refused:
         host.run("false")
     assert "vvvvvv" not in str(refused.value)
-    monkeypatch.setattr(hosts.Marked, "own", lambda self, output: (hosts.Stage.ROOT, Output(1, "", said)))
+    monkeypatch.setattr(hosts.Frame, "own", lambda self, output: (hosts.Stage.ROOT, Output(1, "", said)))
     with pytest.raises(CommandFailed) as caught:
         host.run("false")
     assert "vvvvvv" not in str(caught.value)
