@@ -12,13 +12,15 @@ __all__ = ["main"]
 
 def main() -> None:
     """Run the command line."""
-    # Where JupyterLab is installed, jsonschema, which nbformat imports, would build 38 grammars here for addresses that no notebook has: 1.4 s
-    # of a core; and import a library for durations. It does without where these modules cannot be imported.
+    # Where JupyterLab is installed, jsonschema, which nbformat imports, would build 38 grammars here for addresses that
+    # no notebook has: 1.4 s of a core; and import a library for durations. It does without where these modules cannot
+    # be imported.
     for needless in ("rfc3987_syntax", "rfc3986_validator", "isoduration"):
         sys.modules.setdefault(needless, None)  # type: ignore[arg-type]
     # Or it looks for some in everything that is installed, here and in each kernel.
     os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "1")
-    # What imports create stays, yet Python looks through it for garbage again and again, and once more at the end: a fifth of a start.
+    # What imports create stays, yet Python looks through it for garbage again and again, and once more at the end: a
+    # fifth of a start.
     gc.set_threshold(50_000)
     atexit.register(gc.freeze)
     try:

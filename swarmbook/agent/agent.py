@@ -7,12 +7,13 @@
     GET /wake     200 look at the server often for a while: the writer is about to hand over
     GET /metrics  200 the same for Prometheus, and when the member's certificates end
 
-An answer is given from a look that is at most a second old. An agent that was stopped, or whose server hangs, does not know, and says 504:
-HAProxy sends no one there then, and leaves those who are there alone. One that is asked for another cluster (X-Galera-Cluster) says 503: its
-address was that of a member there.
-The server is asked by MariaDB's own client, which stays connected, through the unix socket.
+An answer is given from a look that is at most a second old. An agent that was stopped, or whose server hangs, does not
+know, and says 504: HAProxy sends no one there then, and leaves those who are there alone. One that is asked for another
+cluster (X-Galera-Cluster) says 503: its address was that of a member there. The server is asked by MariaDB's own
+client, which stays connected, through the unix socket.
 
-Environment: GALERA_CLUSTER, GALERA_MEMBER, GALERA_EVENTS. SIGTERM: hand over, where there is something to hand over, and end.
+Environment: GALERA_CLUSTER, GALERA_MEMBER, GALERA_EVENTS. SIGTERM: hand over, where there is something to hand over,
+and end.
 """
 
 from __future__ import annotations
@@ -43,8 +44,9 @@ from swarmbook.agent.replica import QUERY as _FOLLOWING
 from swarmbook.agent.replica import ReplicaControl, read_following
 from swarmbook.agent.status import Status, metrics
 
-#: Seconds at most between the word that no new client is to come, and the fence: HAProxy asks every 100 ms, and on a busy machine later.
-#: Who is there goes on meanwhile. One that came after the fence would be refused, and again at its second try.
+#: Seconds at most between the word that no new client is to come, and the fence: HAProxy asks every 100 ms, and on a
+#: busy machine later. Who is there goes on meanwhile. One that came after the fence would be refused, and again at its
+#: second try.
 NOTICE_S = 5.0
 
 _STATUS = (
@@ -59,15 +61,17 @@ _STATUS = (
 )
 _VARIABLES = ("read_only", "event_scheduler", "max_connections", durability.VARIABLE)
 _ROW = "SELECT 'row', term, uuid, name, asked FROM swarmbook.writer WHERE id = 1;"
-#: Sessions that a fence is for, those that are just logging in among them: not the server's own, and no one's who may write all the same.
+#: Sessions that a fence is for, those that are just logging in among them: not the server's own, and no one's who may
+#: write all the same.
 _CLIENTS = (
     "SELECT 'id', ID FROM information_schema.PROCESSLIST WHERE USER NOT IN ('root', 'mysql', 'system user', 'event_scheduler') "
     "AND COMMAND <> 'Daemon' AND CONCAT('''', USER, '''@''%''') NOT IN "
     "(SELECT GRANTEE FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE IN ('READ_ONLY ADMIN', 'READ ONLY ADMIN'))"
 )
 
-#: Those of them that stand still before the fence. One may hold a row that another one waits for, and the fence comes behind that one: each
-#: would wait for the next until LOCK_S is over. One that commits is not sent away: its client could not know what became of it.
+#: Those of them that stand still before the fence. One may hold a row that another one waits for, and the fence comes
+#: behind that one: each would wait for the next until LOCK_S is over. One that commits is not sent away: its client
+#: could not know what became of it.
 _STOPPED = f"{_CLIENTS} AND STATE = 'Waiting for backup lock' AND INFO NOT LIKE 'COMMIT%'"
 #: Seconds for which the fence waits before it sends them away, again and again until it stands.
 HELD_UP_S = 0.1
@@ -176,8 +180,9 @@ class Agent:
         begun = time.monotonic()
         seen = self._look(causal=False)
         if time.monotonic() - self._looked > FRESH_S and self._looked:
-            # It was frozen, or its server was: the others may have gone on without it, and it does not know yet. What it would commit
-            # is refused then, and it is not called the writer before it has read the row behind all that the others committed.
+            # It was frozen, or its server was: the others may have gone on without it, and it does not know yet. What
+            # it would commit is refused then, and it is not called the writer before it has read the row behind all
+            # that the others committed.
             self._view = ""
             seen = self._look(causal=False)
         self._looked = begun
@@ -222,7 +227,8 @@ class Agent:
         found = [each for each in rows if each[0] == "row"]
         errors = [each[0] for each in rows if each[0].startswith("ERROR")]
         followed = [each for each in rows if each[0] == "following"]
-        # No database, or no table: there is no election, and no one is followed. Any other error says nothing of either.
+        # No database, or no table: there is no election, and no one is followed. Any other error says nothing of
+        # either.
         known = all(error.startswith(("ERROR 1049", "ERROR 1146")) for error in errors)
         state = status["wsrep_local_state_comment"]
         self._be_durable(state, facts.get(durability.VARIABLE, ""))
@@ -252,7 +258,8 @@ class Agent:
     def _be_durable(self, state: str, now: str) -> None:
         """Set whether each commit waits for the disk: where a member serves again, before this agent says that it does."""
         wanted = durability.wanted(state, now)
-        # An error is a row. It is not logged: the next look, in a tenth of a second, tries again, and 08 shows what stays wrong.
+        # An error is a row. It is not logged: the next look, in a tenth of a second, tries again, and 08 shows what
+        # stays wrong.
         if not now or wanted == now or self._server.ask(f"SET GLOBAL {durability.VARIABLE} = {wanted};"):
             return
         if wanted == durability.AT_ONCE:
@@ -290,8 +297,8 @@ class Agent:
     def _fence(self, *, kill: bool) -> None:
         """Let no one write any more: what is being committed is waited for, and who is in a transaction then is sent away.
 
-        Everything stands still until all have been sent away: a session that came up against the fence before that would fail at it, and
-        once more when it is sent away, which a client that tries again once does not survive.
+        Everything stands still until all have been sent away: a session that came up against the fence before that
+        would fail at it, and once more when it is sent away, which a client that tries again once does not survive.
         """
         still = ["FLUSH TABLES WITH READ LOCK;"] if kill else []
         for attempt in range(3):

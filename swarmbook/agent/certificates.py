@@ -18,7 +18,8 @@ __all__ = ["EXPIRING_S", "install", "main"]
 #: A certificate that expires within this many seconds counts as expired, so that a run which has just begun can finish.
 EXPIRING_S = 3600
 _SECRETS = Path("/run/secrets")
-#: Phase 03 puts certificates here when those of the service have expired. The member could not start again without them.
+#: Phase 03 puts certificates here when those of the service have expired. The member could not start again without
+#: them.
 _RENEWED = ROOT / "renewed"
 #: The CA, the certificate and the key for each purpose.
 _FILES = {
@@ -38,7 +39,8 @@ def install() -> Path:
     """Copy the certificates and keys to a tmpfs where the server can read them, and return that folder.
 
     Raises:
-        Failure: A file is missing or invalid. Otherwise this would show only as a failed handshake in another member's log.
+        Failure: A file is missing or invalid. Otherwise this would show only as a failed handshake in another member's
+            log.
     """
     in_memory = f" {RUN} tmpfs " in Path("/proc/mounts").read_text("utf-8")
     folder = RUN / "tls" if in_memory else Path("/dev/shm/galera-tls")  # noqa: S108 - private to the container

@@ -72,8 +72,8 @@ def _is_writer() -> bool:
 def status() -> None:
     """Print the member's state as JSON. Exit with 1 and print ``error`` if the server does not answer.
 
-    ``waiting`` gives the reason if the member cannot continue by itself. With ``--flow``, ``paused`` is the fraction of the
-    next half second for which flow control blocked writes.
+    ``waiting`` gives the reason if the member cannot continue by itself. With ``--flow``, ``paused`` is the fraction of
+    the next half second for which flow control blocked writes.
     """
     facts: dict[str, object] = {}
     timeout_s = max(5, int(os.environ.get("GALERA_JOIN_TIMEOUT") or 0) // 30)  # longer where wait_timeout is long
@@ -102,9 +102,9 @@ def status() -> None:
 def health() -> None:
     """Answer Docker's health check.
 
-    Docker adds a task to DNS when it is first healthy, and kills it when it becomes unhealthy. So a member becomes healthy
-    when it is Synced, or when the other members must find it after an outage. After that, it is unhealthy only if a restart
-    would help. In particular, a member without a quorum stays healthy.
+    Docker adds a task to DNS when it is first healthy, and kills it when it becomes unhealthy. So a member becomes
+    healthy when it is Synced, or when the other members must find it after an outage. After that, it is unhealthy only
+    if a restart would help. In particular, a member without a quorum stays healthy.
     """
     # Starting a check costs a tenth of a second of CPU, so one check keeps looking for a while.
     deadline = time.monotonic() + 2

@@ -1,15 +1,16 @@
 """Records which transaction the cluster had committed at each second, for point-in-time restore.
 
-The binary log holds only each statement's start time. So every member runs a causal read shortly before each second begins.
-The read waits until the member has applied everything that the cluster had committed, which makes the sample valid on a
-lagging reader too. Outside the primary component the read fails, and no sample is recorded.
+The binary log holds only each statement's start time. So every member runs a causal read shortly before each second
+begins. The read waits until the member has applied everything that the cluster had committed, which makes the sample
+valid on a lagging reader too. Outside the primary component the read fails, and no sample is recorded.
 
 A sample that begins at ``t0``, ends at ``t1`` and returns number ``N`` answers the seconds from ``ceil(t1)`` to
 ``floor(t0) + 1``: nothing up to ``N`` was committed after such a second began, and everything committed more than one
-second earlier is included. Numbers only rise, so two samples with the same number also answer every second between them.
+second earlier is included. Numbers only rise, so two samples with the same number also answer every second between
+them.
 
-The files are named ``UUID.HOUR`` and hold one line ``FIRST LAST NUMBER`` per number. They are not synced: a second that a
-power cut removes from every member's index cannot be restored by time.
+The files are named ``UUID.HOUR`` and hold one line ``FIRST LAST NUMBER`` per number. They are not synced: a second that
+a power cut removes from every member's index cannot be restored by time.
 """
 
 from __future__ import annotations

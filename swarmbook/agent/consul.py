@@ -6,11 +6,12 @@ GALERA_CLUSTER, the member as Galera has it:
     warning   ready and in a primary component, but a donor, or not caught up yet: Consul's DNS still names it
     critical  anything else, so that DNS does not: also a joiner, which refuses every query while it is not ready
 
-And once there is an election, GALERA_CLUSTER-writer and GALERA_CLUSTER-reader: passing while the member is that, critical otherwise.
-Who is silent for too long is critical by itself: each check has a time to live.
+And once there is an election, GALERA_CLUSTER-writer and GALERA_CLUSTER-reader: passing while the member is that,
+critical otherwise. Who is silent for too long is critical by itself: each check has a time to live.
 
-This file runs in the member's container as root, who alone can read the token (Python 3, no package), and is imported by the book's tests.
-Environment: GALERA_CLUSTER, GALERA_MEMBER, CONSUL_ADDR, CONSUL_SERVICE_ADDRESS, CONSUL_SERVICE_PORT. SIGTERM: out of Consul, and end.
+This file runs in the member's container as root, who alone can read the token (Python 3, no package), and is imported
+by the book's tests. Environment: GALERA_CLUSTER, GALERA_MEMBER, CONSUL_ADDR, CONSUL_SERVICE_ADDRESS,
+CONSUL_SERVICE_PORT. SIGTERM: out of Consul, and end.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Decide when commits are flushed to disk: always, except while a member catches up. Pure.
 
-A joiner applies what it missed in thousands of small transactions, and to wait for the disk after each takes most of the time. It serves no
-one meanwhile, and what a crash takes from it the others still have: it asks for that again.
+A joiner applies what it missed in thousands of small transactions, and to wait for the disk after each takes most of
+the time. It serves no one meanwhile, and what a crash takes from it the others still have: it asks for that again.
 """
 
 from __future__ import annotations
@@ -22,5 +22,6 @@ def wanted(state: str, now: str) -> str:
     """
     if state.startswith("Joining"):
         return EACH_SECOND
-    # One that has applied what it missed, and still lags behind. A donor comes by this state, too, and has never let go.
+    # One that has applied what it missed, and still lags behind. A donor comes by this state, too, and has never let
+    # go.
     return now if state == "Joined" else AT_ONCE

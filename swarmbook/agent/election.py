@@ -1,9 +1,10 @@
 """Decide an agent's next action in the writer election. Pure.
 
-The election is a row of a table that Galera replicates: who the writer is, and its term. A claim is an UPDATE that holds for one term only,
-so certification lets one of several win. A writer that goes fences itself first and gives the row away after that; one that is
-lost has left the primary component, and without it nothing can be committed. A writer is known by its ``wsrep_gcomm_uuid``,
-which is another one after every start: who comes back under the same name is not the writer any more.
+The election is a row of a table that Galera replicates: who the writer is, and its term. A claim is an UPDATE that
+holds for one term only, so certification lets one of several win. A writer that goes fences itself first and gives the
+row away after that; one that is lost has left the primary component, and without it nothing can be committed. A writer
+is known by its ``wsrep_gcomm_uuid``, which is another one after every start: who comes back under the same name is not
+the writer any more.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Runs the scheduled events on the writer.
 
-Galera stores an event's status only on the member that received the statement. The others store SLAVESIDE_DISABLED, for an
-enabled and for a disabled event alike. The writer therefore records each status in a replicated table, and the next writer
-restores it from there.
+Galera stores an event's status only on the member that received the statement. The others store SLAVESIDE_DISABLED, for
+an enabled and for a disabled event alike. The writer therefore records each status in a replicated table, and the next
+writer restores it from there.
 """
 
 from __future__ import annotations
@@ -133,7 +133,8 @@ class Events:
 
     def _restore(self, statuses: Statuses) -> None:
         for event, status in statuses.items():
-            # A server that does not answer raises Trouble, so the next call tries again. A failed statement is only logged.
+            # A server that does not answer raises Trouble, so the next call tries again. A failed statement is only
+            # logged.
             for row in self._server.ask(
                 "SET NAMES utf8mb4, wsrep_on = OFF, sql_log_bin = OFF;", _restoring(event, status)
             ):

@@ -1,8 +1,9 @@
 """Decide when to stop a server that cannot rejoin its group.
 
-Galera closes a member's connection where it cannot go on: an incremental transfer that lacked its last change (MDEV-36621: a donor that
-had joined a moment before), a vote that the member lost. The server then runs on, refuses everything, and only a restart leads back.
-A member without quorum is another matter: it stays connected, and comes back by itself.
+Galera closes a member's connection where it cannot go on: an incremental transfer that lacked its last change
+(MDEV-36621: a donor that had joined a moment before), a vote that the member lost. The server then runs on, refuses
+everything, and only a restart leads back. A member without quorum is another matter: it stays connected, and comes back
+by itself.
 """
 
 from __future__ import annotations

@@ -1,12 +1,13 @@
 """Choose Galera's EVS timeouts: long while the membership changes, short once it is stable.
 
-Until the others have given up a silent member, nothing is committed anywhere, so they are to be quick about it. But a member that sends or
-receives all data, or starts beside others that do, stands still for seconds on a machine that is busy: quick ones leave it behind, its
-transfer breaks off, it begins again, and the next one is left behind in turn. So it is a matter of what goes on.
+Until the others have given up a silent member, nothing is committed anywhere, so they are to be quick about it. But a
+member that sends or receives all data, or starts beside others that do, stands still for seconds on a machine that is
+busy: quick ones leave it behind, its transfer breaks off, it begins again, and the next one is left behind in turn. So
+it is a matter of what goes on.
 
-It is a matter of size, too: what each says, each of the others confirms to all. Where fifteen members said every 0.3 s that they are there,
-and all were short of CPU, the group did nothing else (measured: two minutes without one message delivered). With one each second, fifteen
-idle members still used a whole core for it; with one every 3 s, half of one.
+It is a matter of size, too: what each says, each of the others confirms to all. Where fifteen members said every 0.3 s
+that they are there, and all were short of CPU, the group did nothing else (measured: two minutes without one message
+delivered). With one each second, fifteen idle members still used a whole core for it; with one every 3 s, half of one.
 """
 
 from __future__ import annotations
@@ -37,9 +38,10 @@ class Timeouts:
         keepalive_s: A member that has nothing to say says so after so long.
         again_s: While the group changes, a member repeats its vote after so long.
 
-    Members that have not agreed on a change within ``inactive_s`` begin again without those that are behind; at the fourth time each goes
-    on alone. Upstream has half of that for it, and no joiner is worth the group. However quick a member is, it waits until a patient one
-    suspects the same: each of the two would go on without the other, and neither alone is a majority.
+    Members that have not agreed on a change within ``inactive_s`` begin again without those that are behind; at the
+    fourth time each goes on alone. Upstream has half of that for it, and no joiner is worth the group. However quick a
+    member is, it waits until a patient one suspects the same: each of the two would go on without the other, and
+    neither alone is a majority.
     """
 
     suspect_s: float
@@ -48,7 +50,8 @@ class Timeouts:
     again_s: float = 0.3
 
 
-#: While the group changes; upstream's defaults, but for the votes: with 1 s, a join takes two seconds longer (measured).
+#: While the group changes; upstream's defaults, but for the votes: with 1 s, a join takes two seconds longer
+#: (measured).
 PATIENT = Timeouts(5.0, 15.0, 1.0)
 #: Once it is settled, by the parameter ``galera_network``. Between sites, all are left as they are.
 QUICK = {"lan": Timeouts(2.0, 15.0, 0.3), "fast": Timeouts(1.0, 15.0, 0.3)}
@@ -133,7 +136,8 @@ def as_options(timeouts: Timeouts) -> list[str]:
 
 
 def _steps(timeouts: Timeouts) -> list[tuple[str, float]]:
-    # Galera refuses a suspicion, or a time to agree, that is longer than the other timeout, so that is at its longest meanwhile.
+    # Galera refuses a suspicion, or a time to agree, that is longer than the other timeout, so that is at its longest
+    # meanwhile.
     return [
         ("inactive_timeout", LARGE.inactive_s),
         ("suspect_timeout", timeouts.suspect_s),

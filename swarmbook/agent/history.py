@@ -42,7 +42,8 @@ class Position:
         return f"{self.uuid}:{self.seqno}"
 
 
-#: The position of a member that is known to hold no transaction. Galera writes the same for data that it does not trust.
+#: The position of a member that is known to hold no transaction. Galera writes the same for data that it does not
+#: trust.
 NOTHING = Position("00000000-0000-0000-0000-000000000000", -1)
 
 #: A position from which the cluster continued without knowing that it was the highest, and a tag that makes it unique.
@@ -54,8 +55,8 @@ class Condition(str, Enum):
     """What a member's datadir can be used for."""
 
     SOUND = "sound"
-    #: InnoDB opens it, but Galera has marked it unsafe: the server ended during a schema change or a request for a state
-    #: transfer, or was evicted as inconsistent.
+    #: InnoDB opens it, but Galera has marked it unsafe: the server ended during a schema change or a request for a
+    #: state transfer, or was evicted as inconsistent.
     UNSAFE = "unsafe"
     #: It is empty, incomplete or unreadable.
     NONE = "none"
@@ -104,7 +105,8 @@ def choose(members: Mapping[str, Data | None]) -> Choice:
         ('no report from c',)
 
     Args:
-        members: Every configured member; None for a member that has not reported. Of equal members, the first is chosen.
+        members: Every configured member; None for a member that has not reported. Of equal members, the first is
+            chosen.
     """
     missing = tuple(name for name, data in members.items() if data is None)
     obstacles = [f"no report from {', '.join(missing)}"] if missing else []

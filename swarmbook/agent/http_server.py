@@ -13,7 +13,8 @@ from dataclasses import dataclass
 
 __all__ = ["ASKS_S", "HOLD_S", "Pollers", "Server", "cluster_of"]
 
-#: Seconds in which everyone who goes by the answer asks again, on a busy machine too; who has not asked for longer does not.
+#: Seconds in which everyone who goes by the answer asks again, on a busy machine too; who has not asked for longer does
+#: not.
 ASKS_S = 5.0
 #: Seconds for which an unchanged answer is delayed. HAProxy waits 0.7 s for it.
 HOLD_S = 0.4
@@ -85,8 +86,8 @@ def cluster_of(request: bytes) -> str:
 class Server:
     """Answers one request after the other.
 
-    While nothing changes, the answer to a poller (a client that names the cluster) is delayed until something does, or for
-    :data:`HOLD_S`. Pollers therefore send far fewer requests, and still learn of a change at once.
+    While nothing changes, the answer to a poller (a client that names the cluster) is delayed until something does, or
+    for :data:`HOLD_S`. Pollers therefore send far fewer requests, and still learn of a change at once.
 
     Args:
         answer: Returns the status and the body for a path and what :func:`cluster_of` found.

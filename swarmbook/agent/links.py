@@ -1,10 +1,11 @@
 """Detect that another member's server has exited, from the kernel's table of TCP connections.
 
-When a process ends, its machine closes what it had open, and the other ends learn of it at once. Galera takes no notice: it connects
-again, and waits until the member has been silent for long enough. A machine that lost its power, or a link that is cut, closes nothing.
+When a process ends, its machine closes what it had open, and the other ends learn of it at once. Galera takes no
+notice: it connects again, and waits until the member has been silent for long enough. A machine that lost its power, or
+a link that is cut, closes nothing.
 
-To read the kernel's table of connections takes 10 ms of CPU, so that is done once for a group. After that, the server's open files tell:
-the agent belongs to the same user, and may see them.
+To read the kernel's table of connections takes 10 ms of CPU, so that is done once for a group. After that, the server's
+open files tell: the agent belongs to the same user, and may see them.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Choose the agent's polling interval. Pure.
 
-A look costs a query, and where the server does not answer, a whole process of the client's. On a busy computer looks take longer;
-an agent that looked again at once would make it busier still.
+A look costs a query, and where the server does not answer, a whole process of the client's. On a busy computer looks
+take longer; an agent that looked again at once would make it busier still.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ CALM_S = 3.0
 FRESH_S = 1.0
 #: Longest pause, in seconds, while the server does not answer.
 SILENT_S = 1.0
-#: ... while none listens: it starts, or waits for its data. To see that takes no client, and others wait for the member.
+#: ... while none listens: it starts, or waits for its data. To see that takes no client, and others wait for the
+#: member.
 SOON_S = 0.2
 #: Longest pause, in seconds, after a look that took long.
 BUSY_S = 0.3
@@ -45,6 +46,7 @@ class PollInterval:
             self._every = EASY_S if easy else EVERY_S
         else:
             self._every = min(self._every * 2, SILENT_S)
-        # An agent that has not looked for FRESH_S takes itself for one that was frozen, and a writer steps back: the next look ends before.
+        # An agent that has not looked for FRESH_S takes itself for one that was frozen, and a writer steps back: the
+        # next look ends before.
         left_s = 0.95 * FRESH_S - 2 * took_s
         return max(self._every - took_s, min(took_s, BUSY_S, left_s), 0.0)

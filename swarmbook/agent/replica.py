@@ -1,10 +1,12 @@
 """Run a standby's replica on the member that holds the writer role.
 
-The row ``swarmbook.following``, which Galera replicates, says which cluster is followed. Each transaction that comes from there keeps
-its GTID in every member's binary log, so the member that runs the replica next goes on behind the last one that it has.
+The row ``swarmbook.following``, which Galera replicates, says which cluster is followed. Each transaction that comes
+from there keeps its GTID in every member's binary log, so the member that runs the replica next goes on behind the last
+one that it has.
 
-A source that gives up commits or is restored continues under a new cluster UUID and reuses its GTIDs, which replication cannot detect.
-The row therefore records the source's UUID, and the replica connects only after the agent has found the same UUID there.
+A source that gives up commits or is restored continues under a new cluster UUID and reuses its GTIDs, which replication
+cannot detect. The row therefore records the source's UUID, and the replica connects only after the agent has found the
+same UUID there.
 """
 
 from __future__ import annotations
@@ -37,7 +39,8 @@ UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 EVERY_S = 1.0
 #: Seconds for which a replica may be without its source before it tries the next address, or is started again.
 RETRY_S = 8.0
-#: Seconds without a word from the source, after which the connection counts as lost; the source says something every 2 s.
+#: Seconds without a word from the source, after which the connection counts as lost; the source says something every 2
+#: s.
 _SILENT_S = 6
 _TLS = ("/run/galera/tls", "/dev/shm/galera-tls")  # noqa: S108 - where the entrypoint puts keys, never on a disk
 _PLACE = re.compile(r"([0-9A-Fa-f.:]{2,45}|\[[0-9A-Fa-f:]{2,45}\]):([0-9]{1,5})")
@@ -238,8 +241,8 @@ class ReplicaControl:
         )
         said = {each[0]: each[1:] for each in rows if each}
         known = highest(*(each for key in ("pos", "kept") for each in said.get(key, ()))).split(",")
-        # Of this cluster's own domain the source has what the row says: a number that it does not have is one it refuses. And domains
-        # of members' own, in which each counts what is its alone, are no one's to go on behind.
+        # Of this cluster's own domain the source has what the row says: a number that it does not have is one it
+        # refuses. And domains of members' own, in which each counts what is its alone, are no one's to go on behind.
         domains = {each.partition("-")[0] for each in following.start.split(",")} - set(said.get("own", ()))
         arrived = [each for each in known if each.partition("-")[0] in domains]
         # A number of 0 only names a domain of which nothing is here yet.

@@ -152,7 +152,8 @@ class Settings:
     def configuration(self, peers: str, size: int, more: Sequence[str] = (), socket: Path = SOCKET) -> str:
         """Return the server's configuration.
 
-        Nothing goes on the command line: the state transfer script passes that to mariadb-backup, which refuses unknown options.
+        Nothing goes on the command line: the state transfer script passes that to mariadb-backup, which refuses unknown
+        options.
 
         Args:
             peers: The addresses to connect to, separated by commas.
@@ -191,7 +192,8 @@ class Settings:
         """Write the server's :meth:`configuration`, and return the environment variables that the server needs."""
         write_private(_OWN, self.own)
         write_private(CONFIG, self.configuration(peers, size, more, socket))
-        # A joiner that has lost its donor stays in the group until the others have evicted the donor (see the Dockerfile).
+        # A joiner that has lost its donor stays in the group until the others have evicted the donor (see the
+        # Dockerfile).
         return {"GALERA_STAY_S": f"{3 * self.timeouts(size).suspect_s + 3:g}"}
 
 

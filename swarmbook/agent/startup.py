@@ -3,9 +3,9 @@
 A member joins any member that is in a primary component. If there is none, the members resume together once all of them
 have reported and :func:`~swarmbook.agent.history.choose` finds that nothing can be lost.
 
-Reports can be out of date, so each wait has a random *ticket*, and a member starts at most one server with it. To resume,
-each member gives Galera a saved view whose member IDs are the tickets. Galera makes that view primary only when all of those
-servers are connected, which proves that every report was still true.
+Reports can be out of date, so each wait has a random *ticket*, and a member starts at most one server with it. To
+resume, each member gives Galera a saved view whose member IDs are the tickets. Galera makes that view primary only when
+all of those servers are connected, which proves that every report was still true.
 """
 
 from __future__ import annotations
@@ -120,7 +120,8 @@ class Decision:
         history: The UUID of the cluster to join or resume; empty if unknown.
         forks: The forks of that cluster, or those from which a new history descends. They replace the member's own.
         set_aside: Move the datadir aside first, because it may hold transactions that the cluster lacks.
-        new_history: Bootstrap with a new UUID, so that Galera never takes another member's data for part of this history.
+        new_history: Bootstrap with a new UUID, so that Galera never takes another member's data for part of this
+            history.
     """
 
     action: Action = Action.WAIT

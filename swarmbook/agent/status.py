@@ -11,7 +11,8 @@ from swarmbook.agent.replica import Replica
 
 __all__ = ["CERTIFICATES", "Status", "metrics"]
 
-#: When the member's certificates end: they do not change while its container lives, so its entrypoint has written it down.
+#: When the member's certificates end: they do not change while its container lives, so its entrypoint has written it
+#: down.
 CERTIFICATES = "/run/galera/certificates"
 
 

@@ -187,7 +187,8 @@ class Supervisor:
                 write_private(RUN / "begin.sql", f"SET GLOBAL wsrep_gtid_domain_id = {gtid.partition('-')[0]};\n")
                 more.append(f"init_file = {RUN / 'begin.sql'}")
         if donors := [peer.name for peer in decision.peers if peer.synced and not peer.writer]:
-            # A writer that becomes a donor has to hand over. The final comma allows any donor if these are not available.
+            # A writer that becomes a donor has to hand over. The final comma allows any donor if these are not
+            # available.
             more.append(f"wsrep_sst_donor = {','.join(donors)},")
         addresses = ",".join(peer.address for peer in decision.peers)
         size = max(len(self._me.members), len(decision.peers) + 1)

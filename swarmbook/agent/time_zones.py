@@ -10,7 +10,8 @@ from swarmbook.agent.processes import AS_MYSQL, Processes, log, show_errors
 
 __all__ = ["SCRIPT", "update"]
 
-#: Replaces the tables without replicating or logging. Its last line stores the version as the comment of mysql.time_zone.
+#: Replaces the tables without replicating or logging. Its last line stores the version as the comment of
+#: mysql.time_zone.
 SCRIPT = Path("/usr/share/swarmbook/time_zones.sql")
 _CLIENT = [*AS_MYSQL, "mariadb", "--user=mysql", "--batch", "--skip-column-names"]
 _LOADED = "SELECT QUOTE(TABLE_COMMENT) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'mysql' AND TABLE_NAME = 'time_zone'"

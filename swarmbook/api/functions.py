@@ -87,7 +87,8 @@ def run(
         plan: Apply only the changes in this plan or plan file.
         resume: The folder of a run to resume.
         overridden: Names of per-run parameters that must also match those of the plan or the resumed run.
-        options: ``yes``, ``approve``, ``reason``, ``signing_key``, ``cell_timeout`` and ``quiet``; see :class:`Session`.
+        options: ``yes``, ``approve``, ``reason``, ``signing_key``, ``cell_timeout`` and ``quiet``; see
+            :class:`Session`.
 
     Raises:
         SwarmbookError: The run could not start, for example because it was not approved.

@@ -237,7 +237,8 @@ def wants_approval(params: Params, numbers: Sequence[str]) -> bool:
 
     phases = [phase_of(number) for number in numbers]
     costs = any(phase.orders for phase in phases) and costs_money(params)
-    # Planning executes a user's notebook, so only one that may destroy is planned. A step that this misses still refuses.
+    # Planning executes a user's notebook, so only one that may destroy is planned. A step that this misses still
+    # refuses.
     own = any(
         own_notebook(number).mentions(r"destructive|\bWord\b|swarmbook\.phases")
         for number in numbers
@@ -338,7 +339,8 @@ def known_secrets(params: Params) -> None:
     """Register the secrets that the parameters refer to, so that they are masked.
 
     Raises:
-        UsageError: One leads nowhere: its value could neither be used nor masked. Or it is one that may not be a secret.
+        UsageError: One leads nowhere: its value could neither be used nor masked. Or it is one that may not be a
+            secret.
     """
     from swarmbook.base import secrets
     from swarmbook.model.names import keep_names

@@ -11,7 +11,8 @@ class Code(str, Enum):
     """What went wrong, as data.
 
     The first group is what each class of error carries by default (:mod:`swarmbook.base.errors`); the others are given
-    where an error is raised (``code=Code.DISK_NOT_EMPTY``). A misspelt one is refused by mypy, and when the error is made.
+    where an error is raised (``code=Code.DISK_NOT_EMPTY``). A misspelt one is refused by mypy, and when the error is
+    made.
     """
 
     # By class.

@@ -47,8 +47,8 @@ def tag(name: str, *parts: object, **attributes: object) -> Markup:
     Args:
         name: Of the element.
         parts: What is in it, each escaped unless it is markup.
-        attributes: ``_`` stands for ``-``, and one at the end is dropped (``class_``). None and False leave an attribute
-            out, True names it alone.
+        attributes: ``_`` stands for ``-``, and one at the end is dropped (``class_``). None and False leave an
+            attribute out, True names it alone.
 
     Example:
         >>> tag("td", "a < b", class_="num", data_c="seconds")

@@ -1,7 +1,8 @@
 """End a kernel when its runner ends.
 
-ipykernel looks for that too, but a kernel whose runner dies in the moment before it begins to look is taken for one that never had
-a runner, and waits for the process 1 to become its parent: where orphans go to another process, as in a user's session, for ever.
+ipykernel looks for that too, but a kernel whose runner dies in the moment before it begins to look is taken for one
+that never had a runner, and waits for the process 1 to become its parent: where orphans go to another process, as in a
+user's session, for ever.
 """
 
 from __future__ import annotations

@@ -39,7 +39,8 @@ def keep(question: str, asked: float, answer: Any) -> None:
 
     Args:
         question: All of it.
-        asked: When it was asked, before the answer came: seconds on the monotonic clock, which all processes of a computer share.
+        asked: When it was asked, before the answer came: seconds on the monotonic clock, which all processes of a
+            computer share.
         answer: Plain data.
     """
     if (folder := _folder()) is not None:

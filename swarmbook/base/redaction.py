@@ -86,7 +86,8 @@ def forms(value: str) -> set[str]:
 def pem_pieces(text: str) -> set[str]:
     """Cut the body of every private key in a text into pieces that are found wherever its lines are broken.
 
-    The public half of a P-256 key is left out: at one of three places it reads the same in the certificate, which is no secret.
+    The public half of a P-256 key is left out: at one of three places it reads the same in the certificate, which is no
+    secret.
 
     Args:
         text: The content of a key file.

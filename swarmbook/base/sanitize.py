@@ -1,8 +1,8 @@
 """Remove terminal control sequences and bidirectional overrides from untrusted text.
 
 Hosts, images, engines, databases and services choose what they say. Where it comes in (:mod:`swarmbook.ssh`,
-:mod:`swarmbook.providers`) and, once more, where it goes out (errors, tables, markup, the terminal, files of logs), it passes
-through here.
+:mod:`swarmbook.providers`) and, once more, where it goes out (errors, tables, markup, the terminal, files of logs), it
+passes through here.
 """
 
 from __future__ import annotations
@@ -15,7 +15,8 @@ __all__ = ["plain", "plain_data"]
 #: A colour, as programs print it for people: nothing is lost with it.
 _COLOUR = re.compile(r"\x1b\[[0-9;:]*m")
 # C0 but for the newline and the tab, DEL, C1; marks that change the direction of what follows; line ends that only some
-# programs know; characters without a shape (but for those that join letters); halves of characters, which cannot be written.
+# programs know; characters without a shape (but for those that join letters); halves of characters, which cannot be
+# written.
 _UNPRINTABLE = re.compile(
     "[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb\ud800-\udfff\U000e0000-\U000e007f]"
 )

@@ -104,7 +104,8 @@ def unfit(value: str, words: Iterable[str] = ()) -> str:
 
     Args:
         value: The value.
-        words: Names of the book and of the cluster; a part of one would be hidden wherever that name is shown, and be read off there.
+        words: Names of the book and of the cluster; a part of one would be hidden wherever that name is shown, and be
+            read off there.
     """
     if any(ord(character) < 32 or ord(character) == 127 for character in value):
         return "it contains a line break or another control character"

@@ -35,7 +35,8 @@ __all__ = [
     "resolve", "structure", "token", "watch",
 ]  # fmt: skip
 
-#: What a reference looks like, as a regular expression of pydantic's; its paths are those of :mod:`swarmbook.params.kinds`.
+#: What a reference looks like, as a regular expression of pydantic's; its paths are those of
+#: :mod:`swarmbook.params.kinds`.
 REFERENCE = r"^(generate|env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)$"
 _reference = re.compile(r"(env|file):(.+)")
 _known: set[str] = set()
@@ -92,7 +93,8 @@ def register_references(values: object, cwd: Path | None = None) -> None:
     """Register what ``env:NAME`` and ``file:PATH`` lead to, wherever they stand in parameters.
 
     Args:
-        values: Parameters, nested as they like. References that lead nowhere are skipped: the step that needs one reports it.
+        values: Parameters, nested as they like. References that lead nowhere are skipped: the step that needs one
+            reports it.
         cwd: Where relative paths may begin, beside the working directory.
     """
     if isinstance(values, Mapping):

@@ -60,8 +60,10 @@ def wait_for(
         where: Host or object.
         next: The command to type when it does not come.
         code: What its not coming is; by default just that.
-        first_s: First pause, seconds; each pause is half as long again as the one before, up to 0.2 s in the first 20 s.
-        slowest_s: Longest pause, seconds. After the first 20 s, a slower probe is followed by a rest as long as it took.
+        first_s: First pause, seconds; each pause is half as long again as the one before, up to 0.2 s in the first 20
+            s.
+        slowest_s: Longest pause, seconds. After the first 20 s, a slower probe is followed by a rest as long as it
+            took.
         rest_s: Longest such rest, seconds; 0 for a probe that spares its hosts by itself.
         works: The probe does the work itself once it can, so the progress line shows no wait while the probe runs.
 
@@ -95,7 +97,8 @@ def wait_for(
                 )
             if isinstance(seen, str) and seen:
                 say(f"waiting for: {what} (now {seen})")
-            # A host that stays slow is busy: asking then takes half of the time at most, so that it is not we who keep it busy.
+            # A host that stays slow is busy: asking then takes half of the time at most, so that it is not we who keep
+            # it busy.
             rest = min(now - asked, rest_s) if now - started > _YOUNG_S else 0.0
             rested = min(max(pause, rest), left)
             sleep(rested)

@@ -1,7 +1,7 @@
 """Plan steps in order without applying them.
 
-Only this module knows that a book is only planned. A :class:`PlannedBook` answers for nodes that are still to be made; a
-step sees an open book as always, and is asked what it assumes of them and what its changes mean for later steps.
+Only this module knows that a book is only planned. A :class:`PlannedBook` answers for nodes that are still to be made;
+a step sees an open book as always, and is asked what it assumes of them and what its changes mean for later steps.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ class Forecast:
     """What the steps so far would do, and what that means for those to come.
 
     Args:
-        absent: Nodes that an earlier step has to make, or make ready: nothing can be asked there yet, and they are taken
-            to come up empty.
+        absent: Nodes that an earlier step has to make, or make ready: nothing can be asked there yet, and they are
+            taken to come up empty.
         unknown: Why nothing can be said of the steps to come; empty while something can.
         managers: Nodes that will be swarm managers.
         restored: The node on which data of a snapshot will be in place, and that snapshot; nothing where none will.

@@ -34,8 +34,8 @@ def _folder(cluster: Cluster) -> str:
 def leased(book: Book, what: str) -> Iterator[None]:
     """Hold all nodes that a step has looked at while it changes something on them.
 
-    A run of this same folder that was cut off from a node may still hold it there: it has ended, for the folder's own lock
-    is ours. It is waited for until the node has noticed.
+    A run of this same folder that was cut off from a node may still hold it there: it has ended, for the folder's own
+    lock is ours. It is waited for until the node has noticed.
 
     Args:
         book: The open book.

@@ -19,8 +19,9 @@ T = TypeVar("T")
 def ask_lately(book: Book, host: Host, probe: Probe[T], *, quiet: bool = False) -> T:
     """Ask a node, unless it has answered this very question a moment ago, and no step has changed anything since.
 
-    That holds in the notebooks of a run that build: in between, nothing else touches the nodes. A person who runs a cell again wants to see
-    what has become of them, so there each question is asked. Not for what is waited for: it may have come by now.
+    That holds in the notebooks of a run that build: in between, nothing else touches the nodes. A person who runs a
+    cell again wants to see what has become of them, so there each question is asked. Not for what is waited for: it may
+    have come by now.
 
     Args:
         book: The open book.

@@ -323,7 +323,8 @@ class _Course:
         if isinstance(shown, CheckTable):
             book.transcript.checked(shown.checks)
         commands = book.transcript.since(self._position)
-        # A step that only looks gets no timeline: its output stays the same every time, so that two runs can be compared.
+        # A step that only looks gets no timeline: its output stays the same every time, so that two runs can be
+        # compared.
         work = [] if looked else book.transcript.work_since(self._position, self._started)
         seconds = time.monotonic() - self._started
         picture = timeline(with_here([(0.0, seconds)], work), "Timeline of this step") if work else ""

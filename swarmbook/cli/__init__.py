@@ -22,7 +22,8 @@ from swarmbook.runner.forks import start_ahead
 
 __all__ = ["main"]
 
-#: The modules that hold the commands. One is imported when one of its commands is meant: the shell's Tab would otherwise wait for all.
+#: The modules that hold the commands. One is imported when one of its commands is meant: the shell's Tab would
+#: otherwise wait for all.
 _MODULES = {
     "run": ("approve", "cancel", "destroy", "plan", "rebuild", "run", "verify"),
     "batch": ("batch",),

@@ -52,7 +52,8 @@ def finish(run: Run) -> NoReturn:
 def read_params(file: str, *, names_cluster: bool = False, given: Sequence[str] = ()) -> Params:
     """Load the command's parameter file, and name that file in hints.
 
-    If ``-p`` overrides the cluster, hints keep the placeholder, because the file alone would select a different cluster.
+    If ``-p`` overrides the cluster, hints keep the placeholder, because the file alone would select a different
+    cluster.
     """
     use_file("" if any(one.startswith("cluster=") for one in given) else file)
     context = click.get_current_context(silent=True)

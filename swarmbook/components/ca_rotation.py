@@ -24,7 +24,8 @@ def alarm_days(params: Params) -> int:
 def replacing(book: Book, *purposes: Purpose) -> tuple[Purpose, ...]:
     """List those of some purposes whose authorities are being replaced, and go on by themselves.
 
-    The database's waits in its first stage: a person has to give its clients the next generation (``swarmbook rotate``).
+    The database's waits in its first stage: a person has to give its clients the next generation (``swarmbook
+    rotate``).
 
     Args:
         book: The open book.

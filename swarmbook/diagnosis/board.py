@@ -1,7 +1,7 @@
 """A live status board of the nodes in a notebook.
 
-It rewrites one output, as a picture and as a table with the same content: so it needs no widget, and a saved notebook has its
-last state. It uses connections of its own and changes nothing.
+It rewrites one output, as a picture and as a table with the same content: so it needs no widget, and a saved notebook
+has its last state. It uses connections of its own and changes nothing.
 """
 
 from __future__ import annotations
@@ -30,10 +30,11 @@ __all__ = ["Board", "cards", "watch"]
 _PARTS = ("machine", "engine", "swarm", "Consul", "Galera")
 #: Seconds between looks, when something changes and when nothing does; and after how many it stops.
 _FIRST_S, _SLOWEST_S, _ENOUGH_S = 1.0, 3.0, 3600.0
-#: How many times as long as a look takes it rests at least, when something changes and when nothing does: a look at nodes that are
-#: busy takes longer, and a board that did not wait would add to that.
+#: How many times as long as a look takes it rests at least, when something changes and when nothing does: a look at
+#: nodes that are busy takes longer, and a board that did not wait would add to that.
 _REST, _REST_LONG, _REST_MOST_S = 3, 12, 20.0
-#: Seconds after which a look says nothing any more of what was well: no one has watched since, and it may be another cluster.
+#: Seconds after which a look says nothing any more of what was well: no one has watched since, and it may be another
+#: cluster.
 _FORGET_S = 120.0
 
 
@@ -43,7 +44,8 @@ def cards(names: Sequence[str], rows: Sequence[Row], was: set[tuple[str, str]]) 
     Args:
         names: The nodes of the parameters.
         rows: Of those that could be asked, or did not answer.
-        was: Node and part that were well once, to which is added: what was well and is not any more is broken, not still to come.
+        was: Node and part that were well once, to which is added: what was well and is not any more is broken, not
+            still to come.
     """
     found = {row.node: row for row in rows}
     return [Card(name, tuple(_part(name, part, found.get(name), was) for part in _PARTS)) for name in names]

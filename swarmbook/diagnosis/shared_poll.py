@@ -1,7 +1,7 @@
 """Share one poll of the nodes among all status boards of a cluster.
 
-Each notebook that is open has a board, in a process of its own, for as long as its kernel lives; a reader who has gone through the book
-has a dozen of them. If each asked all nodes by itself, they would ask all the time.
+Each notebook that is open has a board, in a process of its own, for as long as its kernel lives; a reader who has gone
+through the book has a dozen of them. If each asked all nodes by itself, they would ask all the time.
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ from swarmbook.base.files import is_private, runtime_folder, write_atomic
 
 __all__ = ["Page", "SharedPoll"]
 
-#: Seconds for which the one that looks is waited for: its process may stand still, and would keep all others from looking.
+#: Seconds for which the one that looks is waited for: its process may stand still, and would keep all others from
+#: looking.
 _STUCK_S = 60.0
 
 

@@ -56,7 +56,8 @@ _GRAVE = re.compile(
     r"|unable to |[Cc]annot |Can't |[Ff]ailed (to|with)|Failed with result|Aborting|exit status|Rejected |\bFailed [0-9a-z]|non-zero exit|does not (answer|respond)|still no member|To continue without waiting|[1-9]\d* failures in a row|oom=true|^exit [1-9]|^[A-Za-z]+Error: "
 )
 _SLIGHT = re.compile(r"level=warn|\[WARN(ING)?\]|\bWARN\b|[Tt]imed? ?out|refused|\b(9[5-9]|100)%|[Ff]ailed")
-#: What looks grave, and comes and goes while a cluster starts, is the answer to a question of 04 and 05, or is systemd's word without a cause.
+#: What looks grave, and comes and goes while a cluster starts, is the answer to a question of 04 and 05, or is
+#: systemd's word without a cause.
 _PASSING = re.compile(
     r"\[Warning\]|agent\.(http|client|anti_entropy|cache|auto_config)|announce: |pulling image failed|Failed with result|Failed to start|Main process exited|level=warn|\[WARN\]"
 )

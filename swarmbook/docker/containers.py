@@ -79,7 +79,8 @@ class ContainerSpec:
         address: Its address there.
         publish: Its TCP ports, and where on 127.0.0.1; None: on a free one, another one after each start.
         tmpfs: Folders in memory.
-        own_system: With a cgroup namespace of its own, and nothing of /proc and /sys hidden: for systemd and an engine in it.
+        own_system: With a cgroup namespace of its own, and nothing of /proc and /sys hidden: for systemd and an engine
+            in it.
     """
 
     image: str
@@ -182,7 +183,8 @@ class Containers:
         )
         if spec.own_system:
             config["CgroupnsMode"] = "private"
-            # What the client's `--security-opt systempaths=unconfined` sends: the inner engine writes below /proc and /sys.
+            # What the client's `--security-opt systempaths=unconfined` sends: the inner engine writes below /proc and
+            # /sys.
             config["MaskedPaths"] = config["ReadonlyPaths"] = []
         return dict(config)
 
@@ -196,7 +198,8 @@ class Containers:
         """Start one by name or id; one that runs goes on.
 
         Raises:
-            WorldError: The engine does not, for want of capabilities of its own (``capabilities-refused``), or for another reason.
+            WorldError: The engine does not, for want of capabilities of its own (``capabilities-refused``), or for
+                another reason.
         """
         try:
             with self._engine.asked(f"docker start {name}"):
@@ -302,8 +305,9 @@ class Containers:
 def run_in(api: Any, name: str, command: Sequence[str]) -> tuple[int, bytes]:
     """Run a command in a container; return its exit code, and all that it said, errors too.
 
-    docker-py's own ``exec_start`` (7.2.0) reads the socket below its HTTP client. What the client has read ahead, together with the
-    header of the answer, is lost to it: the beginning of what was said, or all of it, and more often on a busy computer.
+    docker-py's own ``exec_start`` (7.2.0) reads the socket below its HTTP client. What the client has read ahead,
+    together with the header of the answer, is lost to it: the beginning of what was said, or all of it, and more often
+    on a busy computer.
 
     Args:
         api: The SDK's low-level client.
@@ -330,7 +334,8 @@ def run_in(api: Any, name: str, command: Sequence[str]) -> tuple[int, bytes]:
 def _frames(framed: bytes) -> Iterator[bytes]:
     """Yield the contents of frames: each has a stream's number, three bytes of nothing, and its length before it.
 
-    Source: https://docs.docker.com/reference/api/engine/version/v1.43/#tag/Container/operation/ContainerAttach, "Stream format".
+    Source: https://docs.docker.com/reference/api/engine/version/v1.43/#tag/Container/operation/ContainerAttach, "Stream
+    format".
     """
     at = 0
     while at + 8 <= len(framed):

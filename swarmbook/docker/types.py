@@ -159,8 +159,8 @@ class Service:
         id: Its id.
         name: With its stack's.
         labels: The service's own, not its containers'.
-        update: State of its last update: ``completed``, ``updating``, ``paused`` and so on; empty where it was never updated, and
-            where the last one has not begun.
+        update: State of its last update: ``completed``, ``updating``, ``paused`` and so on; empty where it was never
+            updated, and where the last one has not begun.
         rolls: Whether its last update replaces containers; one of labels, say, does not, and never has a state.
     """
 

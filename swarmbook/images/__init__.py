@@ -41,10 +41,10 @@ class Recipe:
         base: The base image, as the parameters name it.
         source: Where what is not of the distribution comes from, as the parameters say; of Consul's image alone.
         version: The parameter ``consul_version``; for Consul's image only.
-        current: The cluster's current Consul version, which a build keeps if ``version`` is empty. Not part of the hash,
-            because only an engine can report it.
-        architecture: The nodes' CPU architecture, if it differs from the building engine's. Not part of the hash, so that
-            operators on different computers agree on a cluster's images.
+        current: The cluster's current Consul version, which a build keeps if ``version`` is empty. Not part of the
+            hash, because only an engine can report it.
+        architecture: The nodes' CPU architecture, if it differs from the building engine's. Not part of the hash, so
+            that operators on different computers agree on a cluster's images.
     """
 
     name: str

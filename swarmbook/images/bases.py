@@ -22,8 +22,9 @@ __all__ = ["Base", "find_base", "suite_of"]
 _NAME = f"{PREFIX}base"
 #: Debian's releases that can be bootstrapped, and the one that stands for every other image.
 _SUITES, _SUITE = ("trixie", "bookworm"), "trixie"
-#: As in Debian's own slim images: no manuals, no translations, and dpkg does not wait for the disk after each file. A hook leaves the
-#: files out, since with --dpkgopt=path-exclude mmdebstrap starts a Python for each package, which takes a third of its time.
+#: As in Debian's own slim images: no manuals, no translations, and dpkg does not wait for the disk after each file. A
+#: hook leaves the files out, since with --dpkgopt=path-exclude mmdebstrap starts a Python for each package, which takes
+#: a third of its time.
 _SLIM = (
     '--aptopt=Acquire::Languages "none"',
     "--dpkgopt=force-unsafe-io",

@@ -55,7 +55,8 @@ def reachable(address: str, patience_s: float = 4.0) -> bool:
     """Tell whether this computer can connect to a release server.
 
     A slow or overloaded server counts as reachable: the download retries, and fails the build if it must.
-    The attempts overlap, so one lost packet does not decide the result. Each runs in a thread because DNS lookups have no timeout.
+    The attempts overlap, so one lost packet does not decide the result. Each runs in a thread because DNS lookups have
+    no timeout.
 
     Args:
         address: The server's URL.

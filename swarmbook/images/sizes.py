@@ -33,7 +33,8 @@ def sizes_in(engine: Engine, tag: str) -> list[tuple[str, int]]:
         tag: Its name.
 
     Raises:
-        WorldError: The engine does not hand out its files, or the temporary folder has no room for them (``no-room-here``).
+        WorldError: The engine does not hand out its files, or the temporary folder has no room for them
+            (``no-room-here``).
     """
     folder = tempfile.gettempdir()
     with border(where=folder, next=f"df -h {typed(folder)}"), tempfile.TemporaryFile() as archive:

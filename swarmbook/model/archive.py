@@ -1,8 +1,8 @@
 """The archive of binary logs: its segments, as their tags describe them, and the commit index. No I/O.
 
 A GTID is ``DOMAIN-SERVER-NUMBER``, and a transaction has the same number on every member. A DDL statement that fails or
-changes nothing uses a number without logging anything. A segment therefore covers a whole range of numbers, because it holds
-consecutive logs of one member. Only a number that no segment covers is a gap.
+changes nothing uses a number without logging anything. A segment therefore covers a whole range of numbers, because it
+holds consecutive logs of one member. Only a number that no segment covers is a gap.
 """
 
 from __future__ import annotations

@@ -25,8 +25,8 @@ class Word(str, Enum):
 class Action(str, Enum):
     """Everything that a step can do; the comment says what ``Change.things`` holds.
 
-    The value is what a plan's file and the ledger say. It is part of their format: a new word is fine, another word for the
-    same action is a new ``FORMAT`` of the plan.
+    The value is what a plan's file and the ledger say. It is part of their format: a new word is fine, another word for
+    the same action is a new ``FORMAT`` of the plan.
     """
 
     # A user's own step
@@ -183,7 +183,8 @@ WAITS = frozenset(
 class Change:
     """One thing a plan wants done.
 
-    What is approved is what is done: a step applies a change from its things and from what it wants, and from nothing else.
+    What is approved is what is done: a step applies a change from its things and from what it wants, and from nothing
+    else.
 
     Args:
         host: Where; ``cluster`` for what belongs to no single host, ``here`` for this computer.

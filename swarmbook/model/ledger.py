@@ -2,7 +2,8 @@
 
 The runner and every kernel append to it, each with several threads. A line is handed to the kernel before
 :meth:`Ledger.append` returns, so a process that is killed loses at most the line it was writing; the disk is synced at
-every event but commands, checks and steps, and for those at most once a second (a crash of the computer may take that one).
+every event but commands, checks and steps, and for those at most once a second (a crash of the computer may take that
+one).
 
 A line that was left unfinished stays as it is: the next append begins a new line, which tells of it and holds its hash.
 """

@@ -27,7 +27,8 @@ class Identity:
     Args:
         file: A private key of its owner's, which stays where it is.
         public: The public part of one that an agent holds, type and key.
-        agent: Where that agent listens: the path of its socket, or ``SSH_AUTH_SOCK`` for the one that this variable names.
+        agent: Where that agent listens: the path of its socket, or ``SSH_AUTH_SOCK`` for the one that this variable
+            names.
     """
 
     file: str = ""

@@ -31,8 +31,10 @@ class Phase:
         number: Two digits; the order of the book.
         name: The notebook is ``NUMBER_NAME.ipynb``.
         kind: What it is for.
-        steps: What its cells call, in order, as ``module:function`` below ``swarmbook.phases``; a cell says ``module.function(book)``.
-        log_sources: Which sections of the nodes' logs matter when it fails, the likeliest first (see ``diagnosis/logs.sh``).
+        steps: What its cells call, in order, as ``module:function`` below ``swarmbook.phases``; a cell says
+            ``module.function(book)``.
+        log_sources: Which sections of the nodes' logs matter when it fails, the likeliest first (see
+            ``diagnosis/logs.sh``).
         orders: It makes machines, which may cost money.
         wipes: It may wipe disks that the parameters name.
         builds: What stands after it that did not stand before, as the report draws it.

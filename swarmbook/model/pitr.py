@@ -239,7 +239,8 @@ def reaches_of(snapshots: Sequence[Snapshot], pieces: Sequence[Segment], owner: 
         source = base.source or (own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2])
         number = number_of(base, source) if source else None
         if base.complete and base.owner == owner and base.history and number is not None:
-            # An older segment can hold higher numbers only if version 0.1.0 gave those transactions up and reused the numbers.
+            # An older segment can hold higher numbers only if version 0.1.0 gave those transactions up and reused the
+            # numbers.
             later = tuple(piece for piece in own if piece.source == source and piece.time >= base.time)
             found.append(Coverage(base, number, source, later))
     return found

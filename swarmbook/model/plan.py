@@ -24,7 +24,8 @@ __all__ = ["FILE", "FORMAT", "Approval", "Cost", "Mismatch", "Plan", "PlannedSte
 
 #: Name of a plan in a run's folder.
 FILE = "plan.json"
-#: Format of a plan's file. A run is held to a plan to the letter, so one of another format is refused, an older one too.
+#: Format of a plan's file. A run is held to a plan to the letter, so one of another format is refused, an older one
+#: too.
 FORMAT = 2
 _FORMAT = Format("the plan", FORMAT, oldest=FORMAT, next="swarmbook plan PARAMS --out FILE")
 #: How a digest is written.
@@ -60,7 +61,8 @@ class PlannedStep:
         phase: Number of its notebook.
         step: Its name within the phase.
         changes: In order; empty for nothing to change.
-        assumed: Nodes that are not there yet, or that an earlier step has to make ready: they are taken to come up empty.
+        assumed: Nodes that are not there yet, or that an earlier step has to make ready: they are taken to come up
+            empty.
         unknown: Why nothing can be said yet; empty where something can.
     """
 

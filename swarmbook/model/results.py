@@ -88,8 +88,8 @@ class Chapter:
 class RecordedChange:
     """A change as a record keeps it.
 
-    It is no :class:`~swarmbook.model.change.Change`: an earlier or a later swarmbook may have other actions than this one,
-    and what was done has to be readable all the same.
+    It is no :class:`~swarmbook.model.change.Change`: an earlier or a later swarmbook may have other actions than this
+    one, and what was done has to be readable all the same.
 
     Args:
         host: Where.

@@ -1,7 +1,8 @@
 """Backups in a restic repository, as their tags describe them, and the retention policy. No I/O.
 
-A backup is two restic snapshots with the same random token. The first holds the data. The second, the completion marker,
-records the position, which is known only at the end. No snapshot is rewritten, so the repository may be append-only.
+A backup is two restic snapshots with the same random token. The first holds the data. The second, the completion
+marker, records the position, which is known only at the end. No snapshot is rewritten, so the repository may be
+append-only.
 """
 
 from __future__ import annotations
@@ -18,7 +19,8 @@ __all__ = ["MARK", "OLD_MARK", "Snapshot", "chosen", "kept_by", "read_snapshots"
 
 #: The tag of every backup and completion marker.
 MARK = "swarmbook-backup"
-#: The tag of backups from version 0.1.0, which has no markers and would delete newer backups as incomplete if it saw them.
+#: The tag of backups from version 0.1.0, which has no markers and would delete newer backups as incomplete if it saw
+#: them.
 OLD_MARK = "swarmbook"
 _ID = re.compile(r"[0-9a-f]{64}")
 _TIME = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d{1,6})\d*)?(?:Z|([+-])(\d\d):(\d\d))", re.ASCII)
@@ -214,7 +216,8 @@ def chosen(snapshots: Sequence[Snapshot], wanted: str, owner: str) -> Snapshot |
 def kept_by(policy: str, snapshots: Sequence[Snapshot]) -> list[Snapshot]:
     """Return the backups that a policy such as ``7 daily, 4 weekly`` keeps.
 
-    Each rule keeps the last backup of each of the most recent periods that have a backup, in local time, as restic does.
+    Each rule keeps the last backup of each of the most recent periods that have a backup, in local time, as restic
+    does.
 
     Args:
         policy: The rules; empty to keep everything.

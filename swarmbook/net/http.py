@@ -1,6 +1,7 @@
 """Read HTTP responses with limits on size and time.
 
-``requests`` reads an answer to its end, and its time limit counts silence only: who sends a byte now and then is read for ever.
+``requests`` reads an answer to its end, and its time limit counts silence only: who sends a byte now and then is read
+for ever.
 """
 
 from __future__ import annotations
@@ -12,7 +13,8 @@ import requests
 
 __all__ = ["MOST", "bound"]
 
-#: Bytes of one answer. The longest of a healthy cluster, the list of 100 nodes and their services, is below a tenth of it.
+#: Bytes of one answer. The longest of a healthy cluster, the list of 100 nodes and their services, is below a tenth of
+#: it.
 MOST = 16 << 20
 _WHOLE_S = 120.0
 _PIECE = 65536

@@ -1,7 +1,7 @@
 """TLS connections that verify a node's certificate against its name, at any address.
 
-Ports of nodes are reached by way of tunnels and published ports, all at 127.0.0.1; a certificate that names that address
-would pass for any node.
+Ports of nodes are reached by way of tunnels and published ports, all at 127.0.0.1; a certificate that names that
+address would pass for any node.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ class NamedContext(ssl.SSLContext):
         Args:
             expected: The name that the server's certificate has to carry.
             authority: PEM of what is trusted, and nothing else is.
-            leaf: Shown to the server if it asks; its key is on disk for the moment that OpenSSL reads it, in a folder of
-                its own with mode 0700.
+            leaf: Shown to the server if it asks; its key is on disk for the moment that OpenSSL reads it, in a folder
+                of its own with mode 0700.
         """
         context = cls(ssl.PROTOCOL_TLS_CLIENT)
         context.expected = expected
@@ -54,8 +54,8 @@ class NamedAdapter(HTTPAdapter):
     """What a session of requests is mounted with, so that it expects the name of a context.
 
     Args:
-        context: The context; the session's ``verify`` has to name the same authority's file, or requests adds the public
-            authorities to what the context trusts.
+        context: The context; the session's ``verify`` has to name the same authority's file, or requests adds the
+            public authorities to what the context trusts.
     """
 
     def __init__(self, context: NamedContext) -> None:

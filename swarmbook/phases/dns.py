@@ -20,7 +20,8 @@ _ASK = sh(
 )
 
 
-#: Consul answers over UDP with three addresses, which ones it draws by lot (``udp_answer_limit``); a resolver asks over UDP.
+#: Consul answers over UDP with three addresses, which ones it draws by lot (``udp_answer_limit``); a resolver asks over
+#: UDP.
 _AT_ONCE = 3
 
 

@@ -53,7 +53,8 @@ def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
         cluster: The cluster.
 
     Raises:
-        SwarmbookError: What the run itself would stop at: foreign data, a host that does not answer, a port that is taken.
+        SwarmbookError: What the run itself would stop at: foreign data, a host that does not answer, a port that is
+            taken.
     """
     hashes = {number: notebook_hash(cluster.root, number) for number in numbers}
     book = PlannedBook(numbers[0], params, cluster)

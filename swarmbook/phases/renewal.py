@@ -1,8 +1,8 @@
 """Phase 03: renew expired certificates in place, before any engine restarts.
 
-A run renews certificates weeks before they end, and restarts what uses them, one node after the other. That needs the others: an agent
-of Consul or a member of Galera that has been restarted talks to no one whose certificate has ended. So where no run came in time, all of
-them get new ones first, while they go on.
+A run renews certificates weeks before they end, and restarts what uses them, one node after the other. That needs the
+others: an agent of Consul or a member of Galera that has been restarted talks to no one whose certificate has ended. So
+where no run came in time, all of them get new ones first, while they go on.
 """
 
 from __future__ import annotations
@@ -36,7 +36,8 @@ __all__ = ["renew"]
 
 #: One that ends within a run's time counts as ended. ``galera-certificates`` says the same.
 LATE = timedelta(hours=1)
-#: Seconds for which members may look for each other that were down for want of a certificate. Those that do not find each other are 07's.
+#: Seconds for which members may look for each other that were down for want of a certificate. Those that do not find
+#: each other are 07's.
 _REUNION_S = 60
 #: An engine that does not run is started later in 03, and what it starts finds what was laid there.
 _IF_IT_RUNS = sh("set -e; systemctl is-active -q docker.service || exit 0")

@@ -32,8 +32,8 @@ class Report:
 
     Args:
         folder: The run's folder.
-        exit_code: 0 all fits and an allowed signer vouches for it, 1 something does not, 2 this is no run that can be audited,
-            3 there is no ssh-keygen, 4 all fits and nothing vouches for it.
+        exit_code: 0 all fits and an allowed signer vouches for it, 1 something does not, 2 this is no run that can be
+            audited, 3 there is no ssh-keygen, 4 all fits and nothing vouches for it.
         finding: The first thing that does not fit, or why nothing vouches for it; empty if all is well.
         code: What programs know the finding by; empty if there is none.
         run: Its id.
@@ -112,7 +112,8 @@ def audit(
         named: The allowed_signers file to use.
         cluster: Whose run it has to be; the folder's place says it otherwise.
         run: Which run it has to be; the folder's name says it otherwise.
-        second_approver: Require that an allowed signer other than the operator approved the plan, unless the run only verified.
+        second_approver: Require that an allowed signer other than the operator approved the plan, unless the run only
+            verified.
 
     Raises:
         UsageError: The named allowed_signers file is not there, or the folder is another cluster's.

@@ -20,7 +20,8 @@ __all__ = ["identity_fits", "link_to_last", "names_run_before", "run_before_fits
 def link_to_last(folder: Path) -> dict[str, str] | None:
     """Return what the first event of a new run says of the run before it: its id, and the head of its ledger now.
 
-    A run that was killed counts. Of a ledger that does not hold together, the hash of the whole file stands for the head.
+    A run that was killed counts. Of a ledger that does not hold together, the hash of the whole file stands for the
+    head.
 
     Args:
         folder: The new run's folder, in its cluster's folder of runs.

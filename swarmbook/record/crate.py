@@ -1,8 +1,8 @@
 """Describe a run as a Process Run Crate (RO-Crate).
 
-The run is one action, and each of its notebooks is another; files, parameters, people and what was deployed are entities
-beside them. Hashes are the manifest's matter, which covers this file as well.
-https://w3id.org/ro/crate/1.1, https://w3id.org/ro/wfrun/process/0.5.
+The run is one action, and each of its notebooks is another; files, parameters, people and what was deployed are
+entities beside them. Hashes are the manifest's matter, which covers this file as well. https://w3id.org/ro/crate/1.1,
+https://w3id.org/ro/wfrun/process/0.5.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """A local journal of recorded runs and signing keys, stored outside the run folders.
 
-It lies in ``clusters/``, which is as private as the keys to the nodes, and outlives the cluster: so a run that was begun
-here and killed is not mistaken for one that was put there, and the newest run cannot be deleted unseen.
+It lies in ``clusters/``, which is as private as the keys to the nodes, and outlives the cluster: so a run that was
+begun here and killed is not mistaken for one that was put there, and the newest run cannot be deleted unseen.
 """
 
 from __future__ import annotations

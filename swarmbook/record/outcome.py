@@ -12,7 +12,8 @@ from swarmbook.record.runs import runs_in
 
 __all__ = ["Outcome", "is_news", "outcome"]
 
-#: Each thing that is not as wanted: a check by notebook, host and name; a notebook that broke off by its number and the error's code.
+#: Each thing that is not as wanted: a check by notebook, host and name; a notebook that broke off by its number and the
+#: error's code.
 Outcome = frozenset[tuple[str, str, str]]
 
 

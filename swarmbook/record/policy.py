@@ -46,8 +46,8 @@ def policy_for(
     Args:
         folder: The run's folder.
         root: The book's folder.
-        signers: The list of keys that counts, alone; by default SWARMBOOK_ALLOWED_SIGNERS, or else git's, the cluster's, and
-            the one that outlives the cluster.
+        signers: The list of keys that counts, alone; by default SWARMBOOK_ALLOWED_SIGNERS, or else git's, the
+            cluster's, and the one that outlives the cluster.
         cluster: Whose run it has to be; by default that of ``runs/CLUSTER``.
         run: Which run it has to be; by default that of the folder's name.
 

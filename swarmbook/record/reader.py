@@ -145,8 +145,8 @@ def _time(text: Any) -> float:
 class _Walk:
     """Goes through the events once. What belongs to which step is decided here, and nowhere else.
 
-    The kernel that writes a check, a command or a plan does not know its step: it is the one that the runner last said it
-    began, until the runner says that it ended.
+    The kernel that writes a check, a command or a plan does not know its step: it is the one that the runner last said
+    it began, until the runner says that it ended.
     """
 
     def __init__(self, events: Iterable[Event]) -> None:

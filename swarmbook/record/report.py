@@ -25,8 +25,8 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
     Args:
         record: The run.
         before: The run to compare with.
-        signature: What is known of the run's signature; nothing means unsigned, :data:`~swarmbook.record.sections.LATER`
-            that the run is not sealed yet.
+        signature: What is known of the run's signature; nothing means unsigned,
+            :data:`~swarmbook.record.sections.LATER` that the run is not sealed yet.
     """
     cluster = str(record.parameters.get("cluster") or record.folder.parent.name)
     signature = signature or "unsigned"

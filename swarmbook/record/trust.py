@@ -35,8 +35,8 @@ _AGAIN = "swarmbook plan PARAMS --out FILE"
 def require_believed_run(folder: Path, root: Path, numbers: Iterable[str], cluster: str | None = None) -> Chain:
     """Refuse to resume a run that is not what it claims to be, or that nothing vouches for.
 
-    This computer's own journal vouches for a run that was killed; a signature that an audit accepts, for one that came to
-    its end, here or elsewhere.
+    This computer's own journal vouches for a run that was killed; a signature that an audit accepts, for one that came
+    to its end, here or elsewhere.
 
     Args:
         folder: The run's folder.
@@ -45,8 +45,8 @@ def require_believed_run(folder: Path, root: Path, numbers: Iterable[str], clust
         cluster: Whose parameters were given beside it; None if none were.
 
     Returns:
-        The part of its ledger that is believed. Of a killed run, that is what this computer noted: the rest anyone can have
-        added.
+        The part of its ledger that is believed. Of a killed run, that is what this computer noted: the rest anyone can
+        have added.
 
     Raises:
         UsageError: It is not believed.

@@ -32,8 +32,8 @@ HERE = "this computer"
 #: By how a part is.
 SIGNS: Mapping[str, str] = {"ok": "✔", "bad": "✘", "wait": "…", "none": "·"}
 
-#: Every rule begins with the picture's own class: a style in a page holds for all of that page. On a phone a picture is half as wide: what is
-#: ``key`` grows, and what is ``aside`` makes room for it.
+#: Every rule begins with the picture's own class: a style in a page holds for all of that page. On a phone a picture is
+#: half as wide: what is ``key`` grows, and what is ``aside`` makes room for it.
 _STYLE = """<style>
   .sb .page { fill: #ffffff; stroke: #d0d7de } .sb .card { fill: #f6f8fa; stroke: #afb8c1 } .sb .grid { stroke: #d0d7de } .sb .ink { fill: #1f2328 } .sb .faint { fill: #59636e }
   .sb .ok { fill: #1a7f37 } .sb .bad { fill: #cf222e } .sb .wait { fill: #9a6700 } .sb .none { fill: #656c76 } .sb .edge-bad { stroke: #cf222e; stroke-width: 2 } .sb .work { fill: #0969da } .sb .stroke { stroke: #0969da } .sb .void { fill: #cf222e; fill-opacity: 0.14 } .sb .curve { stroke: #0969da; stroke-width: 1.5 } .sb .mark { stroke: #9a6700; stroke-width: 1.5; stroke-dasharray: 4 3 }
@@ -89,9 +89,9 @@ def words_at(kind: str, x: object, y: object, words: object, anchor: str | None 
 def as_image(svg: str) -> Markup:
     """Wrap a picture for a page of HTML, as an image that carries its words.
 
-    Not the SVG itself: who shows notebooks of others (JupyterLab before one trusts it, GitHub) takes SVG out of HTML, or only its
-    style, which leaves it black (https://github.com/jupyter/nbviewer/issues/1037). An image JupyterLab leaves alone; so does GitHub,
-    as its users say.
+    Not the SVG itself: who shows notebooks of others (JupyterLab before one trusts it, GitHub) takes SVG out of HTML,
+    or only its style, which leaves it black (https://github.com/jupyter/nbviewer/issues/1037). An image JupyterLab
+    leaves alone; so does GitHub, as its users say.
 
     Args:
         svg: One of the pictures of this module, with nothing left in it to mask: an image cannot be masked.

@@ -42,7 +42,8 @@ def load(
     """Draw it.
 
     Args:
-        columns: Begin in seconds, commits per second, median and slowest latency in seconds; nothing where there is none.
+        columns: Begin in seconds, commits per second, median and slowest latency in seconds; nothing where there is
+            none.
         wide: Width of a column, seconds.
         gaps: Times without a commit, from when to when.
         writers: When each writer was first met, and its name.

@@ -61,8 +61,8 @@ class Progress:
 class AtWork:
     """A line below a cell that says every second how long its step has been at work, and at what; gone when the step ends.
 
-    In the notebook only where it is being watched: a saved line would be different every time. In a run it goes into a file of the run's
-    folder, for the terminal.
+    In the notebook only where it is being watched: a saved line would be different every time. In a run it goes into a
+    file of the run's folder, for the terminal.
 
     Args:
         every_s: Seconds between two lines.

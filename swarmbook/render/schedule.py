@@ -21,7 +21,8 @@ COMMANDS: Mapping[str, tuple[tuple[str, ...], str]] = {
     "backup": (("--verify",), "1d"),
     "archive": ((), "1m"),
 }
-#: What an archiving takes itself, about: between two there is so much less, so that nothing is outside for longer than is said.
+#: What an archiving takes itself, about: between two there is so much less, so that nothing is outside for longer than
+#: is said.
 _TAKES_S = 20
 
 

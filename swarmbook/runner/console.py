@@ -163,10 +163,12 @@ class Console:
                 self.stream.write(text + "\n")
             self.stream.flush()
         except OSError:
-            # The reader closed the pipe (| head), or the disk of the log is full: the run goes on and is recorded, only unseen.
+            # The reader closed the pipe (| head), or the disk of the log is full: the run goes on and is recorded, only
+            # unseen.
             self._bar, self.quiet, self.tty = None, True, False
             with contextlib.suppress(OSError, ValueError):
-                # What is still in the stream's buffer would fail again when Python ends, and give an exit code that means nothing here.
+                # What is still in the stream's buffer would fail again when Python ends, and give an exit code that
+                # means nothing here.
                 nowhere = os.open(os.devnull, os.O_WRONLY)
                 os.dup2(nowhere, self.stream.fileno())
                 os.close(nowhere)

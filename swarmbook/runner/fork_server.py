@@ -1,7 +1,8 @@
 """The process that imports the notebooks' modules once, and forks the kernels.
 
-It reads orders from its standard input, a line of JSON each, and says on its standard output whom it has forked and how they ended. When
-the input ends, the runner is gone, and so is this process; its kernels notice that (:mod:`swarmbook.base.orphans`).
+It reads orders from its standard input, a line of JSON each, and says on its standard output whom it has forked and how
+they ended. When the input ends, the runner is gone, and so is this process; its kernels notice that
+(:mod:`swarmbook.base.orphans`).
 
 No thread may run here, and no socket be open: a kernel would have half of it.
 """
@@ -22,7 +23,8 @@ from swarmbook.base.process import absent
 
 __all__ = ["serve"]
 
-#: Seconds after which it looks for kernels that ended while something that they had started still holds on to their pipe.
+#: Seconds after which it looks for kernels that ended while something that they had started still holds on to their
+#: pipe.
 _LOOK_S = 1.0
 #: ... and for one that is about to end.
 _SOON_S = 0.01
@@ -59,7 +61,8 @@ def _say(**what: int) -> None:
 def _ended(pid: int) -> int | None:
     """Return how a kernel has ended, as ``subprocess`` does; None while it runs.
 
-    It stays a zombie until this process ends, too: no other process gets its pid, which the runner may still send a signal to.
+    It stays a zombie until this process ends, too: no other process gets its pid, which the runner may still send a
+    signal to.
     """
     found = os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
     if found is None:

@@ -67,7 +67,8 @@ except Exception:
 """
 
 
-# IPython looks for modules in the working directory first, and a person's may hold a checkout of another version of this package.
+# IPython looks for modules in the working directory first, and a person's may hold a checkout of another version of
+# this package.
 _START = "import sys; sys.path = [p for p in sys.path if p]; import swarmbook; from ipykernel.kernelapp import launch_new_instance as start; start()"
 
 

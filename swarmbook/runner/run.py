@@ -122,12 +122,13 @@ def run_chapters(
         console: What the terminal sees; None for silence.
         cell_timeout_s: Time limit per cell.
         cwd: The kernels' working directory.
-        cluster: The cluster's folder: its secrets and keys, also those made during the run, are masked in all that is kept.
+        cluster: The cluster's folder: its secrets and keys, also those made during the run, are masked in all that is
+            kept.
         evidence: Writes ledger and manifest; None for one that knows of no cluster and does not sign.
         plan: What the steps are held to; None leaves them free.
         approvals: Who said yes to what costs or destroys.
-        go_on: After a chapter that failed, execute the others all the same: each only looks. The first failure is the run's.
-            Not where the nodes do not let us in.
+        go_on: After a chapter that failed, execute the others all the same: each only looks. The first failure is the
+            run's. Not where the nodes do not let us in.
         on_failure: Finds out why, before the folder is sealed; see :func:`swarmbook.runner.failure.look_into`.
 
     Returns:

@@ -1,8 +1,8 @@
 """Detect a kernel that has lost its cell.
 
-An interrupt that meets a kernel on the way from one cell to the next ends the handling of a request, not the process: the request, or
-the answer to it, is lost, and the kernel waits for the next one (seen under fire with ipykernel 7.4). Requests are handled in their order,
-so a kernel that answers what it was asked after the cell is through with the cell.
+An interrupt that meets a kernel on the way from one cell to the next ends the handling of a request, not the process:
+the request, or the answer to it, is lost, and the kernel waits for the next one (seen under fire with ipykernel 7.4).
+Requests are handled in their order, so a kernel that answers what it was asked after the cell is through with the cell.
 """
 
 from __future__ import annotations
@@ -30,9 +30,10 @@ LOOK_S = 0.25
 def never_asleep(channel: Any) -> None:
     """Have a channel looked at again and again while a message of it is waited for.
 
-    A widget that shows output makes nbclient send to the kernel while it waits for the kernel's answer, on the same socket and
-    behind its back (jupyter_client's session sends by a shadow of it). ZeroMQ tells of a message once, and that sending
-    swallows it: the answer is there and no thread wakes up (seen in one of seven runs of a cell with four such widgets).
+    A widget that shows output makes nbclient send to the kernel while it waits for the kernel's answer, on the same
+    socket and behind its back (jupyter_client's session sends by a shadow of it). ZeroMQ tells of a message once, and
+    that sending swallows it: the answer is there and no thread wakes up (seen in one of seven runs of a cell with four
+    such widgets).
     """
     get = channel.get_msg
 
@@ -72,7 +73,8 @@ class Watchdog:
             if self._client is None:
                 self._client = self._kernel.km.client()
                 ours = self._kernel.km.session
-                # By the id of its session a kernel tells its clients apart: with ours it would send the cell's answer here.
+                # By the id of its session a kernel tells its clients apart: with ours it would send the cell's answer
+                # here.
                 self._client.session = Session(key=ours.key, signature_scheme=ours.signature_scheme)
                 self._client.start_channels(iopub=False, stdin=False, hb=False, control=False)
             self._client.is_complete("1")

@@ -14,9 +14,11 @@ from swarmbook.base.sanitize import plain
 
 __all__ = ["MOST", "Flow", "Output", "OutputTooLarge", "Sink", "execute", "pieces_of"]
 
-#: Bytes that a command may print, both streams together. The longest answer of a healthy node is below a hundredth of it.
+#: Bytes that a command may print, both streams together. The longest answer of a healthy node is below a hundredth of
+#: it.
 MOST = 16 << 20
-#: Bytes that are read at once: all that paramiko's window lets in. What it holds beyond that it would move up in memory, for each read.
+#: Bytes that are read at once: all that paramiko's window lets in. What it holds beyond that it would move up in
+#: memory, for each read.
 _PIECE = 2 << 20
 
 
@@ -89,8 +91,8 @@ class _Answer:
                 into += chunk
         except Exception as error:
             self._failures.append(error)
-            # A transport that has died meanwhile cannot pass that on. This may be a thread of its own, whose error would be
-            # printed on the terminal: what counts is the failure that was kept.
+            # A transport that has died meanwhile cannot pass that on. This may be a thread of its own, whose error
+            # would be printed on the terminal: what counts is the failure that was kept.
             with contextlib.suppress(EOFError, OSError):
                 self._channel.close()
 

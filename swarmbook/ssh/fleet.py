@@ -18,7 +18,8 @@ __all__ = ["HOSTS_AT_ONCE", "Fleet", "fan_out"]
 T = TypeVar("T")
 #: What one service is asked at once: an engine's API, or a provider's.
 _AT_ONCE = 16
-#: Each host is a server of its own, and who asks does nothing but wait. A jump host's door is watched by :mod:`swarmbook.ssh.hosts`.
+#: Each host is a server of its own, and who asks does nothing but wait. A jump host's door is watched by
+#: :mod:`swarmbook.ssh.hosts`.
 HOSTS_AT_ONCE = 100
 
 

@@ -1,9 +1,10 @@
 """Wrap commands in delimiters that separate their output from the login shell's.
 
 A login shell may be any shell (fish and csh quote in their own way), and it may print (``.bashrc``, ``sshrc``), refuse
-(``nologin``, a forced command, an expired password), or let no one become root. So it is given one line of plain words that
-every shell reads alike; ``sh`` behind it prints a mark when it is reached, a second one as root, and a third at the end. The
-script itself comes over standard input, where no shell but ``sh`` reads it and no limit of a command line counts.
+(``nologin``, a forced command, an expired password), or let no one become root. So it is given one line of plain words
+that every shell reads alike; ``sh`` behind it prints a mark when it is reached, a second one as root, and a third at
+the end. The script itself comes over standard input, where no shell but ``sh`` reads it and no limit of a command line
+counts.
 """
 
 from __future__ import annotations
@@ -49,7 +50,8 @@ class Frame:
 
         Args:
             user: Who logs in; root needs no sudo.
-            words: A command that is run as root, word by word, in characters that every shell takes as they are once quoted.
+            words: A command that is run as root, word by word, in characters that every shell takes as they are once
+                quoted.
         """
         sudo = () if user == "root" else ("sudo", "-n")
         every = ("sh", "-c", _REACHED, f"{self.mark}-in", *sudo, "sh", "-c", _REACHED, f"{self.mark}-root", *words)

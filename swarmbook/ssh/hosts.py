@@ -49,7 +49,8 @@ __all__ = ["PATIENCE_S", "ChangeRefused", "Host", "Output", "door", "logging_in"
 _AT_A_DOOR = 5
 _doors: defaultdict[Endpoint, threading.Semaphore] = defaultdict(lambda: threading.Semaphore(_AT_A_DOOR))
 _opening = threading.Lock()
-#: Who logs in at all at once. Each login takes some 10 ms of this computer, and a server waits for it no longer than we for the server.
+#: Who logs in at all at once. Each login takes some 10 ms of this computer, and a server waits for it no longer than we
+#: for the server.
 logging_in = threading.BoundedSemaphore(32)
 
 T = TypeVar("T")
@@ -61,7 +62,8 @@ PATIENCE_S = 60.0
 #: Bytes a second that a large file is sent at least.
 _SLOWEST = 64 << 10
 _NO_EXIT = -1  # paramiko's word for a command that ended without an exit code: by a signal, or with its connection
-#: What a shell, or timeout(1), says in that case of what it ran: ended by SIGINT, SIGKILL, SIGTERM. Which of the two words comes is a race.
+#: What a shell, or timeout(1), says in that case of what it ran: ended by SIGINT, SIGKILL, SIGTERM. Which of the two
+#: words comes is a race.
 _ENDED = (130, 137, 143)
 
 
@@ -147,7 +149,8 @@ class Host:
             user=user,
             port=end.port,
             gateway=gateway,
-            # Lazy: the operator's own files for fabric are not read. They could name a gateway, and take a sixth of a login.
+            # Lazy: the operator's own files for fabric are not read. They could name a gateway, and take a sixth of a
+            # login.
             config=fabric.Config(overrides={"load_ssh_configs": False}, lazy=True),
             connect_timeout=connect_s,
             connect_kwargs={
@@ -242,7 +245,8 @@ class Host:
             flow: What streams through it.
 
         Raises:
-            CommandFailed: It exited non-zero, or ran out of time; or it was killed or printed too much, also where ``check`` is off: it has given no answer.
+            CommandFailed: It exited non-zero, or ran out of time; or it was killed or printed too much, also where
+                ``check`` is off: it has given no answer.
             HostUnreachable: The connection broke.
             LoginRefused: The login runs nothing: a forced command, an expired password, no shell.
             WorldError: Its user may not become root.
@@ -421,8 +425,8 @@ def _close(connection: Any) -> None:
 def transport(way: Any, *args: Any, **kwargs: Any) -> Any:
     """Build a transport.
 
-    It prefers AES-GCM, with which a stream is faster by a third, and costs a third less CPU; and it waits for no acknowledgement
-    before it sends the next packet, else every command takes 48 ms instead of 12 (both measured).
+    It prefers AES-GCM, with which a stream is faster by a third, and costs a third less CPU; and it waits for no
+    acknowledgement before it sends the next packet, else every command takes 48 ms instead of 12 (both measured).
 
     Args:
         way: A socket, or a channel of the gateway.

@@ -179,8 +179,8 @@ def fingerprint(public: str) -> str:
 def scan_host_key(end: Endpoint, timeout_s: float = 10, *, by: Any = None) -> str:
     """Return the host key that an SSH server shows, without logging in.
 
-    This is trust on first use: the machine that answers at that address is trusted, once. What a rented machine has for a host key
-    cannot be asked of any other.
+    This is trust on first use: the machine that answers at that address is trusted, once. What a rented machine has for
+    a host key cannot be asked of any other.
 
     Args:
         end: Where it listens.
@@ -231,8 +231,8 @@ def scan_host_key(end: Endpoint, timeout_s: float = 10, *, by: Any = None) -> st
 def pin(client: Any, file: Path, end: Endpoint) -> None:
     """Have a client take no other host key at an address than those of a ``known_hosts`` file.
 
-    Only the lines of that address are read: paramiko compares each line with all before it, which for a hundred hosts takes longer
-    than to log in to them.
+    Only the lines of that address are read: paramiko compares each line with all before it, which for a hundred hosts
+    takes longer than to log in to them.
 
     Args:
         client: paramiko's ``SSHClient``.
@@ -279,7 +279,8 @@ def _unreachable(end: Endpoint, timeout_s: float, error: Exception, *, silent: b
         end: Where.
         timeout_s: Seconds that it had.
         error: What came of it.
-        silent: Whether it took the connection and closed it before it said anything; another kind of server says something.
+        silent: Whether it took the connection and closed it before it said anything; another kind of server says
+            something.
     """
     seen = unanswered(error)
     return HostUnreachable(

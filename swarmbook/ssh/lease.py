@@ -1,9 +1,9 @@
 """A lock on a node that lasts as long as an SSH session.
 
-The local lock keeps two runs from one cluster's folder. Two copies of that folder, on two computers, know nothing of each
-other; the nodes know both. A lock of the kernel (flock) on the node is held by a process at the other end of a session: it
-ends when the session does, and when nothing has come through it for a while, so a laptop that was closed holds nothing for
-long. No clock has to be right for that.
+The local lock keeps two runs from one cluster's folder. Two copies of that folder, on two computers, know nothing of
+each other; the nodes know both. A lock of the kernel (flock) on the node is held by a process at the other end of a
+session: it ends when the session does, and when nothing has come through it for a while, so a laptop that was closed
+holds nothing for long. No clock has to be right for that.
 """
 
 from __future__ import annotations

@@ -28,7 +28,8 @@ __all__ = [
 _MOST = 300
 #: paramiko's words for a server that closed the connection before it said who it is.
 NO_GREETING = "Error reading SSH protocol banner"
-#: Words of PAM, of sshd, of the shadow suite and of cloud images. They only choose the advice; what was said is quoted all the same.
+#: Words of PAM, of sshd, of the shadow suite and of cloud images. They only choose the advice; what was said is quoted
+#: all the same.
 _STARTING = re.compile(r"pam_nologin|system is booting up|system is going down", re.IGNORECASE)
 _EXPIRED_PASSWORD = re.compile(r"password .{0,20}expired|password change required|change your password", re.IGNORECASE)
 _EXPIRED_ACCOUNT = re.compile(r"account .{0,20}expired", re.IGNORECASE)

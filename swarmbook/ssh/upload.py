@@ -14,7 +14,8 @@ if TYPE_CHECKING:
 
 __all__ = ["put_all", "taking"]
 
-# A connection that breaks is an end of file over there: no file takes the old one's place before all have arrived whole.
+# A connection that breaks is an end of file over there: no file takes the old one's place before all have arrived
+# whole.
 _TAKE = """(umask 022; mkdir -p @{folder}) && umask 077 && rm -f @{new} && head -c @{size} > @{new} || exit 1
 [ "$(stat -c %s @{new})" = @{size} ] || { rm -f @{new}; echo 'the file was truncated in transit' >&2; exit 1; }
 chmod @{mode} @{new} || exit 1"""
@@ -23,7 +24,8 @@ chmod @{mode} @{new} || exit 1"""
 def taking(files: Mapping[str, tuple[int, int]]) -> Script:
     """Build the command that takes files from its standard input, one behind the other: written aside, given their modes, renamed.
 
-    They are synced before they are renamed, so that a power cut leaves the old file or the new one, and never an empty one.
+    They are synced before they are renamed, so that a power cut leaves the old file or the new one, and never an empty
+    one.
 
     Args:
         files: Size in bytes, and permissions, by absolute path.

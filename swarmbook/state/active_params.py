@@ -34,8 +34,8 @@ def follow(root: Path, file: Path) -> str:
 def followed(root: Path, cluster: str, default: str) -> Path | None:
     """Return the parameter file for a notebook's cluster; nothing where there is none.
 
-    That is the one which ``SWARMBOOK_PARAMS`` names, or else the one that was saved last. A notebook whose own cell names
-    another cluster than the default is not about either: it follows ``params/CLUSTER.yaml``.
+    That is the one which ``SWARMBOOK_PARAMS`` names, or else the one that was saved last. A notebook whose own cell
+    names another cluster than the default is not about either: it follows ``params/CLUSTER.yaml``.
 
     Args:
         root: The book's folder.

@@ -186,8 +186,8 @@ class CertificateAuthority:
         """Begin to replace it: make the next generation. One that is being replaced goes on.
 
         Args:
-            overlap: Trust the next generation besides, and go on by :meth:`advance`. Without, it takes the place of this one
-                at once: whom it signs for has to be reached by another way.
+            overlap: Trust the next generation besides, and go on by :meth:`advance`. Without, it takes the place of
+                this one at once: whom it signs for has to be reached by another way.
         """
         if self.stage is not Stage.STEADY:
             return

@@ -29,12 +29,13 @@ class World:
     """A place where a provider can be tried.
 
     Args:
-        make: A new provider for the cluster of this name, as a new process would make it. Cluster ``one`` has the nodes ``n1`` to
-            ``n3``, cluster ``two`` has ``m1`` to ``m3``, both in the same place: one account and domain, one engine. A cluster has its
-            SSH key. What it waits for may take a few seconds at most where ``theirs`` holds.
+        make: A new provider for the cluster of this name, as a new process would make it. Cluster ``one`` has the nodes
+            ``n1`` to ``n3``, cluster ``two`` has ``m1`` to ``m3``, both in the same place: one account and domain, one
+            engine. A cluster has its SSH key. What it waits for may take a few seconds at most where ``theirs`` holds.
         stop: Stops the machine of this cluster and name from outside.
         keep: Writes the inventory of the cluster of this name, as 01 does once all nodes are there.
-        stranger: Creates a machine of another owner in the same place, and returns a function: whether it is there, unchanged.
+        stranger: Creates a machine of another owner in the same place, and returns a function: whether it is there,
+            unchanged.
         start: Starts the machine again from outside; for providers whose machines belong to the user.
         theirs: Whether the machines belong to the user: neither made, nor started, nor removed.
     """

@@ -1,7 +1,8 @@
 """A writer's journal: a local file of the commits that were sent and acknowledged.
 
-It is written outside the cluster and knows nothing of it: so it can be held against the cluster after a fault. A transfer is
-noted before its COMMIT is sent; so one whose outcome no one knows is known as such, also when this process is killed.
+It is written outside the cluster and knows nothing of it: so it can be held against the cluster after a fault. A
+transfer is noted before its COMMIT is sent; so one whose outcome no one knows is known as such, also when this process
+is killed.
 """
 
 from __future__ import annotations

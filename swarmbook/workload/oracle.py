@@ -1,8 +1,8 @@
 """Compare the journals with the database. Pure.
 
-Every transfer that was acknowledged is there, once, as it was sent; nothing is there that no one sent, or that is known not to
-have been done; each account holds what the transfers make of it, and all together what they held at the beginning. A transfer
-of which no one knows what became of it may be there, and may not.
+Every transfer that was acknowledged is there, once, as it was sent; nothing is there that no one sent, or that is known
+not to have been done; each account holds what the transfers make of it, and all together what they held at the
+beginning. A transfer of which no one knows what became of it may be there, and may not.
 """
 
 from __future__ import annotations

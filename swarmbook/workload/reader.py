@@ -11,8 +11,8 @@ from swarmbook.workload.tally import Read, Tally
 
 __all__ = ["SETTINGS", "Reader"]
 
-#: A new session first catches up with what was committed before, and then reads what its member has: as an application would
-#: that does not know of wsrep_sync_wait.
+#: A new session first catches up with what was committed before, and then reads what its member has: as an application
+#: would that does not know of wsrep_sync_wait.
 SETTINGS = ("SET SESSION wsrep_sync_wait = 1", "SELECT 1", "SET SESSION wsrep_sync_wait = 0")
 
 

@@ -12,7 +12,8 @@ from swarmbook.workload.tally import Commit, Tally
 
 __all__ = ["Writer"]
 
-#: The server's words at COMMIT for: this was not done. It lost against another transaction; its member takes no writes any more.
+#: The server's words at COMMIT for: this was not done. It lost against another transaction; its member takes no writes
+#: any more.
 _NOT_DONE = frozenset((1213, 1290))
 #: ... and for: a row with this key is there already.
 _THERE = 1062

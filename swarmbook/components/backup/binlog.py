@@ -1,7 +1,7 @@
 """Validates a tar stream of MariaDB binary logs as it passes, and reports which transactions it holds.
 
-Each event has a time, a length and a checksum, and a transaction begins with a GTID event. tar has no checksum of its own
-contents, so this reader is what detects a damaged or truncated segment.
+Each event has a time, a length and a checksum, and a transaction begins with a GTID event. tar has no checksum of its
+own contents, so this reader is what detects a damaged or truncated segment.
 """
 
 from __future__ import annotations
@@ -276,7 +276,8 @@ class Reader:
         if kind == _GTID_KIND:
             self._transaction(when, server, *_GTID.unpack_from(body))
         elif kind == _LIST_KIND:
-            # Each log begins with the last GTIDs before it, which also reveals transactions in logs that were not archived.
+            # Each log begins with the last GTIDs before it, which also reveals transactions in logs that were not
+            # archived.
             count = int.from_bytes(body[:4], "little") & 0x0FFFFFFF
             for domain, origin, number in _LISTED.iter_unpack(body[4 : 4 + count * _LISTED.size]):
                 self._other(domain, origin, number)

@@ -13,8 +13,8 @@ __all__ = ["last_transaction"]
 def last_transaction(params: Params, name: str, folder: str, image: str, include: str = "") -> Script:
     """Build the command that prints it: ``UUID:SEQNO,GTID``; nothing where InnoDB does not say.
 
-    The server applies its log to the data, as at each start after a crash, and ends. Without Galera's library and an address
-    it would leave the position out.
+    The server applies its log to the data, as at each start after a crash, and ends. Without Galera's library and an
+    address it would leave the position out.
 
     Args:
         params: The parameters.

@@ -147,8 +147,9 @@ class Log:
     size: int = 0
 
 
-#: LOCAL, because Galera would otherwise rotate the logs of all members. A member can have more logs than fit into an answer,
-#: so they are read from the newest back to the first log that is needed, and only the oldest of those are printed.
+#: LOCAL, because Galera would otherwise rotate the logs of all members. A member can have more logs than fit into an
+#: answer, so they are read from the newest back to the first log that is needed, and only the oldest of those are
+#: printed.
 _CLOSED = """@!{client}
 [ @{rotate} = 0 ] || q -e 'FLUSH LOCAL BINARY LOGS' </dev/null || exit 1
 all=$(q -e 'SHOW BINARY LOGS' </dev/null) || exit 1

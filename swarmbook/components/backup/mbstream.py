@@ -1,7 +1,7 @@
 """Validate a mariadb-backup stream as it passes, and extract the backup's metadata.
 
-A stream is chunks, each with its own mark, path and checksum; a file ends with a chunk that says so. So what broke off, also
-between two chunks, is seen here, whatever the programs at both ends of the pipe say.
+A stream is chunks, each with its own mark, path and checksum; a file ends with a chunk that says so. So what broke off,
+also between two chunks, is seen here, whatever the programs at both ends of the pipe say.
 """
 
 from __future__ import annotations
@@ -78,7 +78,8 @@ class Reader:
         self._size = self._files = 0
         self._open: set[bytes] = set()
         self._kept: dict[str, bytearray] = {}
-        #: Of the chunk whose content is passing: its path, bytes to come, checksum that it should have, and that so far.
+        #: Of the chunk whose content is passing: its path, bytes to come, checksum that it should have, and that so
+        #: far.
         self._path = b""
         self._left = self._wanted = self._sum = 0
         self._within = False

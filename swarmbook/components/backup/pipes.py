@@ -1,6 +1,7 @@
 """Stream data between a container and its node through a named pipe.
 
-The engine hands what a program reads or writes from process to process: 5 s of CPU for a GB, on a node that serves a database (measured).
+The engine hands what a program reads or writes from process to process: 5 s of CPU for a GB, on a node that serves a
+database (measured).
 """
 
 from __future__ import annotations
@@ -38,8 +39,8 @@ def poured_in(run: Script, pipe: str) -> Script:
 def _piped(work: Script, pipe: str) -> Script:
     """Make the pipe, and remove it in the end.
 
-    The shell opens both ends before anything starts, 3 to write and 5 to read. So neither side waits for a container that never opens its
-    own, and a side that loses the other one ends.
+    The shell opens both ends before anything starts, 3 to write and 5 to read. So neither side waits for a container
+    that never opens its own, and a side that loses the other one ends.
     """
     return sh(
         """rm -f @{pipe}

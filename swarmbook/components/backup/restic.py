@@ -1,7 +1,7 @@
 """The adapter for restic on the control host.
 
-The password comes by a pipe that restic reads, so it stands on no command line, in no environment and in no file of ours that
-was not there before. How restic fails is known by its exit code, and in versions before 0.17 by its words.
+The password comes by a pipe that restic reads, so it stands on no command line, in no environment and in no file of
+ours that was not there before. How restic fails is known by its exit code, and in versions before 0.17 by its words.
 """
 
 from __future__ import annotations
@@ -59,8 +59,8 @@ _GRACE_S = 10
 _SAID = 2000
 #: Snapshot IDs per command line.
 _BATCH = 1000
-#: restic saves whatever it has read when its input closes, which also happens when swarmbook is killed. This script holds the
-#: input open too. Its own input closes only when swarmbook dies, and it then stops restic before it lets go.
+#: restic saves whatever it has read when its input closes, which also happens when swarmbook is killed. This script
+#: holds the input open too. Its own input closes only when swarmbook dies, and it then stops restic before it lets go.
 _GUARD = 'read -r _; kill -INT "$1" && sleep 5 && kill -KILL "$1"'
 
 
@@ -128,7 +128,8 @@ class Restic:
         """Remove snapshots, and the data that only they use."""
         if not ids:
             return
-        # restic retries each refused deletion for a long time, so a single snapshot shows first whether deleting is allowed.
+        # restic retries each refused deletion for a long time, so a single snapshot shows first whether deleting is
+        # allowed.
         for batch in (ids[:1], *(ids[at : at + _BATCH] for at in range(1, len(ids), _BATCH))):
             self._done("forget", *batch)
         self._done("prune")
@@ -156,7 +157,8 @@ class Restic:
         def attempt() -> tuple[bool, str]:
             try:
                 if errors:
-                    # Removes the locks of processes that no longer exist. Then a cheap command shows whether to try again.
+                    # Removes the locks of processes that no longer exist. Then a cheap command shows whether to try
+                    # again.
                     self._call("unlock")
                     code, _, said = self._call("cat", "config")
                     if code != 0:
@@ -182,7 +184,8 @@ class Restic:
             cluster: The cluster's name.
             tags: The snapshot's tags.
             file: The name of its only file.
-            produce: Writes the stream by the function that it is given. It is called again if the repository was locked.
+            produce: Writes the stream by the function that it is given. It is called again if the repository was
+                locked.
         """
 
         def once() -> T:
@@ -197,8 +200,8 @@ class Restic:
     def intake(self, cluster: str, tags: Sequence[str], file: str) -> Iterator[BackupStream]:
         """Take in a stream as a new snapshot.
 
-        It becomes one by :meth:`Intake.commit` alone: left without that, by an error, restic is ended before it sees the end
-        of the stream, and there is no snapshot.
+        It becomes one by :meth:`Intake.commit` alone: left without that, by an error, restic is ended before it sees
+        the end of the stream, and there is no snapshot.
 
         Args:
             cluster: Whose it is.

@@ -88,8 +88,8 @@ def _none_ready(nodes: str) -> WorldError:
 def source_among(says: Mapping[str, AgentStatus], members: int, writer: str) -> str:
     """Choose the node from whose member the backup is taken.
 
-    A backup keeps a member busy, and stops its commits for a moment: so it is not the writer's affair. Where no writer is
-    elected, the first members are those that people connect to, so the last one is taken.
+    A backup keeps a member busy, and stops its commits for a moment: so it is not the writer's affair. Where no writer
+    is elected, the first members are those that people connect to, so the last one is taken.
 
     Args:
         says: What the members' agents say, by node, in the order of the parameters.

@@ -33,7 +33,8 @@ def begin(book: Book, server: str) -> str:
         server: A node with a server.
 
     Returns:
-        The leader's node: the other servers may take some seconds more to notice that access control has begun (seen with 1.8).
+        The leader's node: the other servers may take some seconds more to notice that access control has begun (seen
+        with 1.8).
 
     Raises:
         WaitTimeout: No leader was elected, or it does not take the token.

@@ -70,7 +70,8 @@ def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
         late = [name for name in book.params.nodes if name not in alive]
         if late:
             return False, f"not joined yet: {', '.join(late)}"
-        # After the first election, each server but the leader answers "the ACL system is currently in legacy mode" for a while.
+        # After the first election, each server but the leader answers "the ACL system is currently in legacy mode" for
+        # a while.
         policies = fan_out(lambda server: server.request("GET", "acl/policies"), servers)
         for name, answer in policies.items():
             if not answer.ok:

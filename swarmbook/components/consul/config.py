@@ -94,7 +94,8 @@ def agent_config(
         # For Prometheus, which asks every few seconds, with a token (24); what is not asked for a minute is forgotten.
         "telemetry": {"prometheus_retention_time": "60s", "disable_hostname": True},
         "performance": {"raft_multiplier": 1},
-        # A new leader tells every server that ACLs are on, and waits until that has gone around, twice: 1.1 s with Consul's own 200 and 500 ms.
+        # A new leader tells every server that ACLs are on, and waits until that has gone around, twice: 1.1 s with
+        # Consul's own 200 and 500 ms.
         "gossip_lan": {"gossip_interval": "100ms"},
         "gossip_wan": {"gossip_interval": "100ms"},
     }
@@ -139,8 +140,8 @@ def document(cluster: str, image: str, server_secret: str, client_secret: str) -
                 "cap_drop": ["ALL"],
                 "cap_add": ["CHOWN", "DAC_OVERRIDE", "FOWNER", "NET_BIND_SERVICE", "SETGID", "SETPCAP", "SETUID"],
                 "stop_grace_period": "20s",
-                # The long start period is for an agent whose token the book has not made yet. Each check starts a whole client.
-                # After the first success the check always passes, so it hardly needs to run.
+                # The long start period is for an agent whose token the book has not made yet. Each check starts a whole
+                # client. After the first success the check always passes, so it hardly needs to run.
                 "healthcheck": {
                     "test": ["CMD", "consul-health"],
                     "interval": "10m",
@@ -189,7 +190,8 @@ def certificate_names(node: Node, role: str, datacenter: str) -> list[str]:
     return [*names, *([f"server.{datacenter}.consul"] if role == "server" else [])]
 
 
-#: Of these versions on, DNS has a token of its own. Before, it takes the ``default`` one, which anyone who asks the API without a token gets.
+#: Of these versions on, DNS has a token of its own. Before, it takes the ``default`` one, which anyone who asks the API
+#: without a token gets.
 _DNS_TOKEN = (1, 17)
 
 

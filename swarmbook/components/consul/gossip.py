@@ -27,8 +27,8 @@ def key_mark(key: str) -> str:
 def known_keys(consul: ConsulApi) -> frozenset[str]:
     """List the marks of the keys that agents accept; none where Consul does not let us look, or not all agents have answered it.
 
-    The servers' own ring (WAN) takes half a second to ask. It need not be: Consul changes it first, and this one after it.
-    https://github.com/hashicorp/consul/blob/v1.8.7/agent/consul/internal_endpoint.go (KeyringOperation)
+    The servers' own ring (WAN) takes half a second to ask. It need not be: Consul changes it first, and this one after
+    it. https://github.com/hashicorp/consul/blob/v1.8.7/agent/consul/internal_endpoint.go (KeyringOperation)
     """
     answer = consul.request("GET", _PATH, **{"local-only": "true"})
     return frozenset(key_mark(key) for key in _keys(consul, answer.json())) if answer.ok else frozenset()

@@ -1,8 +1,8 @@
 """Pure checks of Consul's version: CVE-2021-37219, and unsupported version changes.
 
-Before 1.8.15, 1.9.9 and 1.10.2 a server takes raft from everyone who has a certificate of Consul's authority, so a client
-agent's certificate is worth as much as a server's: it can write anything. No setting of that Consul changes it, and the
-port is the one that clients need. What shuts the path is that no one but servers has such a certificate.
+Before 1.8.15, 1.9.9 and 1.10.2 a server takes raft from everyone who has a certificate of Consul's authority, so a
+client agent's certificate is worth as much as a server's: it can write anything. No setting of that Consul changes it,
+and the port is the one that clients need. What shuts the path is that no one but servers has such a certificate.
 """
 
 from __future__ import annotations

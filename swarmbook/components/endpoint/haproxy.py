@@ -9,12 +9,13 @@ from swarmbook.params import Params
 
 __all__ = ["haproxy_cfg", "published"]
 
-#: Places for members, a multiple of this many, three for each: one that starts again has another address, and takes another place until its
-#: last one is free. Members come and go, and the settings stay: HAProxy would have to be replaced for others, and that cuts every session.
+#: Places for members, a multiple of this many, three for each: one that starts again has another address, and takes
+#: another place until its last one is free. Members come and go, and the settings stay: HAProxy would have to be
+#: replaced for others, and that cuts every session.
 _PLACES = 24
 
-#: Milliseconds from one question to a member's agent to the next. Two answers that it is not right, or none, take it out.
-#: The agent delays an unchanged answer by up to 400 ms, which "timeout check" has to allow for.
+#: Milliseconds from one question to a member's agent to the next. Two answers that it is not right, or none, take it
+#: out. The agent delays an unchanged answer by up to 400 ms, which "timeout check" has to allow for.
 _INTER = {"writer": 100, "reader": 250}
 
 # Sources: https://docs.haproxy.org/3.0/configuration.html, by the keywords' names.

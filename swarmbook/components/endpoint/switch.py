@@ -17,8 +17,8 @@ __all__ = ["SwitchResult", "switch_writer"]
 
 #: Seconds after which an agent's word is surely younger than the wish: a look is at most a second old.
 _KNOWN_S = 2.0
-#: Seconds for which agents may say that their members cannot, before they are believed: to choose another writer takes some, and on a busy
-#: machine a look comes late.
+#: Seconds for which agents may say that their members cannot, before they are believed: to choose another writer takes
+#: some, and on a busy machine a look comes late.
 _LATE_S = 10.0
 
 

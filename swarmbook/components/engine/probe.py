@@ -48,8 +48,8 @@ class Engine:
         api: What our client and a stranger got from the API; empty when it was not asked.
         release: The node's os-release.
         under: What its data would lie on: file system, ``ftype=0`` where xfs lacks it.
-        unread: What a run wrote for it before it was killed, and the engine has not started with: certificates, or where the
-            settings of before are kept.
+        unread: What a run wrote for it before it was killed, and the engine has not started with: certificates, or
+            where the settings of before are kept.
         foreign_swarm: Whether it is in a swarm that swarmbook did not create.
     """
 

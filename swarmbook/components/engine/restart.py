@@ -19,7 +19,8 @@ __all__ = ["bring_up", "does_not_start", "is_well", "restart"]
 def restart(book: Book, host: Host, engine: Engine) -> None:
     """Restart an engine, and wait until each task that ran well there runs again, healthy where it has a healthcheck.
 
-    One that was not well before, a member that waits for others, say, is not waited for: no restart of an engine makes it well.
+    One that was not well before, a member that waits for others, say, is not waited for: no restart of an engine makes
+    it well.
 
     Args:
         book: The open book.

@@ -162,7 +162,8 @@ def merge_settings(host: str, existing: str, ours: Mapping[str, Any], started_wi
         started_with: What the engine's command line gives, by the names that the file has for them.
 
     Raises:
-        WorldError: The file is not JSON, so that nothing can be merged into it; or the engine is set to what rules the book out.
+        WorldError: The file is not JSON, so that nothing can be merged into it; or the engine is set to what rules the
+            book out.
     """
     try:
         settings = json.loads(existing) if existing.strip() else {}

@@ -1,7 +1,7 @@
 """Rules that open the cluster's ports in a node's own firewall, ufw or firewalld.
 
-swarmbook's nftables table can only drop packets: a packet that it accepts still passes through the host's firewall. Each rule added here
-carries a marker, and rules without the marker are never changed.
+swarmbook's nftables table can only drop packets: a packet that it accepts still passes through the host's firewall.
+Each rule added here carries a marker, and rules without the marker are never changed.
 """
 
 from __future__ import annotations
@@ -26,9 +26,11 @@ __all__ = [
 ]
 
 _UFW_MARKER = " comment 'swarmbook'"
-#: firewalld's rules have no comments, so an unusual priority is the marker. A positive priority leaves the owner's deny rules in force.
+#: firewalld's rules have no comments, so an unusual priority is the marker. A positive priority leaves the owner's deny
+#: rules in force.
 _FIREWALLD_MARKER = 'rule priority="4567" '
-#: The command that changes each of firewalld's rule stores. "offline" is the permanent store while the service is stopped.
+#: The command that changes each of firewalld's rule stores. "offline" is the permanent store while the service is
+#: stopped.
 _FIREWALLD_STORES = {
     "runtime": ("firewall-cmd",),
     "permanent": ("firewall-cmd", "--permanent"),

@@ -1,8 +1,8 @@
 """Generate and probe swarmbook's nftables table.
 
-It sees packets for the node itself before Docker redirects those for published ports, and speaks of the cluster's ports only:
-everything else, SSH above all, passes it untouched. What it drops stays dropped, whatever other tables accept; what it accepts, the
-host's own firewall may still drop.
+It sees packets for the node itself before Docker redirects those for published ports, and speaks of the cluster's ports
+only: everything else, SSH above all, passes it untouched. What it drops stays dropped, whatever other tables accept;
+what it accepts, the host's own firewall may still drop.
 """
 
 from __future__ import annotations
@@ -173,7 +173,8 @@ class FirewallState:
         admits: Addresses that it takes for nodes.
         trouble: Why the kernel's tables cannot be listed; empty where they can, or where ``nft`` is missing.
         tool: Whether ``nft`` is there.
-        databases: By its published port, the networks of a database's clients: several may share a swarm, each with parameters of its own.
+        databases: By its published port, the networks of a database's clients: several may share a swarm, each with
+            parameters of its own.
         host_firewall: The node's own firewall.
     """
 

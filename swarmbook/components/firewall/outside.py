@@ -19,7 +19,8 @@ __all__ = ["judge_outside", "looked_at", "outside_checks"]
 
 #: How long a connection may take, seconds. What a wall drops takes all of it.
 _TRY_S = 2
-#: Connections that are tried at once: who tries one does nothing but wait. An open file each, of which a process may mostly have 1024.
+#: Connections that are tried at once: who tries one does nothing but wait. An open file each, of which a process may
+#: mostly have 1024.
 _AT_ONCE = 256
 _NAME = "its ports, from this computer"
 

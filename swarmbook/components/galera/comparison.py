@@ -27,8 +27,8 @@ _NAMED = 10
 class Comparison:
     """The result of the readings so far.
 
-    An object passes as soon as one attempt finds it equal on all members. A difference counts only if no member started a DDL
-    statement during the attempt, because the members do not run a statement at the same instant.
+    An object passes as soon as one attempt finds it equal on all members. A difference counts only if no member started
+    a DDL statement during the attempt, because the members do not run a statement at the same instant.
 
     Args:
         readings: The last attempt, by node.
@@ -59,8 +59,8 @@ class Comparison:
             for name in (names if self.suspects is None else self.suspects)
             if len(found := {each.digests.get(name) for each in readings.values()}) > 1 or "" in found
         )
-        # Without a common snapshot, a statement may still be running that started before the attempt. A statement that started
-        # before the previous attempt has finished, because every reading first waits for earlier commits.
+        # Without a common snapshot, a statement may still be running that started before the attempt. A statement that
+        # started before the previous attempt has finished, because every reading first waits for earlier commits.
         start = {
             node: each if each.position is not None else self.readings.get(node) for node, each in readings.items()
         }

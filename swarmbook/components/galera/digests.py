@@ -1,7 +1,7 @@
 """Digests of a member's schema and table contents, computed by the server.
 
-The statements run as root over the member's local socket, so they need no account and nothing from the image but the client.
-Decision 0075 explains the method.
+The statements run as root over the member's local socket, so they need no account and nothing from the image but the
+client. Decision 0075 explains the method.
 """
 
 from __future__ import annotations
@@ -58,7 +58,8 @@ _AFTER = f"{_SYNC}SELECT JSON_ARRAY('after', {_DDL_COUNT})//\n"
 _USER_SCHEMA = "{0} NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND {0} NOT LIKE '#mysql50#%'"
 
 #: The parts of a definition: view of information_schema, namespace, schema column, name column and compared columns.
-#: Omitted because they differ between healthy members: AUTO_INCREMENT, statistics, timestamps, and an event's status and originator.
+#: Omitted because they differ between healthy members: AUTO_INCREMENT, statistics, timestamps, and an event's status
+#: and originator.
 _PARTS = (
     ("SCHEMATA", "'database'", "SCHEMA_NAME", "NULL", "DEFAULT_COLLATION_NAME, SCHEMA_COMMENT"),
     ("TABLES", "'table'", "TABLE_SCHEMA", "TABLE_NAME", "TABLE_TYPE, ENGINE, TABLE_COLLATION, CREATE_OPTIONS, TABLE_COMMENT"),
@@ -108,8 +109,9 @@ END//
 {_AFTER}"""  # noqa: S608 - constants
 
 # Prints the statements that read the tables. The DDL count includes the barrier's statement in advance.
-# A table's first digest is empty, and remains so if a schema change makes the second statement fail or rolls the transaction back.
-# The rollback to the savepoint releases the table's metadata lock. A FLOAT is widened because its text has only six digits.
+# A table's first digest is empty, and remains so if a schema change makes the second statement fail or rolls the
+# transaction back. The rollback to the savepoint releases the table's metadata lock. A FLOAT is widened because its
+# text has only six digits.
 _CHECKSUMS = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {_DDL_COUNT} + 1, ')//')//
 {_SYNC}BEGIN NOT ATOMIC
   FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, HEX(CONCAT('table ', TABLE_SCHEMA, '.', TABLE_NAME)) AS object
@@ -126,8 +128,9 @@ _CHECKSUMS = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {_DDL_COUNT} + 
 END//
 """  # noqa: S608 - constants
 
-# The barrier. Each member locks the name of a table that does not exist, and one member then drops that table. Galera runs
-# the statement at the same position on every member, and commits nothing later while the statement waits for the lock.
+# The barrier. Each member locks the name of a table that does not exist, and one member then drops that table. Galera
+# runs the statement at the same position on every member, and commits nothing later while the statement waits for the
+# lock.
 # So all snapshots contain the same transactions. A member releases its lock as soon as it has its own snapshot.
 _DROP = f"DROP TABLE IF EXISTS {VERIFY_SCHEMA}.{{barrier}}"
 _BLOCKED = f"""EXISTS (SELECT 1 FROM information_schema.PROCESSLIST
@@ -138,9 +141,10 @@ _WAIT = """BEGIN NOT ATOMIC
   WHILE NOT {condition} AND SYSDATE() < deadline DO DO SLEEP(0.02); END WHILE;
 END//
 """
-# A separate session holds the lock until the reading session releases a user lock or ends. Galera interrupts the holder's current
-# statement when the barrier arrives, and MariaDB 11.8.9 can crash if that statement reads information_schema. The lock survives
-# the interruption. The five short waits that follow limit how long commits can pause.
+# A separate session holds the lock until the reading session releases a user lock or ends. Galera interrupts the
+# holder's current statement when the barrier arrives, and MariaDB 11.8.9 can crash if that statement reads
+# information_schema. The lock survives the interruption. The five short waits that follow limit how long commits can
+# pause.
 _HOLD = f"""SET SESSION wsrep_on = OFF, wait_timeout = 5//
 {{wait}}BACKUP LOCK {VERIFY_SCHEMA}.{{barrier}}//
 DO GET_LOCK('{{barrier}}', {{seconds}})//

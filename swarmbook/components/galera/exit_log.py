@@ -40,7 +40,8 @@ def keep_log(book: Book, name: str) -> None:
 def last_words(book: Book, name: str) -> str:
     """Return the last lines that matter of a member's log, of the container that ended last and says why.
 
-    One that finds a founding half made refuses to start, and only points at it: the reason is in the log of the one before.
+    One that finds a founding half made refuses to start, and only points at it: the reason is in the log of the one
+    before.
 
     Args:
         book: The open book.

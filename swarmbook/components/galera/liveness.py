@@ -45,8 +45,8 @@ class Liveness:
 def pulse_of(service: str, *, flow: bool = False) -> Probe[Liveness]:
     """Ask how a member is at this moment.
 
-    What wsrep says is asked of healthy members only: to ask takes a process in the container, a tenth of a second of a core, and those that
-    start have none to spare.
+    What wsrep says is asked of healthy members only: to ask takes a process in the container, a tenth of a second of a
+    core, and those that start have none to spare.
 
     Args:
         service: The full name of its service.

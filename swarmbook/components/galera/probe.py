@@ -146,7 +146,8 @@ class Galera:
     def founder(self) -> str:
         """The node of the member that founded the cluster, or began to; else of the first, which would.
 
-        Nothing where it may be one that is left out; nor where members serve and none of them founded: it has left since.
+        Nothing where it may be one that is left out; nor where members serve and none of them founded: it has left
+        since.
         """
         began = (name for name, member in self.members.items() if member.bootstrapped or member.used or member.restored)
         past = self.left_out or any(member.synced for member in self.members.values())

@@ -62,7 +62,8 @@ class Source:
 def gtid_number(params: Params) -> int:
     """Return the number by which a cluster's transactions are known: domain and server of their GTIDs.
 
-    Alike on all members, so that they give a transaction the same GTID. Two clusters differ, so that one can follow the other.
+    Alike on all members, so that they give a transaction the same GTID. Two clusters differ, so that one can follow the
+    other.
 
     Args:
         params: The parameters.

@@ -17,8 +17,9 @@ __all__ = ["binlog_settings", "settings_of", "try_settings"]
 #: What is written at most into one binary log before the next one is begun.
 _LOG_SIZE = "64M"
 _DAY = 86_400
-#: A replica starts where the agent starts it. What belongs to one cluster alone does not come from the other. Logins do: a filter for
-#: them holds on the member with the replica alone, since Galera has brought the statement to the others before it is asked (seen).
+#: A replica starts where the agent starts it. What belongs to one cluster alone does not come from the other. Logins
+#: do: a filter for them holds on the member with the replica alone, since Galera has brought the statement to the
+#: others before it is asked (seen).
 _STANDBY = (
     "skip_slave_start=ON",
     "relay_log=relay",

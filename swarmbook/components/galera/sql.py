@@ -38,7 +38,8 @@ def connect(
         name: The node.
         tls: Off to see it refused.
         database: Default database.
-        endpoint: A role: not the node's member, but the endpoint's container there is connected to, under that role's name.
+        endpoint: A role: not the node's member, but the endpoint's container there is connected to, under that role's
+            name.
         at: What :func:`address_of` has just said, if it was asked.
 
     Raises:

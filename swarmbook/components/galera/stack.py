@@ -60,9 +60,9 @@ class GaleraStack:
 def certificate_names(params: Params, node: Node, nodes: Sequence[Node]) -> list[str]:
     """List the names by which clients know a member: its own, the database's, and those by which outsiders reach it.
 
-    ``localhost`` stands for the database at the near end of a tunnel: every member holds all of it, so a client that does
-    not name a member means any. A published endpoint forwards from every node to every member, so the certificate then
-    names all nodes.
+    ``localhost`` stands for the database at the near end of a tunnel: every member holds all of it, so a client that
+    does not name a member means any. A published endpoint forwards from every node to every member, so the certificate
+    then names all nodes.
     """
     entrances = nodes if params.endpoint_writer_port or params.endpoint_reader_port else [node]
     cluster = params.mariadb_cluster_name
@@ -127,7 +127,8 @@ def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -
     nodes = {node.name: node for node in book.nodes}
     salt = stack.salt_of(book.cluster)
     founder = params.members()[0] if founder is None else founder
-    # Of this cluster and this node: a mark that another cluster, or another order of the members, has left does not fit.
+    # Of this cluster and this node: a mark that another cluster, or another order of the members, has left does not
+    # fit.
     founding = stack.secret_name(salt, f"{cluster}-founding", founder)
     for name in params.members():
         member = member_name(params, name)
@@ -197,11 +198,13 @@ def _service(
         "read_only": True,
         "cap_drop": ["ALL"],
         "cap_add": ["CHOWN", "DAC_OVERRIDE", "FOWNER", "KILL", "SETGID", "SETUID"],
-        # mariadbd flushes its buffer pool before it ends; killed half way it would have to recover, and could not join by IST.
+        # mariadbd flushes its buffer pool before it ends; killed half way it would have to recover, and could not join
+        # by IST.
         "stop_grace_period": "180s",
         "healthcheck": {
             "test": ["CMD", "galera-health"],
-            # Each costs a process in the container: fifteen members and fifteen agents that are asked every 5 s take a sixth of two cores.
+            # Each costs a process in the container: fifteen members and fifteen agents that are asked every 5 s take a
+            # sixth of two cores.
             "interval": "30s",
             # A member that is only slow must not be killed. Galera evicts one that hangs much sooner anyway.
             "timeout": "60s",
@@ -212,7 +215,8 @@ def _service(
         "deploy": {
             "mode": "replicated",
             "replicas": 1,
-            # A virtual IP would need IPVS, which drops connections idle for 15 minutes (moby 31208, 37466), and members ask for each other by address.
+            # A virtual IP would need IPVS, which drops connections idle for 15 minutes (moby 31208, 37466), and members
+            # ask for each other by address.
             "endpoint_mode": "dnsrr",
             "placement": {"constraints": [f"node.labels.name == {node.name}"]},
             "restart_policy": {"condition": "any", "delay": "5s"},

@@ -20,8 +20,8 @@ __all__ = ["course", "read_shifts", "states_shown"]
 
 #: Seconds since 1970, and a state.
 Moment = tuple[float, str]
-#: Galera's words for a node's states (https://galeracluster.com/library/documentation/node-states.html). Before these a member starts, and a
-#: founder starts once more, together with the others.
+#: Galera's words for a node's states (https://galeracluster.com/library/documentation/node-states.html). Before these a
+#: member starts, and a founder starts once more, together with the others.
 _WORDS = {"JOINER": "Joiner", "JOINED": "Joined", "SYNCED": "Synced", "DONOR/DESYNCED": "Donor", "CLOSED": "starting"}
 #: Of a log, how much before the step began: clocks differ a little, and the state that it began with is asked for, too.
 _BEFORE_S = 120
@@ -87,7 +87,8 @@ def course(
     """List every member's states in the order of time, by seconds since the first sample.
 
     Args:
-        samples: Seconds since 1970, member, state: as seen from outside, a little late, and blind while a member receives its data.
+        samples: Seconds since 1970, member, state: as seen from outside, a little late, and blind while a member
+            receives its data.
         shifts: What each member's log says. From its first word on it is believed; before that, what was seen.
     """
     began = samples[0][0]

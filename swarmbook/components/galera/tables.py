@@ -81,7 +81,8 @@ def replicated(found: tuple[Table, ...] | None, known: Collection[str], *, one_w
     Args:
         found: The answer of :func:`tables_of`.
         known: ``mariadb_unreplicated``.
-        one_writer: Whether at most one member accepts writes. A table without a primary key is then reported, but passes.
+        one_writer: Whether at most one member accepts writes. A table without a primary key is then reported, but
+            passes.
     """
     wanted = "none, or listed in mariadb_unreplicated"
     what = "tables that are not replicated, or lack a primary key"

@@ -64,8 +64,8 @@ class Login:
 def password_hash(plugin: str, password: Secret) -> str:
     """Return what the server keeps of a password, so that the password itself is sent nowhere.
 
-    Sources: https://mariadb.com/kb/en/authentication-plugin-ed25519/ (the public key of the key pair whose secret is the
-    password) and https://mariadb.com/kb/en/authentication-plugin-mysql_native_password/ (SHA-1, twice).
+    Sources: https://mariadb.com/kb/en/authentication-plugin-ed25519/ (the public key of the key pair whose secret is
+    the password) and https://mariadb.com/kb/en/authentication-plugin-mysql_native_password/ (SHA-1, twice).
 
     Args:
         plugin: ``ed25519`` or ``mysql_native_password``.

@@ -102,7 +102,8 @@ class SyncWait:
                     rest_s=0,  # only asking the members is dear, and _settled sees to their rest
                 )
             except WaitTimeout:
-                # Initial scripts run once: one that is at work is not ended, however long it takes. It shows how far it is.
+                # Initial scripts run once: one that is at work is not ended, however long it takes. It shows how far it
+                # is.
                 if not any(member.script for member in self._members.values()):
                     raise
             else:
@@ -117,12 +118,14 @@ class SyncWait:
         called_for = failures != self._failures or time.monotonic() > self._due
         self._failures = failures
         felt: Mapping[str, Member] = {}
-        # To ask a member takes a process in its container, and keeps it from getting there: first Consul, whom they tell.
+        # To ask a member takes a process in its container, and keeps it from getting there: first Consul, whom they
+        # tell.
         rested = time.monotonic() >= self._rested
         if called_for or (rested and not rolling and _announced(self._consul, cluster, self._names)):
             begun = time.monotonic()
             felt = self._look()
-            # Consul is often a moment ahead. If it stays wrong or silent, the members rest as long as each look on its word took.
+            # Consul is often a moment ahead. If it stays wrong or silent, the members rest as long as each look on its
+            # word took.
             if not called_for:
                 now = time.monotonic()
                 self._wrong_since = min(self._wrong_since, now)

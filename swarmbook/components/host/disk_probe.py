@@ -72,9 +72,9 @@ class Disk:
     absent: str = ""
 
 
-# dm is taken for usable outside of containers only: its names are the kernel's, so that two containers could not both have a
-# volume group `docker`, and without udev its nodes are not made. A kernel that brings no modules with it may have anything built in
-# or with its host: then what it says it has counts for dm, and a file system is tried.
+# dm is taken for usable outside of containers only: its names are the kernel's, so that two containers could not both
+# have a volume group `docker`, and without udev its nodes are not made. A kernel that brings no modules with it may
+# have anything built in or with its host: then what it says it has counts for dm, and a file system is tried.
 _KERNEL = """modules=/lib/modules/$(uname -r)
 loads() { [ -d "$modules" ] && modprobe -n -q "$1" 2>/dev/null; }
 { for fs in btrfs xfs; do { grep -qw $fs /proc/filesystems || [ ! -d "$modules" ] || loads $fs; } && echo $fs; done

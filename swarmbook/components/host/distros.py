@@ -175,7 +175,8 @@ def family_of(host: str, system: Mapping[str, str]) -> Family:
 # -- the engine ------------------------------------------------------------------------------------------------------
 
 _HOME = "https://download.docker.com/linux"
-#: Fingerprints of the keys that Docker signs its packages with. What is fetched is held against them before anything trusts it.
+#: Fingerprints of the keys that Docker signs its packages with. What is fetched is held against them before anything
+#: trusts it.
 _KEYS = {"debian": "9DC858229FC7DD38854AE2D88D81803C0EBFCD88", "rhel": "060A61C51B558A7F742B77AAC52FEB6B621E9F35"}
 
 
@@ -184,8 +185,8 @@ def lacks_engine_package(system: Mapping[str, str], candidate: str = "") -> bool
 
     Args:
         system: Its os-release.
-        candidate: The version in its package lists. The lists of a new machine may be empty, and Ubuntu's may predate the update
-            that brought a newer engine.
+        candidate: The version in its package lists. The lists of a new machine may be empty, and Ubuntu's may predate
+            the update that brought a newer engine.
     """
     id = system.get("ID", "")
     names = [id, *system.get("ID_LIKE", "").split()]

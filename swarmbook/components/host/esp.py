@@ -9,8 +9,8 @@ from swarmbook.ssh.commands import sh
 
 __all__ = ["HAS_ESP", "incompatible_engines"]
 
-#: Succeeds if the kernel accepts an ESP state like Docker's (AES-GCM with a 64-bit checksum), and the iptables matches with which Docker
-#: selects the traffic. Both are tried in a temporary network namespace, with a dummy key.
+#: Succeeds if the kernel accepts an ESP state like Docker's (AES-GCM with a 64-bit checksum), and the iptables matches
+#: with which Docker selects the traffic. Both are tried in a temporary network namespace, with a dummy key.
 HAS_ESP = sh(
     "{ unshare --net ip xfrm state add src 192.0.2.1 dst 192.0.2.2 proto esp spi 0x1 mode transport "
     "aead 'rfc4106(gcm(aes))' 0x0102030405060708090a0b0c0d0e0f1011121314 64 && "
@@ -22,7 +22,8 @@ HAS_ESP = sh(
 def incompatible_engines(versions: Mapping[str, str]) -> str:
     """Explain why these engines cannot exchange encrypted traffic; empty if they can.
 
-    Docker 29.0.0 to 29.2.0 derive ESP's security parameter index differently from all other versions (moby/moby issue 51798).
+    Docker 29.0.0 to 29.2.0 derive ESP's security parameter index differently from all other versions (moby/moby issue
+    51798).
 
     Args:
         versions: The engine version of each node.

@@ -1,7 +1,8 @@
 """The layouts of the second disk, and the commands that create each layer.
 
-A layout is a stack of layers from the disk upwards. A disk is described the same way (:mod:`swarmbook.components.host.disk_probe`), so what is left to
-do is what the one has above the other: nothing on a finished disk, all of it on an empty one, and the rest where a run was killed.
+A layout is a stack of layers from the disk upwards. A disk is described the same way
+(:mod:`swarmbook.components.host.disk_probe`), so what is left to do is what the one has above the other: nothing on a
+finished disk, all of it on an empty one, and the rest where a run was killed.
 """
 
 from __future__ import annotations
@@ -27,8 +28,9 @@ POOL = "lv:thinpool"
 BTRFS = "btrfs:docker"
 XFS = "xfs:docker"
 
-#: Keeps the engine from starting on the bare folder when the disk did not come up: it would fill the first disk, and come up
-#: without its containers. The first line waits for the mount where fstab has made a unit of it; the second holds everywhere.
+#: Keeps the engine from starting on the bare folder when the disk did not come up: it would fill the first disk, and
+#: come up without its containers. The first line waits for the mount where fstab has made a unit of it; the second
+#: holds everywhere.
 GUARD_FILE = "/etc/systemd/system/docker.service.d/swarmbook-disk.conf"
 GUARD = f"[Unit]\nRequiresMountsFor={MOUNT_POINT}\nAssertPathIsMountPoint={MOUNT_POINT}\n"
 
@@ -167,9 +169,9 @@ def where(layout: Layout, disk: str, bare: bool) -> Script:
     return _real(disk) if bare else _partition(disk)
 
 
-# A file system that is there already is left alone. mkfs.btrfs writes its magic last; mkfs.xfs at once, with a flag at byte 126
-# until it is whole. Without -f, both refuse a device on which they find anything. -K: discarding terabytes that hold nothing can
-# take longer than any wait.
+# A file system that is there already is left alone. mkfs.btrfs writes its magic last; mkfs.xfs at once, with a flag at
+# byte 126 until it is whole. Without -f, both refuse a device on which they find anything. -K: discarding terabytes
+# that hold nothing can take longer than any wait.
 _MAKE_BTRFS = """device=@!{device}; [ "$(blkid -p -o value -s TYPE "$device")" = btrfs ] || mkfs.btrfs -q -K -L docker "$device\""""
 _MAKE_XFS = """device=@!{device}; made() { [ "$(blkid -p -o value -s TYPE "$device")" = xfs ]; }
 if made && [ "$(od -An -tu1 -j126 -N1 "$device" | tr -d " ")" = 1 ]; then mkfs.xfs -q -K -f -L docker "$device"; else made || mkfs.xfs -q -K -L docker "$device"; fi"""
@@ -219,7 +221,8 @@ def make_commands(layout: Layout, disk: str, layers: Sequence[str], bare: bool) 
 def fstab_options(layout: Layout) -> str:
     """Return the options of our line in fstab.
 
-    A machine whose second disk is gone still boots (``nofail``), so that a person can log in and look; the engine does not start.
+    A machine whose second disk is gone still boots (``nofail``), so that a person can log in and look; the engine does
+    not start.
     """
     return f"{layout.options},nofail,{FSTAB_MARK}"
 
@@ -265,8 +268,8 @@ systemctl daemon-reload""",
     return [lines(*script)]
 
 
-#: Signatures go from above to below, and the table last: as long as anything is left, the disk is still known. While udev looks at a
-#: partition, the kernel does not forget it.
+#: Signatures go from above to below, and the table last: as long as anything is left, the disk is still known. While
+#: udev looks at a partition, the kernel does not forget it.
 _EMPTY = sh(
     """parts() { lsblk -nrpo NAME,TYPE "$disk" | awk '$2 == "part" { print $1 }'; }
 for part in $(parts); do wipefs -a -q -f "$part"; done

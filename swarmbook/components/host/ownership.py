@@ -14,17 +14,19 @@ _CLUSTER_RECORD = "/etc/swarmbook/cluster"
 _SWARM_RECORD = "/etc/swarmbook/swarm"
 _NO_SWARM = "no swarm"
 
-#: Prints the name of the cluster that the node belongs to. Version 0.1.0 wrote no records; the next run of 03 adds them.
+#: Prints the name of the cluster that the node belongs to. Version 0.1.0 wrote no records; the next run of 03 adds
+#: them.
 OWNER = sh("cat @{record} 2>/dev/null", record=_CLUSTER_RECORD)
 #: Frees a node that has left its cluster for use in another one.
 RELEASE = sh("rm -f @{record}", record=_CLUSTER_RECORD)
 
-#: Gives the fact ``ownership``: ``foreign`` for a swarm that is not the cluster's, ``unrecorded`` for the cluster's swarm without a record,
-#: and nothing for the recorded swarm or no swarm.
+#: Gives the fact ``ownership``: ``foreign`` for a swarm that is not the cluster's, ``unrecorded`` for the cluster's
+#: swarm without a record, and nothing for the recorded swarm or no swarm.
 #:
-#: The node's swarm certificate contains the swarm's ID. Unlike ``docker info``, it also identifies the swarm on a worker, without a
-#: quorum, and when the engine is locked or stopped. Without a record, the drop-in decides, because it is written only to an engine
-#: that is in no swarm. A swarm that was formed by hand, as notebook 03 shows, belongs to the cluster once Consul is deployed on it.
+#: The node's swarm certificate contains the swarm's ID. Unlike ``docker info``, it also identifies the swarm on a
+#: worker, without a quorum, and when the engine is locked or stopped. Without a record, the drop-in decides, because it
+#: is written only to an engine that is in no swarm. A swarm that was formed by hand, as notebook 03 shows, belongs to
+#: the cluster once Consul is deployed on it.
 SWARM_OWNERSHIP = sh(
     """{ crt=@{data}/@{crt}
 [ -e "$crt" ] || ! systemctl is-active -q docker.service || crt=$(docker info -f '{{.DockerRootDir}}' 2>/dev/null)/@{crt}
@@ -55,7 +57,8 @@ def claim(cluster: str, swarm_id: str = _NO_SWARM) -> Script:
 def record_new_swarm(cluster: str, init: Script) -> Script:
     """Return the script that creates a swarm and records its ID.
 
-    The ID is known only afterwards. The record is absent in between, so an interrupted run still recognizes the swarm as its own.
+    The ID is known only afterwards. The record is absent in between, so an interrupted run still recognizes the swarm
+    as its own.
     """
     return sh(
         """@!{none} && rm @{record} || exit

@@ -1,8 +1,8 @@
 """Track the packages that swarmbook installs on a node.
 
-What was there before is its owner's. The node itself makes the note, in the script that installs: of what is there afterwards
-and was not there before. What a killed run has left of it is completed later; then only what the package manager had said it
-would install counts, since the owner may have installed other things meanwhile.
+What was there before is its owner's. The node itself makes the note, in the script that installs: of what is there
+afterwards and was not there before. What a killed run has left of it is completed later; then only what the package
+manager had said it would install counts, since the owner may have installed other things meanwhile.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ __all__ = ["NOTE", "AddedPackages", "added_on", "held_back", "noted", "noted_fil
 #: On the node. Beside /etc/swarmbook, which goes when the engine is set back: packages go last.
 NOTE = "/etc/swarmbook-packages"
 
-#: Functions by family. `listed` prints state and name of every package, `would` what an installation would bring, `claimed` which
-#: of some packages someone has asked for, and not only what needs them.
+#: Functions by family. `listed` prints state and name of every package, `would` what an installation would bring,
+#: `claimed` which of some packages someone has asked for, and not only what needs them.
 _LISTED = {
     "debian": sh("""plain() { sed "s/:$(dpkg --print-architecture)\\$//"; }
 listed() { dpkg-query -W -f '${db:Status-Status} ${binary:Package}\\n' | plain; }
@@ -30,8 +30,8 @@ claimed() { xargs -r apt-mark showmanual -- | plain; }"""),
 would() { printf '%s\\n' "$@"; }
 claimed() { cat > /dev/null; }"""),
 }
-#: `found FILE` prints what is there and was not before, and how it goes again: a package whose settings the owner had kept is
-#: removed and not purged. Where FILE is named, only packages that it names count.
+#: `found FILE` prints what is there and was not before, and how it goes again: a package whose settings the owner had
+#: kept is removed and not purged. Where FILE is named, only packages that it names count.
 _SETTLE = sh("""found() { [ ! -e before ] || listed | awk -v only="$1" '
   FILENAME == "before" { was[$2] = $1; next }
   FILENAME == "meant" { may[$1]; next }
@@ -192,9 +192,9 @@ true""",
     return Probe(script, _read)
 
 
-#: `needed` prints those of $all that a package beside them names as its only choice, and that one: most is known without a
-#: simulation, each of which takes seconds. `beside` prints what would go beside the packages that are named, and of apt also what
-#: would come in their place.
+#: `needed` prints those of $all that a package beside them names as its only choice, and that one: most is known
+#: without a simulation, each of which takes seconds. `beside` prints what would go beside the packages that are named,
+#: and of apt also what would come in their place.
 _BESIDE = {
     "debian": sh("""plain() { sed "s/:$(dpkg --print-architecture)\\$//"; }
 needed() { dpkg-query -W -f '${db:Status-Status} ${binary:Package} ${Pre-Depends}, ${Depends}\\n' | awk -v all="$(echo $all)" -v arch="$(dpkg --print-architecture)" '
@@ -296,8 +296,8 @@ def held_back(added: AddedPackages, engine: Iterable[str], why: str) -> dict[str
     return found
 
 
-#: docker.io's script leaves one of its own when the package is removed, which a purge then runs: it would delete whatever lies in
-#: the engine's folder.
+#: docker.io's script leaves one of its own when the package is removed, which a purge then runs: it would delete
+#: whatever lies in the engine's folder.
 _REMOVE = sh("""nuke=/var/lib/docker/nuke-graph-directory.sh
 [ ! -e $nuke ] || nuke=
 DEBIAN_FRONTEND=noninteractive apt-get remove -y -q -- $all || exit

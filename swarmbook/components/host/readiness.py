@@ -12,7 +12,8 @@ from swarmbook.ssh.probe import Facts, Probe, line, number
 
 __all__ = ["STARTING", "USERS_OF_PACKAGES", "USERS_SCRIPT", "await_start", "run_with_packages"]
 
-#: Who has a lock of apt, dpkg or rpm open; the kernel's own list of locks names other inodes where a file lies on an overlay.
+#: Who has a lock of apt, dpkg or rpm open; the kernel's own list of locks names other inodes where a file lies on an
+#: overlay.
 USERS_SCRIPT = sh("""find /proc/[0-9]*/fd -maxdepth 1 \\( -lname /var/lib/dpkg/lock -o -lname /var/lib/dpkg/lock-frontend -o -lname /var/lib/apt/lists/lock \\
   -o -lname /var/cache/apt/archives/lock -o -lname /var/lib/rpm/.rpm.lock -o -lname /usr/lib/sysimage/rpm/.rpm.lock \\) 2>/dev/null |
 cut -d / -f 3 | sort -un | while read -r pid; do [ ! -e /proc/$pid/comm ] || echo "$pid $(cat /proc/$pid/comm 2>/dev/null)"; done""")

@@ -12,7 +12,8 @@ from swarmbook.ssh.probe import Facts
 
 __all__ = ["RESOLV_CONF", "for_containers", "nameservers"]
 
-#: Gives the facts ``resolver`` and ``resolved``, which :func:`nameservers` reads. The second is systemd's, of what it asks itself.
+#: Gives the facts ``resolver`` and ``resolved``, which :func:`nameservers` reads. The second is systemd's, of what it
+#: asks itself.
 RESOLV_CONF = sh(
     "cat /etc/resolv.conf 2>/dev/null | as resolver\ncat /run/systemd/resolve/resolv.conf 2>/dev/null | as resolved"
 )
@@ -24,8 +25,8 @@ _FOUR = re.compile(r"[0-9a-fA-Fx.]{1,40}")
 def nameservers(facts: Facts) -> tuple[str, ...]:
     """Read the name servers that a node asks.
 
-    Those that its own service on the loopback asks come with it: no one but the node reaches that one. What is no address is
-    passed over, as the resolver does.
+    Those that its own service on the loopback asks come with it: no one but the node reaches that one. What is no
+    address is passed over, as the resolver does.
     """
     own = _read(facts["resolver"])
     behind = _read(facts.get("resolved", ())) if own and all(ip_address(a).is_loopback for a in own) else ()

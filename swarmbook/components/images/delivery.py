@@ -209,7 +209,8 @@ def ensure_images(book: Book, wanted: Mapping[str, Iterable[str]]) -> None:
 def _sync(book: Book, nodes: Sequence[str]) -> None:
     """Bring what engines have loaded to their disks.
 
-    An engine syncs its list of layers, and not their files: after a power cut it would list images whose files are empty.
+    An engine syncs its list of layers, and not their files: after a power cut it would list images whose files are
+    empty.
     """
     sync = sh('sync -f "$(docker info -f {{.DockerRootDir}})"')
     book.fleet.each(lambda host: host.run(sync, timeout_s=book.params.wait_timeout), nodes)

@@ -1,10 +1,11 @@
 """Copy images from a swarm manager to the other nodes.
 
-What goes over this computer's own line is the same for three nodes and for fifty. The manager runs an SSH server of its own for as long as
-it gives: on its private address, with a key made for it, for nothing but ``docker save`` of these images. The host's own SSH server, its
-users and their keys are not touched.
+What goes over this computer's own line is the same for three nodes and for fifty. The manager runs an SSH server of its
+own for as long as it gives: on its private address, with a key made for it, for nothing but ``docker save`` of these
+images. The host's own SSH server, its users and their keys are not touched.
 
-No worker gives: an archive may hold more images than were asked for, under any name. A manager runs what it likes on every node anyway.
+No worker gives: an archive may hold more images than were asked for, under any name. A manager runs what it likes on
+every node anyway.
 """
 
 from __future__ import annotations
@@ -84,7 +85,8 @@ def _opened(host: Host) -> str:
 def _give(book: Book, images: Sequence[str], giver: str, takers: Sequence[str], keys: Mapping[str, str]) -> list[str]:
     """Let one node give images to some; return those that got them."""
     address = book.node(giver).private_address
-    # Its own port: what listens on 22 may let no one in from there. Each taker's key opens nothing but this one command.
+    # Its own port: what listens on 22 may let no one in from there. Each taker's key opens nothing but this one
+    # command.
     serve = sh(
         """cd @{folder}
 printf 'restrict,command="docker save %s" %s\\n' @{lines} > takers

@@ -43,8 +43,9 @@ def rules_yaml(params: Params) -> str:
 def prometheus_yml(params: Params) -> str:
     """Return Prometheus's settings.
 
-    Targets are what Consul lists, whatever state they are in: one that is down is asked, and found down. One whose node has left is
-    listed no more. Debian's Prometheus is built without its own discovery through Consul, so ``watch-targets`` of its image asks.
+    Targets are what Consul lists, whatever state they are in: one that is down is asked, and found down. One whose node
+    has left is listed no more. Debian's Prometheus is built without its own discovery through Consul, so
+    ``watch-targets`` of its image asks.
     """
     ask: dict[str, dict[str, Any]] = {
         "node": {},

@@ -92,7 +92,8 @@ def unlock_manager(book: Book, name: str) -> None:
         name: The node.
 
     Raises:
-        WorldError: The cluster's folder has no key, or not the one that opens it; or the node is a worker by the parameters.
+        WorldError: The cluster's folder has no key, or not the one that opens it; or the node is a worker by the
+            parameters.
     """
     engine = book.engine(name)
     if engine.about().swarm is not SwarmState.LOCKED:

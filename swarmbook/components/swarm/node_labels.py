@@ -1,7 +1,7 @@
 """Label the nodes that are ready for a stack's global services.
 
-Without it the swarm would start them on a node as soon as that joins, again and again, long before anyone has sent the image: and
-each try adds the overlay there and takes it away, under what 06 tries on it.
+Without it the swarm would start them on a node as soon as that joins, again and again, long before anyone has sent the
+image: and each try adds the overlay there and takes it away, under what 06 tries on it.
 """
 
 from __future__ import annotations

@@ -29,7 +29,8 @@ NEW_JOIN_TOKENS = sh(
 
 #: A manager that takes part in raft.
 IN_RAFT = ("leader", "reachable")
-#: Managers miss their leader after 10 to 20 s; and the next one calls a node down that has not reported after two of its heartbeats.
+#: Managers miss their leader after 10 to 20 s; and the next one calls a node down that has not reported after two of
+#: its heartbeats.
 _ELECTED_S = 40
 #: In a swarm, on the way into one, or in none; every other word of an engine is a fault.
 _SOUND = (SwarmState.ACTIVE, SwarmState.PENDING, SwarmState.INACTIVE)
@@ -70,7 +71,8 @@ def observe(book: Book, *, fresh: bool = False) -> Swarm:
     Raises:
         OutOfOrder: An engine does not run, or is not installed.
         ForeignData: A node belongs to another swarm.
-        WorldError: The swarm has no leader, or an engine takes no part in it: it is locked, or its certificate has expired.
+        WorldError: The swarm has no leader, or an engine takes no part in it: it is locked, or its certificate has
+            expired.
     """
     local = book.fleet.each(lambda host: host.ask(LOCAL) if fresh else ask_lately(book, host, LOCAL))
     if any(not seen.answers for seen in local.values()):
@@ -158,8 +160,8 @@ def _after_election(book: Book, manager: str) -> Local:
 def listed(book: Book, manager: str) -> tuple[SwarmNode, ...]:
     """Return the swarm's nodes as a manager lists them.
 
-    Where the leader has just gone, the others elect one, and it calls every node unknown until that node has reported to it: this waits for
-    both, though not for nodes that cannot be asked.
+    Where the leader has just gone, the others elect one, and it calls every node unknown until that node has reported
+    to it: this waits for both, though not for nodes that cannot be asked.
 
     Args:
         book: The open book.

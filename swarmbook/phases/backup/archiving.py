@@ -149,7 +149,8 @@ class _Run:
         params, log = self.book.params, self.log
         index = self._index(since)
         bare = Segment("", _now(), self.book.cluster.name, params.mariadb_cluster_name, "", log.history, log.source)
-        # The first segment of a run carries the index. It is stored even if nothing was committed, to record exactly that.
+        # The first segment of a run carries the index. It is stored even if nothing was committed, to record exactly
+        # that.
         head = replace(
             bare,
             since=_at(min(first for first, _ in index.values())) if index else None,
@@ -198,7 +199,8 @@ class _Run:
                     raise _unreadable(node, "its commit index is too large")
 
             with contextlib.suppress(WorldError):
-                # A file's time is that of its last sample, which can be up to a second before the last second it answers.
+                # A file's time is that of its last sample, which can be up to a second before the last second it
+                # answers.
                 self._pour(node, index_lines(self.members[node].container, self.log.history, since - 1), keep)
             return bytes(text[: text.rfind(b"\n") + 1])
 

@@ -106,7 +106,8 @@ class TakeBackup(Step[Backups, Params]):
 
     Raises:
         OutOfOrder: No member runs.
-        WorldError: No member may be taken for it; the repository does not open; or the backup has failed: then there is no snapshot.
+        WorldError: No member may be taken for it; the repository does not open; or the backup has failed: then there is
+            no snapshot.
     """
 
     name = "backup"

@@ -55,7 +55,8 @@ def _remove_images(change: Change, remains: Installation) -> list[Script]:
 def _set_back(change: Change, remains: Installation) -> list[Script]:
     script = [
         sh(
-            # Settings that do not name our certificates are the owner's: they were never changed, or are restored already.
+            # Settings that do not name our certificates are the owner's: they were never changed, or are restored
+            # already.
             "if [ -e @{before} ]; then mv -f @{before} @{settings}; elif grep -qsF @{ours} @{settings}; then rm -f @{settings}; fi",
             ours=f"{ENGINE_FILES[0]}/",
             before=f"{_SETTINGS}.before-swarmbook",

@@ -74,7 +74,8 @@ class Installation:
 
 #: Comes last: what the engine was is needed until everything else is gone.
 RECORD = "/etc/swarmbook"
-#: What an engine says that is in no swarm, or does not run; one that is locked, or whose certificate has ended, is in one.
+#: What an engine says that is in no swarm, or does not run; one that is locked, or whose certificate has ended, is in
+#: one.
 _IN_NONE = (SwarmState.INACTIVE, SwarmState.NONE)
 ENGINE_FILES = ("/etc/docker/swarmbook", DROP_IN, RECORD)
 #: Where an engine and its containerd keep what they hold. Emptied where all of it is the book's.
@@ -97,8 +98,8 @@ def remains_on(cluster: str, data: str, stacks: Sequence[str] = ()) -> Probe[Ins
         data: The members' data folder; empty for none.
         stacks: Names of the book's stacks.
     """
-    # An engine that runs and gives no answer ends the script: what cannot be listed must not be taken for nothing. Of one
-    # that does not run, the disk says what it holds.
+    # An engine that runs and gives no answer ends the script: what cannot be listed must not be taken for nothing. Of
+    # one that does not run, the disk says what it holds.
     script = sh(
         """if systemctl is-active -q docker.service; then
   up=yes
@@ -143,7 +144,8 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         if (owner := word("".join(facts.get("owner", ())))) not in ("", cluster):
             return Installation(other_cluster=owner)
         foreign = "foreign" in facts.get("ownership", ())
-        # Names and labels count only in an engine that swarmbook configured: the owner's stack may be called "consul" too.
+        # Names and labels count only in an engine that swarmbook configured: the owner's stack may be called "consul"
+        # too.
         configured = bool(engine) or DROP_IN in facts["files"]
         our_swarm = configured and not foreign
         ours: dict[str, list[str]] = {"container": [], "volume": [], "image": []}

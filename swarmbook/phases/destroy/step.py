@@ -54,7 +54,8 @@ def _disk(book: Book, host: Host, remains: Installation) -> Installation:
     if book.params.undo_storage:
         named = host.node.disk if book.params.docker_disk == "auto" else book.params.docker_disk
         disk = host.ask(second_disk(named))
-        # The partition's name is ours. A file system on a whole disk has only a common label, so it needs more evidence.
+        # The partition's name is ours. A file system on a whole disk has only a common label, so it needs more
+        # evidence.
         if layouts.matching(disk.content) and (disk.content[0] == layouts.TABLE or disk.bare or disk.guard):
             refuse_taken(host.name, disk)
             return replace(remains, disk=disk.device, layers=tuple(disk.content))
@@ -141,7 +142,8 @@ class Destroy(Step[Mapping[str, Installation], None]):
         refuse_unknown([change for mine in hosts.values() for change in mine], COMMANDS)
         if services:
             manager = next(host for host, remains in seen.items() if remains.services)
-            # Asked to stop cleanly first: a member flushes its buffer pool. Leaving the swarm would kill what has not ended.
+            # Asked to stop cleanly first: a member flushes its buffer pool. Leaving the swarm would kill what has not
+            # ended.
             book.fleet[manager].run(sh("docker service rm @{names} >/dev/null", names=services), check=False)
             book.fleet.each(
                 lambda host: _none(

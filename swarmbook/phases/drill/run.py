@@ -31,7 +31,8 @@ __all__ = ["DrillResult", "Result", "hold"]
 _BEGUN_S = (5.0, 8.0)
 #: Seconds from one look at a member to the next, and how long the members may take to be whole again.
 _LOOK_S, _WHOLE_S = 0.2, 240.0
-#: Seconds for which all is well after a fault, before it counts as over: the swarm may still restart what it had lost sight of.
+#: Seconds for which all is well after a fault, before it counts as over: the swarm may still restart what it had lost
+#: sight of.
 _CALM_S = 15.0
 #: Seconds in which members become quick again after an earlier change, at most.
 _QUICK_S = 60.0
@@ -138,7 +139,8 @@ def _settle(book: Book) -> None:
 def _unhealed(book: Book) -> str:
     """Wait for the rest of the cluster, and say what does not come back.
 
-    Members serve long before that: Consul has taken a server back only half a minute after its cable was plugged in again (seen).
+    Members serve long before that: Consul has taken a server back only half a minute after its cable was plugged in
+    again (seen).
     """
     try:
         wait_until_whole(book, f"cluster {book.cluster.name}")

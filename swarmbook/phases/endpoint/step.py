@@ -97,7 +97,8 @@ def wanted_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint
             "read_only": True,
             "cap_drop": ["ALL"],
             "stop_grace_period": "10s",
-            # Its name resolves to it once it listens. After that, checks are rare: HAProxy's own watchdog ends a process that hangs.
+            # Its name resolves to it once it listens. After that, checks are rare: HAProxy's own watchdog ends a
+            # process that hangs.
             "healthcheck": {
                 "test": ["CMD", "bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/8404"],
                 "interval": "120s",
@@ -112,7 +113,8 @@ def wanted_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint
                 # The name resolves to the containers' own addresses: a virtual one would need IPVS (decision 0009).
                 "endpoint_mode": "dnsrr",
                 "restart_policy": {"condition": "any", "delay": "1s"},
-                # A third of the nodes at a time, since each takes some seconds: an application with several addresses finds another one.
+                # A third of the nodes at a time, since each takes some seconds: an application with several addresses
+                # finds another one.
                 "update_config": {
                     "parallelism": math.ceil(len(params.nodes) / 3),
                     "order": "stop-first",

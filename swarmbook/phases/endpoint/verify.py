@@ -158,8 +158,8 @@ def _of_a_standby(
 def _through(book: Book) -> Mapping[str, tuple[_Answer, _Answer, bool]]:
     """Write a row through the writer, and read it through the readers of all nodes.
 
-    A session is cut where its member is not the right one any more, and by a HAProxy that has just been started: as every
-    application has to, this tries again.
+    A session is cut where its member is not the right one any more, and by a HAProxy that has just been started: as
+    every application has to, this tries again.
 
     Raises:
         WaitTimeout: No try came to its end.

@@ -157,8 +157,8 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
 
         try:
             book.fleet.each(prepare, hosts)
-            # One after the other, and each with its tasks well again before the next goes: two managers, two Consul servers
-            # or two Galera members away at once may be one too many.
+            # One after the other, and each with its tasks well again before the next goes: two managers, two Consul
+            # servers or two Galera members away at once may be one too many.
             for change in changes:
                 if change.action is Action.RESTART:
                     restart(book, book.fleet[change.host], seen[change.host])
@@ -287,7 +287,8 @@ def _put_certificate(book: Book, host: Host, wanted: DesiredEngines, engine: Eng
 def _put_settings(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
     host.run(keep_undo())
     host.put(SETTINGS, wanted.targets[host.name].settings)
-    # While it still runs on what was there before: an engine that only learns of a mistake at its start is down by then.
+    # While it still runs on what was there before: an engine that only learns of a mistake at its start is down by
+    # then.
     if engine.active and (mistake := host.run(VALIDATE, check=False)).exit == MISTAKEN:
         host.run(TAKE_BACK)
         raise does_not_start(

@@ -32,7 +32,8 @@ __all__ = ["confirm_all", "pull_down", "put_up", "still_reached", "take_back", "
 _TRY_S = 2
 _NEW = f"{RULES}.new"
 
-#: Before anything listens, and before the network is up. A restart of Debian's own nftables.service flushes all tables: ours comes back.
+#: Before anything listens, and before the network is up. A restart of Debian's own nftables.service flushes all tables:
+#: ours comes back.
 _UNIT = f"""[Unit]
 Description=swarmbook's wall: the cluster's ports are for its nodes
 DefaultDependencies=no
@@ -64,7 +65,8 @@ _FALL = sh(
 def put_up(host: Host, rules: str) -> None:
     """Load a node's rules; they are rolled back after the host's timeout unless they are confirmed.
 
-    A run that was killed may have left a timer: what it guards falls first, so that nothing stands unguarded for a moment.
+    A run that was killed may have left a timer: what it guards falls first, so that nothing stands unguarded for a
+    moment.
 
     Raises:
         CommandFailed: The kernel does not take them; nothing was loaded.

@@ -31,7 +31,8 @@ class DesiredAccounts:
     Args:
         logins: As they should be, by name.
         admins: The subject that administrators' certificates begin with.
-        issued: Name of the administrator's certificate where it is a new one, which is kept here; nothing where it stays.
+        issued: Name of the administrator's certificate where it is a new one, which is kept here; nothing where it
+            stays.
     """
 
     logins: Mapping[str, Login] = field(repr=False)

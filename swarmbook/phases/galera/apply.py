@@ -74,11 +74,13 @@ class MemberOperations:
         """Put the mark, start the first member, wait until it is Synced.
 
         The mark holds what only the founder's service is given, so that a mark which was left over elsewhere founds
-        nothing. The first start uses it up before it does anything else; if the service is not deployed, it is withdrawn.
+        nothing. The first start uses it up before it does anything else; if the service is not deployed, it is
+        withdrawn.
 
         Args:
             first: The node.
-            others: Nodes whose members begin together with it: they take its data before it serves, and need no state transfer.
+            others: Nodes whose members begin together with it: they take its data before it serves, and need no state
+                transfer.
         """
         folder = data_folder(self._params)
         host = self._book.fleet[first]
@@ -120,7 +122,8 @@ class MemberOperations:
     def found_restored(self, name: str) -> None:
         """Found the cluster from data that a restore has put in place.
 
-        The member is given the mark by which one goes on after an outage; it holds for this position, and for as long as we wait.
+        The member is given the mark by which one goes on after an outage; it holds for this position, and for as long
+        as we wait.
 
         Args:
             name: The node.

@@ -49,8 +49,8 @@ def plan_galera(made: GaleraStack, seen: Galera) -> list[Change]:
         seen: The cluster as it is.
 
     Raises:
-        WorldError: No member is in service and some hold data: which of them may go on must not be guessed. Or a port is
-            taken.
+        WorldError: No member is in service and some hold data: which of them may go on must not be guessed. Or a port
+            is taken.
     """
     params, members = made.params, seen.members
     if seen.strays:
@@ -118,8 +118,8 @@ def plan_galera(made: GaleraStack, seen: Galera) -> list[Change]:
         serving = any(change.action is Action.REUNITE for change in founding)
         changes += founding
     wanted = {name: service["deploy"]["labels"][stack.SPEC_LABEL] for name, service in made.services.items()}
-    # Whom applications write to, last: it hands over once, and to a member that has changed. A member that has ended, and is to have
-    # other settings, is not waited for: it may not start with those that it has.
+    # Whom applications write to, last: it hands over once, and to a member that has changed. A member that has ended,
+    # and is to have other settings, is not waited for: it may not start with those that it has.
     for name, member in sorted(members.items(), key=lambda item: item[1].wsrep is not None and item[1].wsrep.writer):
         if not member.spec:
             if name != first or serving:

@@ -1,8 +1,9 @@
 """Run an idle container on every node, which keeps the node attached to the overlay.
 
-An engine leaves an overlay with the last container there, and comes back with the next. Where several engines do that within seconds, others may
-not hear of it: they then know neither the names nor the addresses of what runs there, for half a minute, or until it is started again
-(https://github.com/moby/moby/issues/47728; seen with 26.1). Members of a database that had all crashed at once did not find each other.
+An engine leaves an overlay with the last container there, and comes back with the next. Where several engines do that
+within seconds, others may not hear of it: they then know neither the names nor the addresses of what runs there, for
+half a minute, or until it is started again (https://github.com/moby/moby/issues/47728; seen with 26.1). Members of a
+database that had all crashed at once did not find each other.
 """
 
 from __future__ import annotations
@@ -27,7 +28,8 @@ from swarmbook.phases.overlay.endpoints import anchor_stack
 __all__ = ["AnchorState", "DesiredAnchor", "anchor", "wanted_anchor"]
 
 _SERVICE = "anchor"
-#: Ends at once when it is asked to: a shell that waits hears a signal, and ``sleep`` as the first process of a container does not.
+#: Ends at once when it is asked to: a shell that waits hears a signal, and ``sleep`` as the first process of a
+#: container does not.
 _STAY = 'trap "exit 0" TERM; sleep infinity & wait'
 
 

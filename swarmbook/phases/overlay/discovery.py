@@ -1,8 +1,8 @@
 """Find engines that have not discovered each other's anchor containers.
 
-Where several join a network at about the same moment, one may miss what another says of its container: no packet passes between the two until
-engines compare all that they know, which they do every 30 s (seen with 26.1, in some first runs with seven nodes). Who leaves and comes back is
-mostly heard, since the others have joined by then.
+Where several join a network at about the same moment, one may miss what another says of its container: no packet passes
+between the two until engines compare all that they know, which they do every 30 s (seen with 26.1, in some first runs
+with seven nodes). Who leaves and comes back is mostly heard, since the others have joined by then.
 """
 
 from __future__ import annotations
@@ -24,7 +24,8 @@ __all__ = ["introduce", "to_start_again"]
 
 #: Seconds in which engines have heard of each other where nothing was missed; mostly it takes less than one.
 _HEARD_S = 3.0
-#: Nodes whose anchor is started again at most. It is a pair here and there that misses something; where a firewall lets nothing pass, it helps no one.
+#: Nodes whose anchor is started again at most. It is a pair here and there that misses something; where a firewall lets
+#: nothing pass, it helps no one.
 _AT_MOST = 3
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from swarmbook.ssh.commands import Script, lines, sh
 
-__all__ = ["FITS", "Pair", "PingResult", "pings", "read_pings"]
+__all__ = ["Pair", "PingResult", "pings", "read_pings"]
 
 #: Bytes of IP's and ICMP's headers.
 _HEADERS = 28
@@ -30,15 +30,13 @@ class PingResult:
     more: bool = False
 
 
-#: As it should be.
-FITS = PingResult(small=True, full=True)
-
 #: Source, target.
 Pair = tuple[str, str]
 
 # All at once.
 _PING = """({ ping -q -c 1 @{wait} -M do -s @{size} @{address} >/dev/null 2>&1 && echo @{name} @{what}; } || true) &"""
-#: The kernel refuses what does not fit at once. With -W, ping waits for an answer all the same; with -w it ends after one interval.
+#: The kernel refuses what does not fit at once. With -W, ping waits for an answer all the same; with -w it ends after
+#: one interval.
 _FOR_AN_ANSWER, _FOR_A_REFUSAL = ("-W", "1"), ("-w", "1", "-i", "0.02")
 
 

@@ -27,8 +27,8 @@ __all__ = ["Network", "Overlay", "create", "find_network"]
 
 #: What VXLAN's headers take from every packet (RFC 7348: outer IP 20, UDP 8, VXLAN 8, inner Ethernet 14).
 VXLAN_BYTES = 50
-#: What the engine takes off for an encrypted overlay, before it rounds down: SPI 4, sequence number 4, IV 8, padding and next header 2,
-#: checksum 8. https://github.com/moby/moby/blob/v26.1.4/libnetwork/drivers/overlay/encryption.go
+#: What the engine takes off for an encrypted overlay, before it rounds down: SPI 4, sequence number 4, IV 8, padding
+#: and next header 2, checksum 8. https://github.com/moby/moby/blob/v26.1.4/libnetwork/drivers/overlay/encryption.go
 ESP_BYTES = 26
 _ESP_ROUNDS_TO = 4
 #: MTU of a network card that nothing else was said of, bytes.
@@ -133,7 +133,8 @@ class Create(Step[Overlay, Network]):
 
     Raises:
         UsageError: Its subnet overlaps a network of a node; both are named.
-        WorldError: A network of that name is there, with another subnet or MTU; or it is to be encrypted, and a kernel has no ESP.
+        WorldError: A network of that name is there, with another subnet or MTU; or it is to be encrypted, and a kernel
+            has no ESP.
     """
 
     name = "overlay network"
@@ -232,8 +233,8 @@ class Create(Step[Overlay, Network]):
 def wanted_network(params: Params, seen: Overlay) -> Network:
     """Return the network by the parameters.
 
-    Its MTU is theirs, or the smallest of the nodes' less the headers. Where the parameters leave it open, a network that is there stays
-    encrypted or not as it is, and a new one is encrypted where every node can.
+    Its MTU is theirs, or the smallest of the nodes' less the headers. Where the parameters leave it open, a network
+    that is there stays encrypted or not as it is, and a new one is encrypted where every node can.
     """
     if params.overlay_encrypted == "auto":
         encrypted = seen.network.encrypted if seen.network else bool(seen.esp) and all(seen.esp.values())

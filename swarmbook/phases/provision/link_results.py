@@ -109,8 +109,8 @@ class Links:
             through = set(answer.through) | {
                 one for one in self.open[name] if one.protocol == "udp" and (name, one.port) in arrived.get(one.to, ())
             }
-            # A port of a container has a listener from the container's start on, and is refused until what is in it listens as
-            # well: not up yet. That is no firewall, and says nothing of the way either.
+            # A port of a container has a listener from the container's start on, and is refused until what is in it
+            # listens as well: not up yet. That is no firewall, and says nothing of the way either.
             unsure = {one for one in answer.refused if (one.to, one.protocol, one.port) in self._busy}
             self._unsure |= {(name, one) for one in unsure}
             self.open[name] -= through | unsure

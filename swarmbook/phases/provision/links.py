@@ -1,9 +1,10 @@
 """Test the connections between nodes on the cluster's ports.
 
-Nothing has to be installed: every machine has systemd, whose ``systemd-socket-activate`` listens, and bash, which connects.
+Nothing has to be installed: every machine has systemd, whose ``systemd-socket-activate`` listens, and bash, which
+connects.
 
-A slow machine is no closed port. No try has a time of its own: a node's tries end when nothing has come of any of them for a
-while, and what has had no answer is tried again, as long as another round still brings something.
+A slow machine is no closed port. No try has a time of its own: a node's tries end when nothing has come of any of them
+for a while, and what has had no answer is tried again, as long as another round still brings something.
 """
 
 from __future__ import annotations
@@ -106,8 +107,9 @@ def _read_listening(facts: Facts) -> Listening:
     return Listening(folder, frozenset(ends))
 
 
-#: One line a connection: name, address, port. What it comes to is said when it is known, so that the reader sees that something goes on.
-#: A lost packet is reported before it is sent again: both pings together outlast the silence. A later `through` overrules `split`.
+#: One line a connection: name, address, port. What it comes to is said when it is known, so that the reader sees that
+#: something goes on. A lost packet is reported before it is sent again: both pings together outlast the silence. A
+#: later `through` overrules `split`.
 _CONNECT = """while read -r name at port; do [ -z "$name" ] || (
   why=$( { exec 3<>"/dev/tcp/$at/$port"; } 2>&1 ) && said=through || case $why in *'Connection refused'*) said=refused ;; *'timed out'*) exit ;; *) said=barred ;; esac
   echo "$said $name tcp $port" ) & done <<< "$1"
@@ -177,7 +179,8 @@ true""",
     return Probe(script, read)
 
 
-#: Ends the listeners of the folder ``$dir``, and takes it away. A number may be another process's by now, of a run that was killed.
+#: Ends the listeners of the folder ``$dir``, and takes it away. A number may be another process's by now, of a run that
+#: was killed.
 CLEAR = sh("""for pid in $(cat "$dir/pids" 2>/dev/null); do
   case $(tr '\\0' ' ' < /proc/$pid/cmdline 2>/dev/null) in
     *systemd-socket-activate\\ *|/bin/sleep\\ infinity*|/bin/sh*cat*|cat*) kill -s KILL -- -$pid && while grep -q '^State:.[^Z]' /proc/$pid/status; do sleep 0.05; done ;;
@@ -233,7 +236,8 @@ def try_links(
         busy: Ports that already have a listener, by node: a connection to it is tried, and no datagram.
         mtu: Of each node's link, bytes.
         kernels: The boot id of each node's kernel.
-        used: Nodes on which no test listener is started: what runs there may be about to start, and would find its port taken.
+        used: Nodes on which no test listener is started: what runs there may be about to start, and would find its port
+            taken.
         timeout_s: Seconds that all of it may take.
 
     Returns:

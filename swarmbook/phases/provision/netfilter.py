@@ -8,8 +8,9 @@ from swarmbook.ssh.commands import sh
 
 __all__ = ["NETFILTER", "netfilter_problems"]
 
-#: Prints a word for each feature that is known to be missing. Installed tools are tried in a temporary network namespace. Before they
-#: are installed, the kernel's configuration and modules decide. If neither can be read, nothing is printed.
+#: Prints a word for each feature that is known to be missing. Installed tools are tried in a temporary network
+#: namespace. Before they are installed, the kernel's configuration and modules decide. If neither can be read, nothing
+#: is printed.
 NETFILTER = sh(
     """config() { cat "/boot/config-$(uname -r)" || { [ -e /proc/config.gz ] || modprobe -q configs; zcat /proc/config.gz; }; } 2>/dev/null
 lacks() { config | awk -v key="CONFIG_$1=" 'index($0, key) == 1 { found = 1 } END { exit found || !NR }'; }

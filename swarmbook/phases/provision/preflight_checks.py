@@ -32,10 +32,11 @@ __all__ = ["judge", "preflight"]
 
 #: Free bytes that the system's own disk should have: packages, logs, and what a container writes beside its volumes.
 _FREE = 2 * 2**30
-#: Seconds that the clocks of two nodes may differ: certificates begin to hold at a moment, and logs are read side by side.
+#: Seconds that the clocks of two nodes may differ: certificates begin to hold at a moment, and logs are read side by
+#: side.
 _SKEW_S = 2.0
-#: Seconds that a node's clock may differ from this computer's. Certificates are made here, and begin five minutes ago: on nodes
-#: that are further behind, none of them would be valid yet.
+#: Seconds that a node's clock may differ from this computer's. Certificates are made here, and begin five minutes ago:
+#: on nodes that are further behind, none of them would be valid yet.
 _SKEW_FROM_HERE_S = 60.0
 #: Who may hold a port on a node that the book has been on before; the kernel's VXLAN has no name.
 _OURS = {"dockerd", "docker-proxy", "containerd", "consul", "mariadbd", ""}
@@ -404,7 +405,8 @@ def preflight(book: Book) -> CheckTable:
     }
     # Where an address is not a node's own, nothing can listen at it: the row above says so.
     there = [node for node in nodes if node.private_address in seen[node.name].addresses]
-    # Nor where the book has been before: an engine that is just starting would find its ports taken, and its swarm would not come up.
+    # Nor where the book has been before: an engine that is just starting would find its ports taken, and its swarm
+    # would not come up.
     heard = try_links(
         book.fleet,
         there,

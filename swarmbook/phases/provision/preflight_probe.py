@@ -24,7 +24,8 @@ from swarmbook.ssh.probe import Probe, address, number, word
 __all__ = ["RESOLVES_S", "Facts", "Listener", "about_node", "read_facts"]
 
 _SECONDS = re.compile(r"[0-9]{1,12}(\.[0-9]{1,9})?")
-#: Seconds that a name may take: the resolver asks each of three servers twice, 5 s each, and most that answer do so in a few ms.
+#: Seconds that a name may take: the resolver asks each of three servers twice, 5 s each, and most that answer do so in
+#: a few ms.
 RESOLVES_S = 12
 #: The clock first: what comes after it takes its time.
 _ASK = """date +%s.%N | as now

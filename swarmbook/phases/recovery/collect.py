@@ -27,8 +27,8 @@ _STARTS_S = 20
 def look_around(book: Book, by_themselves_s: float = _BY_THEMSELVES_S, *, held: bool = False) -> dict[str, MemberState]:
     """Ask all members where they stand, also those whose node does not answer.
 
-    Members of which a server starts, or asks InnoDB, are asked again until they have something to say; where one does not
-    start, InnoDB is asked in its place. Members that can resume by themselves are given time to do so.
+    Members of which a server starts, or asks InnoDB, are asked again until they have something to say; where one does
+    not start, InnoDB is asked in its place. Members that can resume by themselves are given time to do so.
 
     Args:
         book: The open book.

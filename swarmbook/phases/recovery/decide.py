@@ -1,7 +1,7 @@
 """Which member the cluster continues from when none is serving, and what an operator's choice loses. Pure.
 
-The rule is :func:`swarmbook.agent.history.choose`, which the members themselves follow. This module adds what only the control
-host knows: the positions that swarmbook recorded while the members were serving.
+The rule is :func:`swarmbook.agent.history.choose`, which the members themselves follow. This module adds what only the
+control host knows: the positions that swarmbook recorded while the members were serving.
 """
 
 from __future__ import annotations
@@ -92,7 +92,8 @@ class Verdict:
 
     Args:
         chosen: The member to continue from; empty if there is none.
-        living: Its running server becomes the primary component. Only for release 0.1.0, which cannot restart it in place.
+        living: Its running server becomes the primary component. Only for release 0.1.0, which cannot restart it in
+            place.
         why: The reason for the choice, or why none is needed.
         refused: The reasons why no member can be chosen.
         behind: How many transactions each other member lacks; None if it needs a full state transfer.

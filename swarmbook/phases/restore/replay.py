@@ -197,8 +197,8 @@ def _require_one_line(way: RestorePlan, part: Part, held: StreamContents, latest
         way: The way to the target.
         part: What is replayed of the segment.
         held: The segment's contents.
-        latest: The latest possible start of the transaction before the part. Version 0.1.0 reused numbers after a forced
-            recovery, so a later start reveals a different transaction with the same number.
+        latest: The latest possible start of the transaction before the part. Version 0.1.0 reused numbers after a
+            forced recovery, so a later start reveals a different transaction with the same number.
     """
     if ahead := ahead_of(held.followed, way.base.known):
         seen = f"{Obstacle.STANDBY.value} (GTID {ahead})"
@@ -219,7 +219,8 @@ def _require_one_line(way: RestorePlan, part: Part, held: StreamContents, latest
 def _apply(book: Book, host: Host, way: RestorePlan, logs: list[_Fetched], image: str, name: str, folder: str) -> None:
     """Start a server on the data, have it execute the logs, see how far it has come, and stop it."""
     work = f"{AT}/{LOGS_FOLDER}"
-    # It writes a log itself: in that its own numbers can be read. What is lost in a crash is done again from the beginning.
+    # It writes a log itself: in that its own numbers can be read. What is lost in a crash is done again from the
+    # beginning.
     options = [
         f"--tmpdir={work}/scratch", f"--log-error={work}/said.err", f"--log-bin={work}/done", "--log-slave-updates=ON", "--sync-binlog=0", "--max-allowed-packet=1G",
         "--innodb-flush-log-at-trx-commit=0", "--skip-slave-start", "--log-bin-trust-function-creators=ON",

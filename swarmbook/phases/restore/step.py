@@ -125,7 +125,8 @@ class Restore(Step[RestoreState, DesiredRestore]):
     Raises:
         OutOfOrder: There is no overlay network: the cluster was not built so far.
         UsageError: There is no such snapshot, it is another cluster's, or of another series of MariaDB.
-        WorldError: The repository does not open, the snapshot is damaged, or a disk is too small; the database was not touched.
+        WorldError: The repository does not open, the snapshot is damaged, or a disk is too small; the database was not
+            touched.
         ConfirmationMissing: Data would be replaced, and ``confirm`` is not ``RESTORE``.
     """
 

@@ -45,8 +45,8 @@ def plan_scale(params: Params, seen: Topology) -> list[Change]:
         seen: What there is.
 
     Raises:
-        WorldError: No Synced member would be left, or no manager; or a member that stays is not Synced, or a node that leaves
-            carries another database.
+        WorldError: No Synced member would be left, or no manager; or a member that stays is not Synced, or a node that
+            leaves carries another database.
     """
     _refuse(params, seen)
     changes = []

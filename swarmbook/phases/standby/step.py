@@ -44,7 +44,8 @@ def start_of(pair: Pair) -> str:
     """
     there, domain, row = pair.there, pair.source.domain, pair.row
     assert there is not None
-    # What came to the source from elsewhere is not asked for again: this cluster's own, and what members count by themselves.
+    # What came to the source from elsewhere is not asked for again: this cluster's own, and what members count by
+    # themselves.
     besides = others([there.written], domain)
     if row is not None and row.wanted and not row.hosts:
         # It was fenced when the other one took over, and that has all of it.

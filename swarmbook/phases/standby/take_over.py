@@ -39,7 +39,8 @@ class TakeOver(Step[Pair, DesiredPromotion]):
 
     Raises:
         OutOfOrder: It follows no one.
-        WorldError: Its source still takes writes and is to be given up, or does not answer and is to be fenced; or it is too far behind.
+        WorldError: Its source still takes writes and is to be given up, or does not answer and is to be fenced; or it
+            is too far behind.
         ConfirmationMissing: ``confirm`` is not ``PROMOTE``.
         WaitTimeout: What the source has committed does not arrive; then the source takes writes again.
     """
@@ -61,7 +62,8 @@ class TakeOver(Step[Pair, DesiredPromotion]):
         if wanted.how == "no" or (seen.row is not None and not seen.row.wanted):
             return []
         source = seen.source.owner
-        # One that was fenced for a takeover that did not come about, since the other one was lost then, takes its place back.
+        # One that was fenced for a takeover that did not come about, since the other one was lost then, takes its place
+        # back.
         if seen.row is None or not (seen.row.follows or wanted.how == "lost"):
             raise OutOfOrder(
                 f"this cluster is not replicating from {source}, so it cannot take over",
@@ -132,7 +134,8 @@ class TakeOver(Step[Pair, DesiredPromotion]):
         if there is None:
             rows.append(Check("cluster", f"{seen.source.owner} takes writes", "no", "does not answer", True))
         else:
-            # One that is lost, and comes back, does not know that it was: said here, and each time that this is looked at.
+            # One that is lost, and comes back, does not know that it was: said here, and each time that this is looked
+            # at.
             rows.append(
                 Check(
                     "cluster", f"{seen.source.owner} takes writes", "no", ", ".join(there.open) or "no", not there.open
@@ -184,7 +187,8 @@ def _switch(book: Book, seen: Pair, wanted: DesiredPromotion, fences: bool) -> N
     with away(book, seen.source) as other, other.cluster.lock(f"{book.phase}: {wanted.owner} takes over"):
         try:
             if fences:
-                # What this cluster has written until now is its own affair: the other one, as its standby, begins behind that.
+                # What this cluster has written until now is its own affair: the other one, as its standby, begins
+                # behind that.
                 own = gtid_number(book.params)
                 put_row(
                     other,

@@ -19,7 +19,8 @@ from swarmbook.render.drawing import Card, Part, topology
 
 __all__ = ["picture", "prerequisites"]
 
-#: What the book leaves here: environment, keys, records; and for a lab's machines their images and disks as they fill, measured with three.
+#: What the book leaves here: environment, keys, records; and for a lab's machines their images and disks as they fill,
+#: measured with three.
 _DISK = 6 * 2**30
 _MEMORY = 3 * 2**30
 #: What the book is built on; their versions are the first question when something behaves otherwise than written.

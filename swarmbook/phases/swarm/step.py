@@ -263,7 +263,8 @@ def _join_all(book: Book, joins: list[Change], address: Mapping[str, str], leade
     tokens = book.engine(leader).join_tokens()
     remote = f"{address[leader]}:{_PORT}"
     by_role = {role: [c.host for c in joins if c.things == (role.value,)] for role in Role}
-    # Managers one after the other, since each changes the raft group: at once, two took up to twice as long. Workers all at once.
+    # Managers one after the other, since each changes the raft group: at once, two took up to twice as long. Workers
+    # all at once.
     for name in by_role[Role.MANAGER]:
         _join(book, name, address[name], remote, tokens.manager)
     workers = by_role[Role.WORKER]
@@ -273,7 +274,8 @@ def _join_all(book: Book, joins: list[Change], address: Mapping[str, str], leade
 def _wait_for_heartbeat(book: Book, manager: str) -> None:
     """Wait for the heartbeat by which a new manager learns who leads.
 
-    It holds a question that comes earlier for a whole second (``LeaderConn`` in swarmkit's raft.go), so these are given up quickly.
+    It holds a question that comes earlier for a whole second (``LeaderConn`` in swarmkit's raft.go), so these are given
+    up quickly.
     """
     engine = book.engine(manager)
 

@@ -1,7 +1,7 @@
 """The adapter for the EC2 API, through libcloud.
 
-All but an order may be said twice, and is, when the network, the rate limit or the service fails. An order may have been taken
-although its answer was lost, which is what :class:`OrderUncertain` says.
+All but an order may be said twice, and is, when the network, the rate limit or the service fails. An order may have
+been taken although its answer was lost, which is what :class:`OrderUncertain` says.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """The ec2 provider, for Amazon EC2 and compatible services.
 
-An instance belongs to the cluster if it has the cluster's tag and swarmbook ordered it with the cluster's SSH key. The order
-includes the tags, so they are never missing. Security groups, networks and their rules are the account's: none is made or changed.
+An instance belongs to the cluster if it has the cluster's tag and swarmbook ordered it with the cluster's SSH key. The
+order includes the tags, so they are never missing. Security groups, networks and their rules are the account's: none is
+made or changed.
 """
 
 from __future__ import annotations
@@ -45,7 +46,8 @@ __all__ = ["Ec2Provider"]
 _STATES = {"pending": MachineState.COMING_UP, "stopping": MachineState.HALTED, "stopped": MachineState.HALTED}
 #: What cloud-init writes on the console when an instance has started for the first time.
 _HOST_KEYS = re.compile(r"-----BEGIN SSH HOST KEY KEYS-----(.*?)-----END SSH HOST KEY KEYS-----", re.DOTALL)
-#: The client token of swarmbook's orders, or none on a service that does not report tokens. Other tools use other formats.
+#: The client token of swarmbook's orders, or none on a service that does not report tokens. Other tools use other
+#: formats.
 _TOKEN = re.compile("([0-9a-f]{32})?")
 #: Docker's names for EC2's architectures.
 _ARCHITECTURES = {"x86_64": "amd64", "arm64": "arm64"}
@@ -350,7 +352,8 @@ class Ec2Provider:
 
         Args:
             instance: As it is.
-            ended: Id of one of its name that has ended: EC2 takes some orders and ends them at once, for want of a disk, say.
+            ended: Id of one of its name that has ended: EC2 takes some orders and ends them at once, for want of a
+                disk, say.
         """
         if instance is None:
             return f"{ended} was terminated" if ended else "not found"

@@ -184,8 +184,8 @@ class Instance:
     def second_disk(self, kind: Kind) -> str:
         """Return the path that the second disk has within the instance.
 
-        On Nitro its number follows the order in which disks answer: only the volume's id, which it has for a serial number, is
-        sure. Elsewhere the kernel has its own letters for the order's.
+        On Nitro its number follows the order in which disks answer: only the volume's id, which it has for a serial
+        number, is sure. Elsewhere the kernel has its own letters for the order's.
         """
         if not self.volume:
             return ""

@@ -26,7 +26,8 @@ _MADE = "swarmbook-lab-hosts"
 
 
 def _machines(params: Params, root: Path) -> Machines:
-    # Another name than the cluster's: its folder and its labels are the generic provider's business, and the machines are not.
+    # Another name than the cluster's: its folder and its labels are the generic provider's business, and the machines
+    # are not.
     return Machines(ensure_engine(), f"{params.cluster}-hosts", root / "hosts" / params.cluster)
 
 

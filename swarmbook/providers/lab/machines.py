@@ -87,7 +87,8 @@ class Machines:
 
     def _refuse_foreign(self, labels: Mapping[str, str]) -> None:
         other = labels.get(_FOLDER_LABEL, "")
-        # A folder that is gone cannot claim its lab; otherwise a deleted clone would leave machines that cannot be removed.
+        # A folder that is gone cannot claim its lab; otherwise a deleted clone would leave machines that cannot be
+        # removed.
         if other != str(self.folder) and Path(other).is_dir():
             raise ForeignData(
                 f"a lab named {self.cluster} already exists and belongs to another directory",
@@ -260,7 +261,8 @@ class Machines:
             WaitTimeout: It has not booted in time.
         """
         # The host key comes from inside, not from the first answer on the network: nothing is trusted unseen.
-        # It waits over there, for a while: starting a command in a machine takes a tenth of a second of a core, which its boot would lack.
+        # It waits over there, for a while: starting a command in a machine takes a tenth of a second of a core, which
+        # its boot would lack.
         script = """tries=20
 until { systemctl is-active -q lab-machine && systemctl is-active -q ssh; } 2>/dev/null; do  # of several units it asks for any
   tries=$((tries - 1)); [ $tries -gt 0 ] || { systemctl is-active lab-machine ssh; exit 1; }
@@ -271,7 +273,8 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
         def booted() -> tuple[bool, str]:
             done = self.run(name, ["sh", "-c", script])
             key = done.output.strip()
-            # An engine may lose the output of an exec that ends at once, with exit code 0 (seen with 20.10 under load): then it is asked again.
+            # An engine may lose the output of an exec that ends at once, with exit code 0 (seen with 20.10 under load):
+            # then it is asked again.
             return done.ok and len(key.split()) >= 2, key
 
         seen = wait_for(
@@ -329,8 +332,8 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
 
     def _remove(self, machine: Machine) -> None:
         if machine.state is MachineState.RUNNING:
-            # Marks the loop device; the kernel lets go of it when the machine's last mount goes with the machine. Where that
-            # fails, or a boot attaches it once more, :meth:`_detach` follows.
+            # Marks the loop device; the kernel lets go of it when the machine's last mount goes with the machine. Where
+            # that fails, or a boot attaches it once more, :meth:`_detach` follows.
             self._containers.run(machine.id, ["lab-machine", "detach"])
         self._containers.remove(machine.id, volumes=True)
 

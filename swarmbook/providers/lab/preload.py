@@ -27,8 +27,9 @@ _HELPER = "swarmbook.packs"
 def with_images(machines: Machines, machine: str, images: Sequence[str]) -> str:
     """Return a machine image that has other images on board; it is made once for each set of them.
 
-    What an engine has made of the images is packed (``lab-machine pack``), and a machine's engine takes it over before its first start
-    (``lab-machine unpack``). That takes a machine a third of the work of loading them. minikube's "preload" is the same.
+    What an engine has made of the images is packed (``lab-machine pack``), and a machine's engine takes it over before
+    its first start (``lab-machine unpack``). That takes a machine a third of the work of loading them. minikube's
+    "preload" is the same.
 
     Args:
         machines: Of the lab that needs it.

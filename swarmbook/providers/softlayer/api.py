@@ -1,9 +1,9 @@
 """The adapter for the SoftLayer client.
 
-Every call has a time limit and a mask of our own (the client's ask for root's passwords). What the client raises becomes an
-error of ours that keeps the service's words. Looking is tried again when the network, the rate limit (50 calls a second,
-softlayer-python issue 884) or the service fails; nothing else ever is: an order may have been taken although its answer was
-lost, which is what :class:`OrderUncertain` says.
+Every call has a time limit and a mask of our own (the client's ask for root's passwords). What the client raises
+becomes an error of ours that keeps the service's words. Looking is tried again when the network, the rate limit (50
+calls a second, softlayer-python issue 884) or the service fails; nothing else ever is: an order may have been taken
+although its answer was lost, which is what :class:`OrderUncertain` says.
 """
 
 from __future__ import annotations
@@ -44,7 +44,8 @@ class SoftLayerApi:
 
     Args:
         endpoint: URL of the service; empty: what ``~/.softlayer`` says, else the public one.
-        rehearsal_key: What a rehearsal (an endpoint on this computer) is called with: a real account's key is never sent there.
+        rehearsal_key: What a rehearsal (an endpoint on this computer) is called with: a real account's key is never
+            sent there.
         timeout_s: Seconds that a single call may take.
         sleep: Pauses between tries.
 

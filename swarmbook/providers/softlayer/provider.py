@@ -1,8 +1,9 @@
 """The softlayer provider, for IBM Cloud Classic.
 
-A cluster's name does not prove ownership, because two users of one account can choose the same name. Each order therefore
-carries a mark with the fingerprint of the cluster's SSH key. Tags need a second call, which an interrupted run may never make.
-The provider looks for an instance before ordering it and after a lost response, so nothing is ordered twice.
+A cluster's name does not prove ownership, because two users of one account can choose the same name. Each order
+therefore carries a mark with the fingerprint of the cluster's SSH key. Tags need a second call, which an interrupted
+run may never make. The provider looks for an instance before ordering it and after a lost response, so nothing is
+ordered twice.
 """
 
 from __future__ import annotations
@@ -38,7 +39,8 @@ from swarmbook.ssh.keys import scan_host_key
 
 __all__ = ["SoftLayerProvider"]
 
-#: Device "2" of an order, where "1" is for swap, and disks are xvda, xvdb, xvdc: what the 2016 walkthrough found there too.
+#: Device "2" of an order, where "1" is for swap, and disks are xvda, xvdb, xvdc: what the 2016 walkthrough found there
+#: too.
 _DOCKER_DISK = "/dev/xvdc"
 
 
@@ -339,7 +341,8 @@ class SoftLayerProvider:
         address = instance.private_address if private else instance.public_address
         end, id = Endpoint(address, 22), self._shown_id(instance)
         pinned = known.host_key if known is not None and known.id == id and self._book.cluster.pins(known) else ""
-        # Engine and Consul are reached through SSH: nothing of the cluster need be open to the world, nor to the account's VPN.
+        # Engine and Consul are reached through SSH: nothing of the cluster need be open to the world, nor to the
+        # account's VPN.
         key = pinned or host_key(
             self._wait_for,
             self._scan,

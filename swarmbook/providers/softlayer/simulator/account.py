@@ -73,7 +73,8 @@ class AccountFile:
     """Keeps an account between processes: each call of any of them sees what the others have done.
 
     Args:
-        path: Of the file; made at the first call that leaves something to remember, and removed when there is nothing left.
+        path: Of the file; made at the first call that leaves something to remember, and removed when there is nothing
+            left.
         up_s: Seconds that an instance takes at least, while the file says nothing else.
     """
 
@@ -100,7 +101,8 @@ class AccountFile:
         try:
             return Account.from_json(json.loads(self.path.read_text(encoding="utf-8")))
         except FileNotFoundError:
-            # An account that was emptied, and its file with it, begins with other ids: what still serves the old one knows those as ended.
+            # An account that was emptied, and its file with it, begins with other ids: what still serves the old one
+            # knows those as ended.
             return Account(last=1_000_000 + int(time.time()) % 10_000_000 * 20, up_s=self._up_s)
         except (ValueError, TypeError, KeyError) as error:
             raise ValueError(

@@ -1,7 +1,8 @@
 """Authenticate the simulator's callers with a random key.
 
-An instance is a machine with all the rights of this computer's engine, so another user of this computer must not order one.
-A key is passed on within its process; what has to be read by another one, ``slcli`` say, lies in a file of mode 0600.
+An instance is a machine with all the rights of this computer's engine, so another user of this computer must not order
+one. A key is passed on within its process; what has to be read by another one, ``slcli`` say, lies in a file of mode
+0600.
 """
 
 from __future__ import annotations

@@ -70,10 +70,12 @@ class Cloud:
         machines: What stands behind the instances.
         catalog: What is offered.
         faults: How it misbehaves.
-        file: Where the account is kept, when it is to outlive this process; with what is in there, it may misbehave more.
+        file: Where the account is kept, when it is to outlive this process; with what is in there, it may misbehave
+            more.
 
     Attributes:
-        api_key: The key that :data:`~swarmbook.providers.softlayer.simulator.auth.USERNAME` calls with; drawn for each cloud.
+        api_key: The key that :data:`~swarmbook.providers.softlayer.simulator.auth.USERNAME` calls with; drawn for each
+            cloud.
     """
 
     def __init__(

@@ -22,7 +22,8 @@ class ServiceError(Exception):
     """What the service refuses, in its own words.
 
     Args:
-        code: The exception's name, as in XML-RPC's ``faultCode``. REST has it as ``code``, and the client drops it there.
+        code: The exception's name, as in XML-RPC's ``faultCode``. REST has it as ``code``, and the client drops it
+            there.
         message: What it says.
         status: HTTP status over REST.
     """
@@ -47,11 +48,11 @@ class Fault:
     """One way to misbehave.
 
     Args:
-        kind: ``slow``: the answer comes after ``seconds``, and the call is only then carried out. ``lost-answer``: it is
-            carried out at once, and the answer comes after ``seconds``, when the client may have given up. ``http-500``: a bare
-            HTTP error, nothing is done. ``rate-limit``, ``bad-credentials``, ``quota``, ``unknown-datacenter``,
-            ``cancel-refused``, ``refused``: the service says no; nothing is done. ``never-up`` and ``no-private-address`` meet a
-            machine when it is ordered.
+        kind: ``slow``: the answer comes after ``seconds``, and the call is only then carried out. ``lost-answer``: it
+            is carried out at once, and the answer comes after ``seconds``, when the client may have given up.
+            ``http-500``: a bare HTTP error, nothing is done. ``rate-limit``, ``bad-credentials``, ``quota``,
+            ``unknown-datacenter``, ``cancel-refused``, ``refused``: the service says no; nothing is done. ``never-up``
+            and ``no-private-address`` meet a machine when it is ordered.
         on: The call, as ``Virtual_Guest::createObject``, or the hostname of the machine; ``*``: any.
         times: How often; 0: always.
         seconds: For ``slow`` and ``lost-answer``.
@@ -87,8 +88,8 @@ class Fault:
         )
 
 
-#: Code and words of each refusal. The rate limit's are the real ones (softlayer-python issue 884), and the client looks for
-#: "Invalid API token."; the others are made up.
+#: Code and words of each refusal. The rate limit's are the real ones (softlayer-python issue 884), and the client looks
+#: for "Invalid API token."; the others are made up.
 _REFUSALS: dict[str, tuple[str, str, int]] = {
     "rate-limit": (
         "SoftLayer_Exception_WebService_RateLimitExceeded",

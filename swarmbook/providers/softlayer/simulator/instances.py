@@ -19,7 +19,8 @@ __all__ = ["LabInstances"]
 
 #: What an instance's second disk is called inside it, as the service calls it.
 _DISK = "/dev/xvdc"
-#: How long what the engine said of all machines is taken for how they are, seconds: a list of instances asks once for each.
+#: How long what the engine said of all machines is taken for how they are, seconds: a list of instances asks once for
+#: each.
 _FRESH_S = 0.3
 
 

@@ -1,7 +1,7 @@
 """Object masks and object filters, as far as the SoftLayer client uses them.
 
-Masks name what is wanted of an object, filters which objects are wanted (https://sldn.softlayer.com/article/object-masks/,
-https://sldn.softlayer.com/article/object-filters/).
+Masks name what is wanted of an object, filters which objects are wanted
+(https://sldn.softlayer.com/article/object-masks/, https://sldn.softlayer.com/article/object-filters/).
 """
 
 from __future__ import annotations
@@ -73,8 +73,8 @@ def apply_mask(value: Any, mask: Mask | None) -> Any:
 
     Local properties are the plain values, relational ones the objects behind it. No mask: the local ones. A mask that
     names relational properties only adds them to the local ones; the client's own masks count on that
-    (``mask[prices]`` for presets whose ``keyName`` it then reads). A relational property without a mask of its own gives
-    its local ones.
+    (``mask[prices]`` for presets whose ``keyName`` it then reads). A relational property without a mask of its own
+    gives its local ones.
     """
     if isinstance(value, list):
         return [apply_mask(item, mask) for item in value]

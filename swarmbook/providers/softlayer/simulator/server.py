@@ -101,7 +101,8 @@ class _Handler(BaseHTTPRequestHandler):
         """Log nothing: the cloud keeps its calls."""
 
     def _answer(self) -> None:
-        # A page in a browser of this computer can be made to call here, under a name of its own that leads to 127.0.0.1.
+        # A page in a browser of this computer can be made to call here, under a name of its own that leads to
+        # 127.0.0.1.
         if self.headers.get("Host", "") not in self.server.names:
             return self._refuse(421, b"REHEARSAL: not called by this name")
         length = self.headers.get("Content-Length") or "0"

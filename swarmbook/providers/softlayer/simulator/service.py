@@ -1,7 +1,7 @@
 """Run the simulator in this process for ``sl_endpoint: rehearsal``.
 
-The account lies in ``rehearsal/`` beside ``clusters/``, the machines with this computer's engine: so every command of ours, and
-``slcli`` by way of ``swarmbook rehearse --serve``, meets the same account, and no process has to stay for it.
+The account lies in ``rehearsal/`` beside ``clusters/``, the machines with this computer's engine: so every command of
+ours, and ``slcli`` by way of ``swarmbook rehearse --serve``, meets the same account, and no process has to stay for it.
 """
 
 from __future__ import annotations
@@ -44,7 +44,8 @@ def rehearse(home: Path, base_image: str, port: int = 0) -> Simulator:
 def endpoint(named: str, home: Path, base_image: str) -> tuple[str, str]:
     """Return the URL that ``sl_endpoint`` stands for, and the key of the rehearsal that answers there.
 
-    The URL is itself, or that of a rehearsal in this process; the key is empty where no rehearsal of this folder is known.
+    The URL is itself, or that of a rehearsal in this process; the key is empty where no rehearsal of this folder is
+    known.
 
     Args:
         named: What ``sl_endpoint`` says.
