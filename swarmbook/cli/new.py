@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 from pathlib import Path
@@ -10,7 +11,7 @@ import click
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import typed
-from swarmbook.cli.common import example, say
+from swarmbook.cli.common import example, say, with_json
 from swarmbook.model.notebooks import OWN_NUMBER, numbered, reference
 from swarmbook.model.rundir import home
 
@@ -35,7 +36,8 @@ load(book)"""
 
 @click.command(epilog=example("swarmbook new check_load"))
 @click.argument("name")
-def new(name: str) -> None:
+@with_json
+def new(name: str, as_json: bool) -> None:
     """Create a notebook of your own from a template.
 
     A plain NAME becomes the next free phase, from notebooks/40_NAME.ipynb to notebooks/89_NAME.ipynb. A NAME that ends
@@ -59,7 +61,8 @@ def new(name: str) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(writes(notebook) + "\n", "utf-8")
     only = reference(path) if reference(path).isdigit() else typed(path)
-    say(f"created {os.path.relpath(path)}\nnext: swarmbook run params/lab.yaml --only {only}")
+    text = f"created {os.path.relpath(path)}\nnext: swarmbook run params/lab.yaml --only {only}"
+    say(json.dumps({"notebook": os.path.relpath(path)}) if as_json else text)
 
 
 def _numbered_path(name: str) -> Path:

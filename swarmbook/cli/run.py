@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -208,7 +209,8 @@ def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
     help="Your SSH key. Pass a .pub file to sign with the SSH agent.  [default: Git's signing key]",
 )
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-def approve(file: Path, signing_key: str | None, yes: bool) -> None:
+@with_json
+def approve(file: Path, signing_key: str | None, yes: bool, as_json: bool) -> None:
     """Review a plan, and sign it with your own key.
 
     Writes the signature beside the plan file, and needs no access to the cluster. `swarmbook run --plan PLAN` copies
@@ -219,10 +221,11 @@ def approve(file: Path, signing_key: str | None, yes: bool) -> None:
 
     made = read_plan(file)
     signing = Signing(Cluster(made.cluster), signing_key)
-    say(plan_text(made, screen()))
-    if not yes and not (sys.stdin.isatty() and click.confirm("Approve this plan?")):
+    say(plan_text(made, screen()), err=as_json)
+    if not yes and not (sys.stdin.isatty() and click.confirm("Approve this plan?", err=as_json)):
         raise ConfirmationMissing("the plan was not approved", next="repeat the command in a terminal, or add --yes")
-    say(f"approved: {sign_approval(file, made, signing)}")
+    signature = sign_approval(file, made, signing)
+    say(json.dumps({"digest": made.digest, "signature": str(signature)}) if as_json else f"approved: {signature}")
 
 
 @click.command(epilog=example("swarmbook verify params/lab.yaml --quiet"))

@@ -101,5 +101,9 @@ def audit_approvals(record: Record, operator: Verdict, policy: Policy) -> tuple[
                 else "the record is not signed with the operator's personal key" if anonymous
                 else f"no allowed signer other than the operator, {operator.who}, approved the plan"
             )  # fmt: skip
-            raise AuditMismatch(f"a second approver is required, but {reason}", code=Code.APPROVAL_MISSING)
+            raise AuditMismatch(
+                f"a second approver is required, but {reason}",
+                code=Code.APPROVAL_MISSING,
+                next="swarmbook explain approval-missing",
+            )
     return tuple(lines)

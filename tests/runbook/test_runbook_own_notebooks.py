@@ -155,7 +155,8 @@ def test_a_second_person_approves_a_destructive_plan(home):
     cli("run --plan plan.json --yes --signing-key olga")
     found = json.loads(here(f"audit {newest()} --require-second-approver --allowed-signers signers --json", 1))
     assert found["code"] == "approval-missing" and "other than the operator, olga" in found["finding"]
-    assert "second person" in here("explain approval-missing")
+    assert "second person" in here(found["next"].removeprefix("swarmbook "))
+    assert found["next"] == "swarmbook explain approval-missing"
 
     here("plan params/shop.yaml --only 40 --out other.json --signing-key olga")
     assert "approval is for a different plan" in here("run --plan other.json", 2)

@@ -332,19 +332,22 @@ def test_no_default_is_a_secret() -> None:
     assert all(Params.model_fields[name].default == "generate" for name in SECRETS)
 
 
-#: Which notebook calls into a folder or file of phases; support serves several.
+#: Which notebook calls into a folder or file of phases.
 READERS = {
     "start": "00", "provision/step": "01 91", "provision/preflight_checks": "01", "post_provision/disks": "02", "post_provision/software": "02",
-    "engine": "03", "swarm": "03 05", "walls": "03", "consul": "04", "dns": "05", "certificates": "05 08", "overlay": "06", "galera": "07 08", "history": "08",
+    "engine": "03", "swarm": "03 05", "firewalls": "03", "consul": "04", "dns": "05", "certificates": "05 08", "overlay": "06", "galera": "07 08", "history": "08",
     # Where the writer is asked for by others, too, which say as whom they log in.
-    "use": "09", "endpoint": "20 09", "scale": "21", "rolling": "22", "replacement": "23", "watch": "24", "recovery": "25", "backup": "26", "restore": "27",
+    "workload": "09", "endpoint": "20 09", "scale": "21", "rolling": "22", "replacement": "23", "monitoring": "24", "recovery": "25", "backup": "26", "restore": "27",
     "standby": "28", "rotation": "29", "renewal": "03", "drill": "30", "destroy": "90",
 }  # fmt: skip
 #: Of them, those that no notebook calls.
-SHARED = {"support", "planner", "provision"}
+SHARED = {"planner", "provision"}
+COMPONENTS = {"engine": "03", "consul": "04", "galera": "07 08", "endpoint": "20 09", "monitoring": "24", "backup": "26 27", "workload": "09"}  # fmt: skip
 
 
-@pytest.mark.parametrize(("place", "phases"), READERS.items())
+@pytest.mark.parametrize(
+    ("place", "phases"), [*READERS.items(), *((f"../components/{k}", v) for k, v in COMPONENTS.items())]
+)
 def test_a_phase_declares_what_its_module_reads(root: Path, place: str, phases: str) -> None:
     folder = root / "swarmbook" / "phases" / place
     declared = {name for phase in phases.split() for name in phase_params(phase)}

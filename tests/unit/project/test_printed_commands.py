@@ -102,7 +102,7 @@ def test_the_next_command_of_every_error_and_alert_parses() -> None:
     assert len(found) > 50 and not wrong, "\n".join(wrong)
 
 
-@pytest.mark.parametrize("line", ["run PARAMS --form 03", "run PARAMS --only 77", "roll PARAMS", "status PARAMS sw1"])
+@pytest.mark.parametrize("line", ["run PARAMS --form 03", "run PARAMS --from 77", "roll PARAMS", "status PARAMS sw1"])
 def test_a_wrong_command_does_not_parse(line: str) -> None:
     with pytest.raises(click.UsageError):
         parse(line.split())
