@@ -80,7 +80,7 @@ def tags_of(piece: Segment) -> list[str]:
     """Return the tags that describe a segment.
 
     Example:
-        >>> tags_of(Piece("", datetime(2030, 1, 1), "lab", "galera", "galera-sw2", "u", "7-7", (1, 9)))[4:]
+        >>> tags_of(Segment("", datetime(2030, 1, 1), "lab", "galera", "galera-sw2", "u", "7-7", (1, 9)))[4:]
         ['history=u', 'source=7-7', 'numbers=1-9']
     """
     values = {

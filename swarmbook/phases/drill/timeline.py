@@ -45,7 +45,7 @@ def detected(looks: Mapping[str, Sequence[Sample]], hit: Iterable[str], at: floa
         Seconds; nothing where no one noticed.
 
     Example:
-        >>> detected({"sw1": [Look(1.0, "Synced", 3), Look(4.5, "Synced", 2)]}, ["sw2"], 2.0)
+        >>> detected({"sw1": [Sample(1.0, "Synced", 3), Sample(4.5, "Synced", 2)]}, ["sw2"], 2.0)
         2.5
     """
     others = set(looks) - set(hit) or set(looks)
@@ -67,7 +67,7 @@ def whole(looks: Mapping[str, Sequence[Sample]], at: float) -> float | None:
         Seconds, 0 where that was never otherwise; nothing where it is not so in the end.
 
     Example:
-        >>> whole({"sw1": [Look(1.0, "Synced", 1), Look(2.0), Look(3.0, "Synced", 1)]}, 1.5)
+        >>> whole({"sw1": [Sample(1.0, "Synced", 1), Sample(2.0), Sample(3.0, "Synced", 1)]}, 1.5)
         1.5
     """
     latest = 0.0

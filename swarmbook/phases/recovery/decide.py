@@ -114,7 +114,7 @@ def decide(members: Mapping[str, MemberState], known: Mapping[str, Position], pr
     """Choose the member from which the cluster can continue without loss.
 
     Example:
-        >>> here = {"sw1": Standing(data=True, position=Position("a", 7)), "sw2": Standing(data=True, position=Position("a", 9))}
+        >>> here = {"sw1": MemberState(data=True, position=Position("a", 7)), "sw2": MemberState(data=True, position=Position("a", 9))}
         >>> decide(here, {}).chosen
         'sw2'
 
