@@ -25,8 +25,8 @@ if TYPE_CHECKING:
 __version__ = "0.2.0"
 
 __all__ = [
-    "Book", "Change", "Check", "Secret", "Step", "SwarmbookError", "history", "load_params", "look", "open_book", "plan",
-    "run", "sh", "status", "verify", "wait_for",
+    "Book", "Change", "Check", "Secret", "Step", "SwarmbookError", "history", "load_params", "look", "open_book",
+    "plan", "run", "sh", "status", "verify", "wait_for",
 ]  # fmt: skip
 
 _MODULES = {

@@ -131,7 +131,10 @@ def _own_params(
     injected: Mapping[str, Any] | None,
     by_hand: bool,
 ) -> tuple[Params, dict[str, Any]]:
-    """Return the parameters of a user's notebook, and those that differ from its file. Its variables are set to them."""
+    """Return the parameters of a user's notebook, and those that differ from its parameter file.
+
+    Also sets the notebook's variables to these parameters.
+    """
     values = {name: namespace.get(name, declared.default) for name, declared in own.parameters.items()}
     changed = {name: value for name, value in values.items() if value != own.parameters[name].default}
     if injected is not None:
@@ -152,7 +155,10 @@ def _add_import_path(own: OwnNotebook | None) -> None:
 
 
 def _by_hand(namespace: Mapping[str, Any]) -> bool:
-    """Tell whether a notebook server or an editor has started this kernel: a run and papermill give all parameters themselves."""
+    """Tell whether a notebook server or an editor started this kernel.
+
+    The distinction matters because a run and papermill supply all parameters themselves.
+    """
     named = "JPY_SESSION_NAME" in os.environ or "__vsc_ipynb_file__" in namespace
     return named and RunFolder.of_this_process() is None
 
@@ -170,7 +176,8 @@ def _require_named(file: Path, params: Params, changed: Mapping[str, Any], names
     """
     if "confirm" in changed and namespace.get("cluster") != params.cluster:
         raise UsageError(
-            f"the parameters cell confirms {changed['confirm']} for cluster {namespace.get('cluster')}, but the parameter file is for cluster {params.cluster}; nothing was changed",
+            f"the parameters cell confirms {changed['confirm']} for cluster {namespace.get('cluster')}, "
+            f"but the parameter file is for cluster {params.cluster}; nothing was changed",
             where=os.path.relpath(file, home()),
             wanted=f'cluster = "{params.cluster}" in the parameters cell',
             next="set cluster in the parameters cell, or leave confirm empty so that the step lists its changes and prompts you",
@@ -178,7 +185,10 @@ def _require_named(file: Path, params: Params, changed: Mapping[str, Any], names
 
 
 def _say(notebook: Path, file: Path, params: Params, changed: Mapping[str, Any]) -> None:
-    """Name the file and what the notebook's own cell has in its place; give the page's commands as they are for this cluster."""
+    """Display the name of the parameter file and the values that the notebook overrides.
+
+    Also display the notebook's commands, adapted to this cluster.
+    """
     shown = os.path.relpath(file, home())
     line = f"Parameters: {shown} (cluster {params.cluster})"
     if changed:
@@ -192,7 +202,10 @@ def _say(notebook: Path, file: Path, params: Params, changed: Mapping[str, Any])
 
 
 def _commands(notebook: Path, params: Params, file: str) -> list[str]:
-    """Return what a notebook gives to type, where that is written for another cluster; nothing where it holds as it stands."""
+    """Return the notebook's example commands, adapted to this cluster.
+
+    Commands that need no change are omitted.
+    """
     if not notebook.is_file():
         return []
     try:

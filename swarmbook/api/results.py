@@ -24,7 +24,10 @@ class PlanResult(Plan):
 
     @property
     def frame(self) -> pandas.DataFrame:
-        """One row per change: notebook, step, host, change and confirmation. A step that cannot be planned has one row."""
+        """Return one row per change: notebook, step, host, change and confirmation.
+
+        A step that cannot be planned has one row.
+        """
         import pandas
 
         rows = []

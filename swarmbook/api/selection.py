@@ -53,7 +53,9 @@ REBUILT = {"undo_packages": "never"}
 
 
 def with_03(numbers: list[str], params: Params) -> list[str]:
-    """Return the numbers of a run that leaves out nodes: 03 has the swarm count on them no longer, before anything is replaced.
+    """Return the notebook numbers for a run that leaves out nodes.
+
+    Notebook 03 is included so that the swarm stops relying on those nodes before anything is replaced.
 
     Args:
         numbers: Of the notebooks.

@@ -199,7 +199,8 @@ class Session:
             if note:
                 console.line(note)
             console.line(
-                f"{self.what}: cluster {self.params.cluster}, {many(len(self.params.nodes), 'node')}, run {os.path.relpath(folder)}{resumes}"
+                f"{self.what}: cluster {self.params.cluster}, {many(len(self.params.nodes), 'node')}, "
+                f"run {os.path.relpath(folder)}{resumes}"
             )
             if plan is not None and not plan.partial:
                 console.line(f"applying the plan {plan.digest}: {summary(plan)}")

@@ -33,7 +33,9 @@ def is_private(folder: Path) -> bool:
 
 
 def read_settled(path: Path) -> str:
-    """Read a JSON file that an editor may be saving: Jupyter empties a notebook before it writes it, and a reader may come between.
+    """Read a JSON file that an editor may be saving.
+
+    Jupyter truncates a notebook before writing it, so a concurrent read can find it incomplete.
 
     Args:
         path: The file.

@@ -118,7 +118,10 @@ def _private(body: str) -> str:
 
 
 def _within_a_name(text: str, start: int, end: int, names: Collection[str]) -> bool:
-    """Tell whether what stands between two places is, or is part of, a name: the longest run of a name's characters around it."""
+    """Tell whether `text[start:end]` is a name or part of a name.
+
+    The range is first extended to the longest run of characters that are valid in a name.
+    """
     if not names or not all(_of_a_name(character) for character in text[start:end]):
         return False
     while start and _of_a_name(text[start - 1]):

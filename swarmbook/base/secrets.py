@@ -31,8 +31,8 @@ from swarmbook.base.redaction import MASK, Finder, forms, pem_pieces
 from swarmbook.base.secret_policy import SHORTEST, unfit
 
 __all__ = [
-    "MASK", "REFERENCE", "Secret", "StreamMask", "gossip_key", "mask", "mask_data", "password", "register", "register_references",
-    "resolve", "structure", "token", "watch",
+    "MASK", "REFERENCE", "Secret", "StreamMask", "gossip_key", "mask", "mask_data", "password", "register",
+    "register_references", "resolve", "structure", "token", "watch",
 ]  # fmt: skip
 
 #: What a reference looks like, as a regular expression of pydantic's; its paths are those of

@@ -73,7 +73,9 @@ def _next(name: str) -> str:
 
 
 def gib(size: float) -> str:
-    """Format bytes for people: with a decimal only where it matters, so that what hardly changes reads the same tomorrow.
+    """Format a size in bytes for display.
+
+    A decimal is shown only where it matters, so that small fluctuations do not change the output.
 
     Example:
         >>> gib(2**29), gib(41.4 * 2**30), gib(2**41)

@@ -54,15 +54,42 @@ def _kind(packages: str, error: type[SwarmbookError], code: Code, what: str, nex
 #: The first that knows an error's class, or else the code that raised it, names it.
 KINDS = (
     _kind("docker", EngineUnavailable, Code.ENGINE_UNAVAILABLE, "a request to a Docker Engine failed", "docker info"),
-    _kind("paramiko fabric invoke nacl bcrypt", HostUnreachable, Code.CONNECTION_BROKE, "an SSH connection failed", "swarmbook status PARAMS"),
-    _kind("pymysql", WorldError, Code.DATABASE_FAILED, "a request to a database member failed", "swarmbook status PARAMS"),
-    _kind("SoftLayer xmlrpc", ProviderError, Code.PROVIDER_FAILED, "the SoftLayer client failed", "slcli account summary"),
-    _kind("libcloud", ProviderError, Code.PROVIDER_FAILED, "the EC2 client (libcloud) failed", "aws sts get-caller-identity"),
-    _kind("requests urllib3 http urllib ssl socket", WorldError, Code.NO_ANSWER, "a service did not respond", "run it again; swarmbook status PARAMS"),
-    _kind("yaml json tomllib configparser csv xml tarfile zipfile gzip zlib lzma bz2 binascii cryptography pydantic pydantic_core pyexpat jsonschema zstandard", WorldError, Code.NOT_UNDERSTOOD, "a file or response has an invalid format", "restore the file, or check the program that wrote it"),
-    _kind("nbformat nbclient papermill jupyter_client zmq", WorldError, Code.NOTEBOOK_FAILED, "a notebook or its kernel failed", "for a traceback, run: swarmbook --debug run PARAMS"),
-    _kind("subprocess", WorldError, Code.PROGRAM_FAILED, "a program on this computer failed", "run the program manually and check its output"),
-    _kind("filelock", WorldError, Code.FILE_FAILED, "a local file cannot be locked", "wait for the process that holds the lock, then run again"),
+    _kind(
+        "paramiko fabric invoke nacl bcrypt", HostUnreachable, Code.CONNECTION_BROKE, "an SSH connection failed",
+        "swarmbook status PARAMS",
+    ),
+    _kind(
+        "pymysql", WorldError, Code.DATABASE_FAILED, "a request to a database member failed", "swarmbook status PARAMS"
+    ),
+    _kind(
+        "SoftLayer xmlrpc", ProviderError, Code.PROVIDER_FAILED, "the SoftLayer client failed", "slcli account summary"
+    ),
+    _kind(
+        "libcloud", ProviderError, Code.PROVIDER_FAILED, "the EC2 client (libcloud) failed",
+        "aws sts get-caller-identity",
+    ),
+    _kind(
+        "requests urllib3 http urllib ssl socket", WorldError, Code.NO_ANSWER, "a service did not respond",
+        "run it again; swarmbook status PARAMS",
+    ),
+    _kind(
+        "yaml json tomllib configparser csv xml tarfile zipfile gzip zlib lzma bz2 binascii cryptography pydantic "
+        "pydantic_core pyexpat jsonschema zstandard",
+        WorldError, Code.NOT_UNDERSTOOD, "a file or response has an invalid format",
+        "restore the file, or check the program that wrote it",
+    ),
+    _kind(
+        "nbformat nbclient papermill jupyter_client zmq", WorldError, Code.NOTEBOOK_FAILED,
+        "a notebook or its kernel failed", "for a traceback, run: swarmbook --debug run PARAMS",
+    ),
+    _kind(
+        "subprocess", WorldError, Code.PROGRAM_FAILED, "a program on this computer failed",
+        "run the program manually and check its output",
+    ),
+    _kind(
+        "filelock", WorldError, Code.FILE_FAILED, "a local file cannot be locked",
+        "wait for the process that holds the lock, then run again",
+    ),
 )  # fmt: skip
 
 
@@ -210,7 +237,9 @@ def own_fault(error: Exception) -> SwarmbookError:
 
 @contextlib.contextmanager
 def border(what: str = "", *, where: str = "", wanted: str = "", next: str = "") -> Iterator[None]:
-    """Make errors of ours of all that libraries, codecs and the system raise in here; a fault in our own code stays one.
+    """Wrap exceptions from libraries, codecs and the operating system in a `SwarmbookError`.
+
+    Exceptions caused by bugs in swarmbook propagate unchanged.
 
     Args:
         what: The sentence, as of an error; by default one that fits what was raised.

@@ -84,7 +84,9 @@ class Book:
         return self.cluster.leaving([*self._all.nodes, *self._all.without])
 
     def over(self, names: Iterable[str]) -> Book:
-        """Return a book of the same cluster and phase on other nodes of the inventory; it records to the same transcript.
+        """Return a book for the same cluster and phase on other nodes of the inventory.
+
+        The new book records to the same transcript.
 
         Args:
             names: The nodes, managers first; the others are left out, and no worker takes a manager's place.
@@ -103,7 +105,10 @@ class Book:
 
     @property
     def nodes(self) -> list[Node]:
-        """The nodes of the parameters, from the inventory; in a phase that shrinks, as far as they are there already."""
+        """The inventory entries of the nodes listed in the parameters.
+
+        In a phase that shrinks the cluster, nodes that do not exist yet are omitted.
+        """
         if self._shrinks:
             return [node for node in self.cluster.nodes if node.name in self._all.nodes]
         return self.cluster.require_nodes(self._all.nodes, self.phase, self._all.without)

@@ -158,7 +158,10 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
     "--to",
     "moment",
     metavar="MOMENT",
-    help="Point in time to restore: an ISO 8601 time, in UTC unless it has an offset, or the GTID of the last transaction to include.  [default: the restore_to parameter, or the time of the snapshot]",
+    help=(
+        "Point in time to restore: an ISO 8601 time, in UTC unless it has an offset, or the GTID of the last "
+        "transaction to include.  [default: the restore_to parameter, or the time of the snapshot]"
+    ),
 )
 @click.option("--of", "owner", metavar="CLUSTER", help="Restore a backup that was taken from this other cluster.")
 @approvals

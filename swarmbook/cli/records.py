@@ -93,7 +93,10 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
 @click.option(
     "--allowed-signers",
     metavar="FILE",
-    help="File that lists the trusted keys of operators and approvers.  [default: Git's gpg.ssh.allowedSignersFile and the cluster's allowed signers]",
+    help=(
+        "File that lists the trusted keys of operators and approvers. "
+        " [default: Git's gpg.ssh.allowedSignersFile and the cluster's allowed signers]"
+    ),
 )
 @click.option(
     "--cluster",

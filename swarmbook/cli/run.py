@@ -58,7 +58,10 @@ only_option = click.option(
 signing_key_option = click.option(
     "--signing-key",
     metavar="KEY",
-    help="SSH key for signing the run record or plan. Pass a .pub file to sign with the SSH agent.  [default: Git's signing key if set, otherwise the cluster's key]",
+    help=(
+        "SSH key for signing the run record or plan. Pass a .pub file to sign with the SSH agent. "
+        " [default: Git's signing key if set, otherwise the cluster's key]"
+    ),
 )
 
 

@@ -20,7 +20,8 @@ __all__ = ["schedule"]
 
 #: Prefixes of the environment variables that hold restic's credentials, by the type of repository.
 _CREDENTIALS = {
-    "rest": ("RESTIC_REST_",), "s3": ("AWS_",), "b2": ("B2_",), "azure": ("AZURE_",), "gs": ("GOOGLE_",), "swift": ("OS_", "ST_"),
+    "rest": ("RESTIC_REST_",), "s3": ("AWS_",), "b2": ("B2_",), "azure": ("AZURE_",), "gs": ("GOOGLE_",),
+    "swift": ("OS_", "ST_"),
     "rclone": ("RCLONE_",),
 }  # fmt: skip
 #: cron's default PATH.

@@ -87,7 +87,8 @@ def rehearse_command(
     if faults or behave or up is not None:
         up_s, injected = set_up(home(), up_s=up, faults=faults, behave=behave)
         say(
-            f"an instance takes at least {up_s:g} s to start; {'injected faults: ' + '; '.join(injected) if injected else 'no faults are injected'}"
+            f"an instance takes at least {up_s:g} s to start; "
+            f"{'injected faults: ' + '; '.join(injected) if injected else 'no faults are injected'}"
         )
     if serve:
         _serve(port)

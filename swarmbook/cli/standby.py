@@ -20,7 +20,10 @@ __all__ = ["standby"]
     "--take-over",
     "takeover",
     type=click.Choice(["switch", "lost"]),
-    help="Promote this cluster. `switch` first blocks writes on the source, so no transactions are lost. Use `lost` if the source is down.  [default: the takeover parameter]",
+    help=(
+        "Promote this cluster. `switch` first blocks writes on the source, so no transactions are lost. "
+        "Use `lost` if the source is down.  [default: the takeover parameter]"
+    ),
 )
 @approvals
 @record_options

@@ -63,7 +63,10 @@ def status(params: Params, as_json: bool) -> None:
 @click.option(
     "--since",
     metavar="WHEN",
-    help="Collect entries newer than an age (30m, 2h, 1d) or a timestamp (2026-11-25T02:57:37Z).  [default: the last 400 lines of each log]",
+    help=(
+        "Collect entries newer than an age (30m, 2h, 1d) or a timestamp (2026-11-25T02:57:37Z). "
+        " [default: the last 400 lines of each log]"
+    ),
 )
 @with_json
 def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | None, as_json: bool) -> None:

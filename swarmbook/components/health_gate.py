@@ -39,7 +39,10 @@ echo "$found" | as services""",
 
 
 def wait_until_whole(book: Book, where: str) -> None:
-    """Wait until every node of the swarm is ready, every service whole, all members Synced and at ease, and raft whole, Consul's too.
+    """Wait until the whole cluster is healthy.
+
+    Every swarm node must be ready, every service complete, and every member Synced and keeping up. The Raft groups of
+    the swarm and of Consul must be complete.
 
     Args:
         book: The open book.

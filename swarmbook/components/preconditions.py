@@ -89,7 +89,10 @@ def believed_manager(params: Params, claiming: Sequence[str]) -> str | None:
             where=", ".join(claiming),
             wanted=f"a manager among the first swarm_managers entries of nodes: {', '.join(managers) or 'none is left'}",
             seen=f"managers only on {', '.join(claiming)}",
-            next=f"if you changed nodes or swarm_managers, revert the change or promote the new manager first: swarmbook ssh {worker} docker node promote NODE; otherwise treat {worker} as compromised",
+            next=(
+                "if you changed nodes or swarm_managers, revert the change or promote the new manager first: "
+                f"swarmbook ssh {worker} docker node promote NODE; otherwise treat {worker} as compromised"
+            ),
         )
     return manager
 

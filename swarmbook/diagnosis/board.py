@@ -203,7 +203,10 @@ _boards: list[Board] = []
 
 
 def watch(params: Params, cluster: Cluster) -> None:
-    """Show a board where a person may be watching: in a notebook that no run executes. ``SWARMBOOK_BOARD=off`` shows none."""
+    """Show a status board in an interactive notebook.
+
+    No board is shown in a notebook that a run executes, or with ``SWARMBOOK_BOARD=off``.
+    """
     for board in _boards:
         board.stop()
     _boards.clear()

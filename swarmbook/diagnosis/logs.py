@@ -140,7 +140,10 @@ def _sections(output: str, mark: str) -> list[Section]:
 
 
 def _whole_lines(text: str) -> str:
-    """Leave out what no person reads, and no pattern should be tried on; logs.sh does so too, on a node that runs it as it is."""
+    """Replace log lines that are too long for reading or pattern matching with a placeholder.
+
+    logs.sh applies the same filter, but only on a node that runs the script unmodified.
+    """
     return "\n".join(
         line if len(line) <= _LONGEST_LINE else f"[a line of {len(line)} characters omitted]"
         for line in text.rstrip("\n").split("\n")

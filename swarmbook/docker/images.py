@@ -146,7 +146,10 @@ def export_files(engine: Engine, image: str) -> Generator[bytes, None, None]:
 
 
 def remove_readers(engine: Engine) -> list[str]:
-    """Remove the containers that a process left when it was killed while it read an image, which keep its layers on the disk; return their ids."""
+    """Remove the containers left by a process that was killed while reading an image, and return their IDs.
+
+    These containers keep the image's layers on disk.
+    """
     containers = Containers(engine)
     left = [container.id for container in containers.all(_READER)]
     for reader in left:

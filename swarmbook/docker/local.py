@@ -17,7 +17,8 @@ def own_environment(ambient: Mapping[str, str] = os.environ) -> dict[str, str]:
     """Return the environment without what `swarmbook env` has set in it: the node it leads to is no place for a lab.
 
     Example:
-        >>> own_environment({"DOCKER_HOST": "tcp://10.0.0.1:2376", "SWARMBOOK_NODE_ENGINE": "tcp://10.0.0.1:2376"})["DOCKER_HOST"]
+        >>> node = "tcp://10.0.0.1:2376"
+        >>> own_environment({"DOCKER_HOST": node, "SWARMBOOK_NODE_ENGINE": node})["DOCKER_HOST"]
         Traceback (most recent call last):
         KeyError: 'DOCKER_HOST'
 

@@ -73,7 +73,10 @@ class Recipe:
 
 
 def _context(name: str) -> dict[str, bytes]:
-    """Return the build context: the files in the image's folder, and for the Galera image the package ``swarmbook.agent``."""
+    """Return the build context, which consists of the files in the image's folder.
+
+    The context of the Galera image also includes the package ``swarmbook.agent``.
+    """
     folders = {"": files("swarmbook.images") / name}
     if name == "galera":
         folders["agent/"] = files("swarmbook.agent")

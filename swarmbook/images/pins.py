@@ -78,7 +78,9 @@ def kept(folder: Path, name: str) -> str:
 
 
 def keeping_version(folder: Path, recipe: Recipe, engines: Iterable[Engine]) -> Recipe:
-    """Return a recipe that keeps the Consul version of the cluster's current image. Other recipes are returned unchanged.
+    """Return a recipe that keeps the Consul version of the cluster's current image.
+
+    Other recipes are returned unchanged.
 
     Args:
         folder: The cluster's folder.

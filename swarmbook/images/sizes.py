@@ -45,7 +45,9 @@ def sizes_in(engine: Engine, tag: str) -> list[tuple[str, int]]:
 
 
 def read_sizes(archive: IO[bytes]) -> list[tuple[str, int]]:
-    """List packages by name, and files of no package by path, each with its bytes: the largest first, the small ones together and last.
+    """List the sizes in bytes of packages, by name, and of files outside any package, by path.
+
+    The largest come first. Small items are combined into the last entry.
 
     Args:
         archive: A tar archive of a Debian file system.

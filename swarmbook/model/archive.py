@@ -16,7 +16,10 @@ from typing import Any
 
 from swarmbook.model.snapshots import Snapshot, tagged
 
-__all__ = ['MARK', 'Index', 'Segment', 'Span', 'index_text', 'lacking', 'number_at', 'number_of', 'read_index', 'read_pieces', 'span_in_words', 'superseded', 'tags_of']  # fmt: skip
+__all__ = [
+    "MARK", "Index", "Segment", "Span", "index_text", "lacking", "number_at", "number_of", "read_index", "read_pieces",
+    "span_in_words", "superseded", "tags_of",
+]  # fmt: skip
 
 #: The tag of every segment.
 MARK = "swarmbook-binlog"

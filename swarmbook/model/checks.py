@@ -69,7 +69,9 @@ _ROWS_OF_A_CHECK = 3
 
 
 def alike(checks: Iterable[Check]) -> list[tuple[str, Check]]:
-    """Fold checks that say the same of several hosts into one row; the failed ones come first, and those of one name together.
+    """Merge identical checks on several hosts into one row.
+
+    Failed checks come first, and checks with the same name stay together.
 
     Where each of many hosts has a value of its own, as an address, one row lists them all.
 
@@ -120,7 +122,10 @@ class Table:
 
     @property
     def frame(self) -> pandas.DataFrame:
-        """The rows as a pandas frame; imported here, since pandas costs half a second that most kernels need not pay."""
+        """Return the rows as a pandas data frame.
+
+        pandas is imported here because the import takes half a second and most kernels do not need it.
+        """
         import pandas
 
         return pandas.DataFrame(self.rows, columns=self.columns)

@@ -146,7 +146,10 @@ class GaleraState(_Word):
 
     @classmethod
     def read(cls, text: str) -> GaleraState:
-        """Take a member's word: Galera says more (``Joining: receiving State Transfer``), or less of the same (``Joiner``)."""
+        """Parse the state that a member reports.
+
+        Galera uses both long forms (``Joining: receiving State Transfer``) and short forms (``Joiner``).
+        """
         word = text.strip().lower()
         heads = {"synced": cls.SYNCED, "donor": cls.DONOR, "joined": cls.JOINED, "join": cls.JOINING}
         heads |= {"initialized": cls.INITIALIZED, "inconsistent": cls.INCONSISTENT}

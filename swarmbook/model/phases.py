@@ -69,7 +69,10 @@ class Phase:
 
     @property
     def removes(self) -> bool:
-        """Whether it takes something away that no later run brings back: plans and records for that have to be vouched for."""
+        """Whether the phase removes something that no later run can restore.
+
+        Plans and records of such a phase must be authenticated.
+        """
         return bool(self.takes_away) or self.cancels or self.loses or self.replaces or self.promotes
 
     @property
@@ -92,34 +95,63 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             ("provision:key", "provision:price", "provision:machines", "provision:reach", "provision:preflight"),
             _MACHINE, orders=True,
         ),
-        Phase("02", "post_provision", Kind.BUILD, ("post_provision:system", "post_provision:lay_out"), _MACHINE, wipes=True),
         Phase(
-            "03", "build_swarm", Kind.BUILD, ("firewalls:build", "renewal:renew", "engine:configure", "swarm:build"), ("node", "engine", "disk", "kernel", "swarm"),
+            "02", "post_provision", Kind.BUILD, ("post_provision:system", "post_provision:lay_out"), _MACHINE,
+            wipes=True,
+        ),
+        Phase(
+            "03", "build_swarm", Kind.BUILD, ("firewalls:build", "renewal:renew", "engine:configure", "swarm:build"),
+            ("node", "engine", "disk", "kernel", "swarm"),
             builds="swarm",
         ),
         Phase("04", "deploy_consul", Kind.BUILD, ("consul:deploy", "consul:prove"), _CONSUL, builds="consul"),
-        Phase("05", "verify_swarm", Kind.BUILD, ("swarm:nodes_table", "dns:from_containers", "firewalls:from_outside", "certificates:left"), _CONSUL, verifies=True),
-        Phase("06", "create_overlay", Kind.BUILD, ("overlay:create", "overlay:anchor", "overlay:reach"), ("node", "swarm", "engine", "kernel", "disk")),
-        Phase("07", "bootstrap_galera", Kind.BUILD, ("galera:bootstrap", "galera:accounts", "galera:convert"), _GALERA, builds="galera", serves=True),
-        Phase("08", "verify_galera", Kind.BUILD, ("galera:state", "galera:replication", "certificates:of_members", "history:course"), _GALERA, serves=True, verifies=True),
+        Phase(
+            "05", "verify_swarm", Kind.BUILD,
+            ("swarm:nodes_table", "dns:from_containers", "firewalls:from_outside", "certificates:left"), _CONSUL,
+            verifies=True,
+        ),
+        Phase(
+            "06", "create_overlay", Kind.BUILD, ("overlay:create", "overlay:anchor", "overlay:reach"),
+            ("node", "swarm", "engine", "kernel", "disk"),
+        ),
+        Phase(
+            "07", "bootstrap_galera", Kind.BUILD, ("galera:bootstrap", "galera:accounts", "galera:convert"), _GALERA,
+            builds="galera", serves=True,
+        ),
+        Phase(
+            "08", "verify_galera", Kind.BUILD,
+            ("galera:state", "galera:replication", "certificates:of_members", "history:course"), _GALERA, serves=True,
+            verifies=True,
+        ),
         Phase("09", "use_it", Kind.CARE, ("workload:reach", "workload:work", "workload:prove"), _GALERA),
-        Phase("20", "endpoint", Kind.CARE, ("endpoint:elect", "endpoint:deploy", "endpoint:prove"), _GALERA, serves=True),
+        Phase(
+            "20", "endpoint", Kind.CARE, ("endpoint:elect", "endpoint:deploy", "endpoint:prove"), _GALERA, serves=True
+        ),
         Phase("21", "scale", Kind.CARE, ("scale:shrink",), _GALERA, cancels=True, shrinks=True),
         Phase("22", "rolling_change", Kind.CARE, ("rolling:roll",), _GALERA),
         Phase("23", "replace_node", Kind.CARE, ("replacement:discard",), _MACHINE, cancels=True),
-        Phase("24", "watch", Kind.CARE, ("monitoring:admit", "monitoring:deploy", "monitoring:prove", "monitoring:pictures"), _CONSUL),
+        Phase(
+            "24", "watch", Kind.CARE,
+            ("monitoring:admit", "monitoring:deploy", "monitoring:prove", "monitoring:pictures"), _CONSUL,
+        ),
         Phase("25", "recover", Kind.CARE, ("recovery:positions", "recovery:recover"), _GALERA, serves=True, loses=True),
-        Phase("26", "backup", Kind.CARE, ("backup:snapshots", "backup:take", "backup:archive", "backup:prove"), _GALERA),
+        Phase(
+            "26", "backup", Kind.CARE, ("backup:snapshots", "backup:take", "backup:archive", "backup:prove"), _GALERA
+        ),
         Phase("27", "restore", Kind.CARE, ("restore:snapshots", "restore:restore"), _GALERA, replaces=True),
-        Phase("28", "standby", Kind.CARE, ("standby:lag", "standby:follow", "standby:take_over"), _GALERA, promotes=True),
+        Phase(
+            "28", "standby", Kind.CARE, ("standby:lag", "standby:follow", "standby:take_over"), _GALERA, promotes=True
+        ),
         Phase("29", "rotate", Kind.CARE, ("rotation:begin",), ("swarm", "engine", "node")),
         Phase("30", "drill", Kind.CARE, ("drill:parts", "drill:drill"), _GALERA, measures=True),
         Phase(
-            "90", "destroy_swarm", Kind.TAKE_AWAY, ("destroy:doomed", "destroy:destroy"), ("node", "swarm", "engine", "disk", "kernel"),
+            "90", "destroy_swarm", Kind.TAKE_AWAY, ("destroy:doomed", "destroy:destroy"),
+            ("node", "swarm", "engine", "disk", "kernel"),
             takes_away=("03", "04", "05", "06", "07", "08", "20", "24"),
         ),
         Phase(
-            "91", "cancel_instances", Kind.TAKE_AWAY, ("provision:doomed", "provision:cancel"), ("node", "disk", "kernel"),
+            "91", "cancel_instances", Kind.TAKE_AWAY, ("provision:doomed", "provision:cancel"),
+            ("node", "disk", "kernel"),
             takes_away=("01", "02", "03", "04", "05", "06", "07", "08", "20", "24"),
         ),
     )

@@ -14,7 +14,10 @@ from swarmbook.model.archive import Segment, Span, lacking, number_at, number_of
 from swarmbook.model.gtids import ahead_of
 from swarmbook.model.snapshots import Snapshot, kept_by
 
-__all__ = ['PATTERN', 'Coverage', 'Obstacle', 'Part', 'RecoveryTarget', 'Refusal', 'RestorePlan', 'expired', 'reaches_of', 'read_moment', 'shown', 'way_to']  # fmt: skip
+__all__ = [
+    "PATTERN", "Coverage", "Obstacle", "Part", "RecoveryTarget", "Refusal", "RestorePlan", "expired", "reaches_of",
+    "read_moment", "shown", "way_to",
+]  # fmt: skip
 
 _TIME = (
     "([0-9]{4})-?([0-9]{2})-?([0-9]{2})[ T]([0-9]{2}):?([0-9]{2})(?::?([0-9]{2})(?:[.,][0-9]{1,9})?)?"
@@ -277,7 +280,10 @@ def way_to(
     if not ends:
         return reach.refused()
     if any(piece.since and piece.since <= at and piece.history == reach.base.history for piece in held):
-        return Refusal(Obstacle.UNRECORDED, replace(reach, pieces=tuple(p for p in reach.pieces if p.until and p.until < at)).latest)  # fmt: skip
+        return Refusal(
+            Obstacle.UNRECORDED,
+            replace(reach, pieces=tuple(p for p in reach.pieces if p.until and p.until < at)).latest,
+        )  # fmt: skip
     way = reach.to(min(ends))
     return replace(way, before=at) if isinstance(way, RestorePlan) else way
 

@@ -156,7 +156,10 @@ class Plan:
 
     @property
     def order(self) -> list[str]:
-        """The notebooks in the order in which they run. The file sorts them by number, but ``rebuild`` starts with 90."""
+        """The notebooks in execution order.
+
+        The file sorts them by number, but ``rebuild`` starts with 90.
+        """
         return sorted(self.notebooks, key=lambda number: (number not in ("21", "23", "27", "29", "90"), number))
 
     def words(self) -> dict[Word, list[Change]]:

@@ -40,7 +40,10 @@ class Command:
 
 
 class Transcript:
-    """Collects commands; safe to use from several threads. Each command also goes into the ledger of the run, when there is one."""
+    """A thread-safe collection of executed commands.
+
+    Each command is also written to the run's ledger, if there is one.
+    """
 
     def __init__(self) -> None:
         self._commands: list[Command] = []
@@ -49,7 +52,10 @@ class Transcript:
         self._ledger = Ledger.of_this_process()
 
     def record_in(self, ledger: Ledger | None) -> None:
-        """Write all that comes into a ledger as well, or into none from now on; for a notebook that no run has started."""
+        """Also write subsequent entries to a ledger, or stop doing so if the ledger is None.
+
+        This is for notebooks that were not started by a run.
+        """
         self._ledger = ledger
 
     def record(self, host: str, text: str, exit: int, seconds: float, output: str = "") -> None:

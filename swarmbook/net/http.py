@@ -21,7 +21,9 @@ _PIECE = 65536
 
 
 def bound(session: requests.Session, most: int = MOST, whole_s: float = _WHOLE_S) -> None:
-    """Bound every answer that a session gets from now on, but for those that its caller reads piece by piece; follow no redirect.
+    """Limit the size and duration of a session's responses, and disable redirects.
+
+    The limits do not apply to responses that the caller streams.
 
     Args:
         session: The one that asks.

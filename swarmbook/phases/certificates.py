@@ -64,7 +64,9 @@ def _of_authority(book: Book, authority: CertificateAuthority) -> str:
 
 
 def summary(cluster: Cluster) -> str:
-    """Say for each purpose how many days its authority and the first of its certificates to end have left; and what to do where one has ended.
+    """Summarize, for each purpose, the days left for its CA and for the certificate that expires first.
+
+    If a certificate has expired, the summary includes the remedy.
 
     Args:
         cluster: The cluster.
@@ -90,7 +92,7 @@ def _leaves(folder: Path) -> list[Path]:
 
 @look(hosts=0)
 def left(book: Book) -> CheckTable:
-    """Show how long the engines' and Consul's certificates have left, and fail where a run that renews them is overdue."""
+    """Show the remaining validity of the Docker and Consul certificates, and fail if renewal is overdue."""
     return CheckTable(checks(book, (Purpose.ENGINE, Purpose.CONSUL), book.params.nodes))
 
 

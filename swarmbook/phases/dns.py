@@ -57,7 +57,10 @@ def from_containers(book: Book) -> CheckTable:
 
 
 def _ask_inside(book: Book) -> dict[str, list[str]]:
-    """Ask in a container of its own on every node, on the engine's default network; return what was printed, errors included."""
+    """Run the query in a separate container on every node, and return the output, including errors.
+
+    The containers use Docker's default network.
+    """
     command = sh(
         "docker run --rm --label @{label} --entrypoint sh @{image} -c @{script} 2>&1",
         label=f"{stack.CLUSTER_LABEL}={book.cluster.name}",

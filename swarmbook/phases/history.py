@@ -41,7 +41,9 @@ def course(book: Book) -> Table:
 
 
 def of_run(folder: Path) -> Work:
-    """Give host, begin and end in seconds since the run's begin, of each command in the ledger of a run's folder, and of what was done here.
+    """Return the host, start and end of each command in a run's ledger, and of the local work.
+
+    Times are in seconds since the start of the run.
 
     Args:
         folder: The run's folder; the run may still be writing.

@@ -121,7 +121,10 @@ class Renew(Step[Mapping[str, Ends], DesiredCertificates]):
 
     def verify(self, wanted: DesiredCertificates, seen: Mapping[str, Ends]) -> list[Check]:
         return [
-            Check(host, f"certificate of {_name(host, holder)}", "has not ended", f"expired {seen[host][holder]:%Y-%m-%d}", False)
+            Check(
+                host, f"certificate of {_name(host, holder)}", "has not ended",
+                f"expired {seen[host][holder]:%Y-%m-%d}", False,
+            )
             for host, holders in wanted.files.items()
             for holder in holders
         ] or [Check("cluster", "certificates in use", "none has ended", "none has ended", True)]  # fmt: skip
@@ -134,7 +137,10 @@ renew = Renew()
 
 
 def _ends(data_path: str) -> Probe[Ends]:
-    """Ask a node when the certificates end that are in use there; what has been laid beside a member's data counts for it."""
+    """Return the probe for the expiry dates of the certificates in use on a node.
+
+    A renewed certificate stored next to a member's data counts as that member's certificate.
+    """
     script = sh(
         """cat @{agent}/cert.pem 2>/dev/null | base64 -w0 | as agent
 for folder in @{volumes}/*-data/_data @!{own}; do
@@ -221,7 +227,10 @@ def _put(host: Host, holders: Mapping[Holder, Mapping[str, bytes]]) -> None:
 
 
 def _taken_up(holder: Holder) -> Script:
-    """Have a holder take up what was laid there: an agent starts again, a member reads it while it serves. One that does not run will."""
+    """Return the script that makes a certificate holder load its new certificate.
+
+    A Consul agent restarts, and a member reloads while serving. A stopped holder loads the certificate when it starts.
+    """
     if not holder.cluster:
         return sh(
             "docker ps -q --filter @{ours} | xargs -r docker rm -f >/dev/null",

@@ -140,10 +140,16 @@ def _why_not(book: Book, name: str) -> str:
 
 
 _INSTEAD = {
-    "password": "set mariadb_user if it is empty, or put a new password in the variable or file that mariadb_password names; then: swarmbook run PARAMS",
+    "password": (
+        "set mariadb_user if it is empty, or put a new password in the variable or file that mariadb_password names; "
+        "then: swarmbook run PARAMS"
+    ),
     "watch-password": "set with_watch: true, then: swarmbook run PARAMS",
     "unlock-key": "set swarm_autolock: true, then: swarmbook run PARAMS",
-    "gossip-key": "put a new key in the variable or file that consul_gossip_key names, or wait until all nodes are available; then: swarmbook run PARAMS",
+    "gossip-key": (
+        "put a new key in the variable or file that consul_gossip_key names, or wait until all nodes are available; "
+        "then: swarmbook run PARAMS"
+    ),
 }
 
 

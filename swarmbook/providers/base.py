@@ -33,7 +33,10 @@ class Found:
 
 @dataclass(frozen=True)
 class Offer:
-    """What one machine would be and cost; ``monthly_cost`` where it is billed by the month, not ``priced`` where no one tells."""
+    """The specification and price of one machine.
+
+    ``monthly_cost`` is set for monthly billing. ``priced`` is False if the price is unknown.
+    """
 
     name: str
     what: str
@@ -60,7 +63,10 @@ class Provider(Protocol):
         """Check what it needs of this computer; nothing is installed, started or sent."""
 
     def architecture(self) -> str:
-        """Return Docker's name for the CPU architecture of new machines (``amd64``, ``arm64``); empty if unknown. Orders nothing."""
+        """Return Docker's name for the CPU architecture of new machines (``amd64``, ``arm64``).
+
+        The result is empty if the architecture is unknown. The call orders nothing.
+        """
         return ""
 
     def system(self) -> str:

@@ -35,7 +35,8 @@ def sign_approval(file: Path, plan: Plan, signing: Signing) -> Path:
         suffix = hashlib.sha256(signing.fingerprint().encode()).hexdigest()[:8]
     except Unsigned as reason:
         raise UsageError(
-            "the plan was not approved", seen=str(reason), next=f"swarmbook approve {file} --signing-key ~/.ssh/id_ed25519"
+            "the plan was not approved", seen=str(reason),
+            next=f"swarmbook approve {file} --signing-key ~/.ssh/id_ed25519"
         ) from None  # fmt: skip
     target = file.with_name(f"{file.name}.approval-{suffix}.sig")
     write_atomic(target, signature)

@@ -299,7 +299,8 @@ def _ledger_fits(chain: Chain, signed: dict[str, Any] | None, facts: dict[str, A
     run = chain.run
     if chain.end is None:
         raise AuditMismatch(
-            f"the run is unfinished: it was killed or is still running. The ledger is intact, with {many(len(chain.events), 'event')} up to {chain.events[-1]['time']}",
+            "the run is unfinished: it was killed or is still running. "
+            f"The ledger is intact, with {many(len(chain.events), 'event')} up to {chain.events[-1]['time']}",
             code=Code.RECORD_UNFINISHED,
         )
     facts["status"] = str(chain.end.get("status", ""))

@@ -29,7 +29,10 @@ _SPECIFICATION = "https://w3id.org/ro/crate/1.1"
 _PROFILE = "https://w3id.org/ro/wfrun/process/0.5"
 _MANIFEST = "manifest.json"
 #: What mimetypes does not know.
-_TYPES = {".ipynb": "application/x-ipynb+json", ".jsonl": "application/jsonl", ".yaml": "application/yaml", ".pub": "text/plain"}  # fmt: skip
+_TYPES = {
+    ".ipynb": "application/x-ipynb+json", ".jsonl": "application/jsonl", ".yaml": "application/yaml",
+    ".pub": "text/plain",
+}  # fmt: skip
 _ABOUT = {
     _MANIFEST: "SHA-256 of every file, including this crate's metadata; signed if a key was available",
     "ledger.jsonl": "every event, command and check, each line with the hash of the previous line",
@@ -92,8 +95,14 @@ def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
         {"@id": FILE, "@type": "CreativeWork", "conformsTo": _to(_SPECIFICATION), "about": _to("./")},
         root,
         {"@id": _PROFILE, "@type": "CreativeWork", "name": "Process Run Crate", "version": "0.5"},
-        {"@id": "#license", "@type": "CreativeWork", "name": "No licence", "description": "The operator decides who may receive this record"},
-        {"@id": "#agent", "@type": "Person", "name": f"{record.facts.get('user', 'unknown')}@{record.facts.get('hostname', 'unknown')}"},
+        {
+            "@id": "#license", "@type": "CreativeWork", "name": "No licence",
+            "description": "The operator decides who may receive this record",
+        },
+        {
+            "@id": "#agent", "@type": "Person",
+            "name": f"{record.facts.get('user', 'unknown')}@{record.facts.get('hostname', 'unknown')}",
+        },
         software,
         run,
         *notebooks,

@@ -33,7 +33,9 @@ def outcome(record: Record) -> Outcome:
 
 
 def is_news(folder: Path) -> bool:
-    """Tell whether a run found something else than the last one that looked at the same: trouble, other trouble, or its end.
+    """Tell whether a run's outcome differs from that of the last run that checked the same things.
+
+    A difference is a new problem, a different problem, or a resolved problem.
 
     The first run is news where it found trouble. One that was interrupted found nothing, and is passed over.
 

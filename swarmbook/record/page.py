@@ -55,7 +55,10 @@ _BREAKS = re.compile(r"(?<=[,;:/=&|])(?=[^\s,;:/=&|])")
 
 
 def code(text: object) -> Markup:
-    """Return a value as it was; one too long for its line breaks between its parts, and within one only if it has to."""
+    """Render a value verbatim.
+
+    A value that is too long for its line wraps between its parts, and within a part only if necessary.
+    """
     words = re.split(r"(\s+)", str(text))
     return tag(
         "code", *(joined(_BREAKS.split(word), Markup("<wbr>")) if len(word) > _LONG_WORD else word for word in words)

@@ -46,7 +46,10 @@ def _lane(name: str, bars: Iterable[tuple[float, float, str, str]], seconds: flo
 
 
 def lanes(record: Record) -> Markup:
-    """Return a row per notebook with its steps, a row per host with its commands, and one for what this computer did beside them."""
+    """Return the rows of the timeline.
+
+    There is one row per notebook with its steps, one row per host with its commands, and one row for other local work.
+    """
     timed = [step for step in record.steps if step.began]
     if not timed:
         return muted("No step timings were recorded.")

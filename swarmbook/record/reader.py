@@ -347,7 +347,11 @@ def _with_summary(record: Record, summary: Mapping[str, Any]) -> Record:
 
 
 def _with_notebooks(record: Record) -> Record:
-    """Add what only the notebooks know: steps that were not reached, each step's summary; without a ledger all of it."""
+    """Add the information that only the notebooks contain.
+
+    This is each step's summary and the steps that were not reached. Without a ledger, all details come from the
+    notebooks.
+    """
     from swarmbook.record.notebooks import read_executed, recorded_steps
 
     chapters: list[ChapterRecord] = []

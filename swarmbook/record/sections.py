@@ -168,7 +168,10 @@ def _changed(found: Sequence[Difference]) -> Markup:
 
 
 def approval(record: Record) -> Markup:
-    """Return what the run was held to, who approved what, and what each step was about to do; empty if nothing is known."""
+    """Return the section on the run's approved plan, its approvers, and each step's planned changes.
+
+    The section is empty if none of this is known.
+    """
     parts: list[object] = []
     if (parent := record.parent) is not None:
         link = tag("a", parent.run, href=f"../{parent.run}/report.html")
@@ -205,7 +208,10 @@ _CHECK = ("hosts", "check", "expected", "actual", "result")
 
 
 def checks(record: Record) -> Markup:
-    """Return the checks: failed ones first, the rest by notebook and step; the same check on several hosts is one row."""
+    """Return the checks, with failed checks first and the rest ordered by notebook and step.
+
+    The same check on several hosts is shown as one row.
+    """
     failed = [(step, check) for step, check in record.checks if not check.ok]
     parts: list[object] = []
     if failed:
@@ -286,7 +292,8 @@ def _step(step: StepRecord, budget: _Budget) -> Markup:
     tail = joined(tag("span", text) for text in counts if text)
     summary = tag("p", step.summary[:_LONG]) if step.summary else ""
     return folded(
-        joined((step.heading, mark(step.status)), " "), tail, joined((summary, _commands(step.commands, budget))), printed=True
+        joined((step.heading, mark(step.status)), " "), tail, joined((summary, _commands(step.commands, budget))),
+        printed=True
     )  # fmt: skip
 
 

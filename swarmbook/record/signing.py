@@ -155,7 +155,10 @@ class Signing:
 
     @property
     def own_key(self) -> Path:
-        """Where the cluster's own key lies: beside the journal, since runs are signed before there is a cluster, too."""
+        """The path of the cluster's signing key.
+
+        The key is stored next to the journal, because runs are also signed before the cluster exists.
+        """
         earlier = self.cluster.folder / "signing_ed25519"  # where older versions have put it
         return earlier if earlier.exists() else Journal(self.cluster.root, self.cluster.name).folder / earlier.name
 

@@ -31,7 +31,9 @@ def is_address(text: str) -> bool:
 
 
 def copied(parent: Path, address: str, limit_s: float) -> tuple[bool, str]:
-    """Copy to the store what it lacks of a cluster's runs, and write its index; a run in the store is never written again.
+    """Copy a cluster's runs that are missing from the store, and write the store's index.
+
+    A run that is already in the store is never overwritten.
 
     Args:
         parent: The cluster's folder of runs.
@@ -124,7 +126,8 @@ def fetched(address: str) -> Iterator[Path]:
             raise
         except Exception as error:  # each kind of store has errors of its own
             raise UsageError(
-                "no run can be read from this address", where=address, seen=words(error), next="use the address of a run directory, or of a cluster's runs directory"
+                "no run can be read from this address", where=address, seen=words(error),
+                next="use the address of a run directory, or of a cluster's runs directory"
             ) from error  # fmt: skip
         yield folder
 
@@ -136,6 +139,7 @@ def _open(address: str) -> tuple[Any, str]:
         fs, root = url_to_fs(address)
     except ImportError as error:  # it names the package
         raise UsageError(
-            "a package for this kind of store is not installed", where=address, seen=str(error), next="pip install 'swarmbook[s3]' for S3, or install the package named above"
+            "a package for this kind of store is not installed", where=address, seen=str(error),
+            next="pip install 'swarmbook[s3]' for S3, or install the package named above"
         ) from None  # fmt: skip
     return fs, str(root).rstrip("/")

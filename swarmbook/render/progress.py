@@ -22,7 +22,10 @@ _LONGEST = 150
 
 
 class Progress:
-    """A line in the notebook's cell that says how far a wait has come; outside of a notebook it shows nothing. Safe to use from several threads."""
+    """A thread-safe line in a notebook cell that shows the progress of a wait.
+
+    Nothing is shown outside a notebook.
+    """
 
     def __init__(self) -> None:
         self._guard = threading.Lock()
@@ -59,7 +62,9 @@ class Progress:
 
 
 class AtWork:
-    """A line below a cell that says every second how long its step has been at work, and at what; gone when the step ends.
+    """A line below a cell that shows a step's elapsed time and current activity.
+
+    The line is updated every second and disappears when the step ends.
 
     In the notebook only where it is being watched: a saved line would be different every time. In a run it goes into a
     file of the run's folder, for the terminal.

@@ -70,7 +70,8 @@ def _hook(name: str, value: str, home: Path) -> Hook:
         secret = resolve(name, value, home)
         if not secret.reveal().startswith(_URL):
             raise UsageError(
-                f"{name} does not refer to a valid URL", where=rest, wanted="https://HOST/...", next="store the webhook's URL in that file or variable",
+                f"{name} does not refer to a valid URL", where=rest, wanted="https://HOST/...",
+                next="store the webhook's URL in that file or variable",
                 code=Code.PARAMETERS_WRONG,
             )  # fmt: skip
         return Hook(name, url=secret.reveal())
@@ -200,7 +201,10 @@ def _start(program: Path, report: Mapping[str, Any], folder: str, patience_s: fl
 
 
 def _send(hook: Hook, report: Mapping[str, Any], patience_s: float) -> str:
-    """Send the summary to a webhook; what may pass (no answer, an error of the server's) is tried again until the time is up."""
+    """Send the summary to a webhook.
+
+    Transient failures, such as no response or a server error, are retried until the timeout.
+    """
 
     session = requests.Session()
     bound(session, most=_MOST)

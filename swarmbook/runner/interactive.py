@@ -183,7 +183,10 @@ class InteractiveRecord:
         summarize(result, Console(io.StringIO()))
 
     def close(self) -> None:
-        """Seal the folder: the last try of each step says how the notebook ended, and a skipped step makes it partial."""
+        """Seal the run folder.
+
+        The last attempt of each step determines the notebook's outcome. A skipped step makes the outcome partial.
+        """
         atexit.unregister(self.close)
         if self._shell is not None:
             for event, heard in (("pre_run_cell", self._starts), ("post_run_cell", self._ends)):

@@ -69,7 +69,10 @@ except Exception:
 
 # IPython looks for modules in the working directory first, and a person's may hold a checkout of another version of
 # this package.
-_START = "import sys; sys.path = [p for p in sys.path if p]; import swarmbook; from ipykernel.kernelapp import launch_new_instance as start; start()"
+_START = (
+    "import sys; sys.path = [p for p in sys.path if p]; import swarmbook; "
+    "from ipykernel.kernelapp import launch_new_instance as start; start()"
+)
 
 
 def _own_kernel() -> KernelSpec:
@@ -321,7 +324,8 @@ class KernelPool:
     def _home(self) -> Path:
         """Return a private folder with a path short enough for unix sockets, removed by :meth:`close`."""
         if self._folder is None:
-            for base in dict.fromkeys((tempfile.gettempdir(), "/tmp", "/var/tmp", "/dev/shm")):  # noqa: S108 - mkdtemp makes a private folder in it
+            # mkdtemp creates a private folder in the shared directory.
+            for base in dict.fromkeys((tempfile.gettempdir(), "/tmp", "/var/tmp", "/dev/shm")):  # noqa: S108
                 if len(os.fsencode(base)) + len(_PREFIX) + 8 + 5 > _LONGEST_FOLDER:
                     continue
                 with contextlib.suppress(OSError):

@@ -38,7 +38,8 @@ def report(
         mark.unlink()
     text = mask(f"{command}: cluster {folder.name}, database {database}: {said}")
     summary = {
-        "format": FORMAT, "text": text, "cluster": folder.name, "command": command, "run": "", "status": "failed" if trouble else "completed",
+        "format": FORMAT, "text": text, "cluster": folder.name, "command": command, "run": "",
+        "status": "failed" if trouble else "completed",
         "exit_code": int(bool(trouble)), "seconds": 0.0, "changes": 0, "chapters": [], "failed_checks": [],
     }  # fmt: skip
     return deliver(hooks, summary, "", patience_s)

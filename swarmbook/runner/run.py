@@ -202,7 +202,10 @@ def finish(result: RunResult, evidence: Evidence, console: Console) -> None:
 
 
 def _report(folder: Path, console: Console) -> None:
-    """Write the notebooks' pages, the report and the indexes over the cluster's runs and all clusters'; without them the run's result is the same."""
+    """Write the notebook pages, the report, and the run indexes for this cluster and for all clusters.
+
+    The run's result does not depend on these files.
+    """
     from swarmbook.record.index import write_index, write_overview
     from swarmbook.record.notebook_page import write_notebooks
     from swarmbook.record.report import write_report

@@ -371,7 +371,10 @@ class Host:
         )
 
     def refuses_forward(self, address: str, port: int) -> str:
-        """Say why its SSH server would not forward a connection; empty where it would, whether or not something listens there."""
+        """Return the reason why the host's SSH server refuses to forward a connection.
+
+        The result is empty if forwarding is allowed, whether or not anything listens at the destination.
+        """
         try:
             channel = self.connection().transport.open_channel(
                 "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_S, self.patience_s)
@@ -383,7 +386,9 @@ class Host:
 
     @contextlib.contextmanager
     def forward(self, address: str, port: int) -> Iterator[int]:
-        """Forward a port of this machine's loopback to an address that the node can reach; goes on when SSH has to reconnect.
+        """Forward a local loopback port to an address that the node can reach.
+
+        Forwarding continues after SSH reconnects.
 
         Yields:
             The local port on 127.0.0.1.
@@ -445,7 +450,9 @@ def transport(way: Any, *args: Any, **kwargs: Any) -> Any:
 
 
 def door(end: Endpoint) -> threading.Semaphore:
-    """Return what one holds while one logs in to a server. A jump host has as many at its door as there are nodes behind it.
+    """Return the semaphore that limits concurrent logins to an SSH server.
+
+    A jump host receives one login for each node behind it.
 
     Args:
         end: Where the server listens.

@@ -118,7 +118,9 @@ def _asked(agent: str) -> Iterator[Sequence[Any]]:
 
 
 class KeySequence:
-    """Keys that are tried one after the other within one connection; several connections that fail would be held against us.
+    """SSH keys that are tried in turn within one connection.
+
+    A single connection is used because the server may penalize repeated failed connections.
 
     Args:
         user: Who logs in.

@@ -72,7 +72,10 @@ def read_private(path: Path) -> Any:
             "the file is not a private SSH key, or the key has a passphrase",
             where=str(path),
             wanted="a private key without a passphrase, because runs log in unattended",
-            next=f"for your own hosts, run ssh-add {typed(path)} and set ssh_agent: SSH_AUTH_SOCK; otherwise leave ssh_key_file empty to generate a key for the cluster",
+            next=(
+                f"for your own hosts, run ssh-add {typed(path)} and set ssh_agent: SSH_AUTH_SOCK; "
+                "otherwise leave ssh_key_file empty to generate a key for the cluster"
+            ),
             code=Code.SSH_KEY_UNUSABLE,
         ) from None
 
@@ -87,7 +90,9 @@ def usable(path: Path) -> bool:
 
 
 def public_beside(path: Path) -> str:
-    """Return the public key of a file that is one, or of a private key that wants a passphrase; empty where nothing says it.
+    """Return the public key from a public key file, or for a passphrase-protected private key.
+
+    The result is empty if the public key cannot be determined.
 
     OpenSSH's form has it in the clear (PROTOCOL.key), other forms in a file of the same name with ``.pub``.
     """

@@ -90,7 +90,10 @@ def key_refused(name: str, user: str, end: Endpoint, tries: KeySequence, banner:
         where=where,
         wanted=f"an sshd that allows {user} to log in, and one of these keys in that user's authorized_keys: {tries}",
         seen=seen,
-        next=f"from a computer that can still log in: ssh-copy-id -p {end.port} {user}@{end.host}; or select the correct key with ssh_key_file, or with IdentityFile and IdentitiesOnly yes in your SSH configuration",
+        next=(
+            f"from a computer that can still log in: ssh-copy-id -p {end.port} {user}@{end.host}; or select the "
+            "correct key with ssh_key_file, or with IdentityFile and IdentitiesOnly yes in your SSH configuration"
+        ),
     )
 
 
@@ -101,7 +104,10 @@ def another_host_key(name: str, user: str, end: Endpoint, wanted: str, seen: str
         where=f"{name} ({user}@{end})",
         wanted=wanted,
         seen=seen,
-        next=f"verify which machine is at {end}; if you reinstalled the machine: ssh-keygen -f {typed(known_hosts)} -R '{known_name(end)}' && swarmbook run PARAMS --only 01",
+        next=(
+            f"verify which machine is at {end}; if you reinstalled the machine: "
+            f"ssh-keygen -f {typed(known_hosts)} -R '{known_name(end)}' && swarmbook run PARAMS --only 01"
+        ),
     )
 
 
@@ -112,7 +118,10 @@ def nothing_in_common(name: str, user: str, end: Endpoint, seen: str) -> LoginRe
         where=f"{name} ({user}@{end})",
         wanted="a key exchange, a cipher and a host key type (ed25519, ECDSA or RSA) that both sides support",
         seen=seen[:_MOST],
-        next=f"check KexAlgorithms and HostKeyAlgorithms in the host's sshd_config; to list its algorithms: ssh -vv -p {end.port} {user}@{end.host}",
+        next=(
+            "check KexAlgorithms and HostKeyAlgorithms in the host's sshd_config; "
+            f"to list its algorithms: ssh -vv -p {end.port} {user}@{end.host}"
+        ),
         code=Code.LOGIN_RUNS_NOTHING,
     )
 
@@ -121,7 +130,10 @@ def unanswered(error: Exception) -> str:
     """Say what became of a connection that got no answer, in words that lead somewhere."""
     said = str(error) or type(error).__name__
     if NO_GREETING in said:
-        return f"{said}: the server accepted the connection but sent no banner; it may be starting, or limiting connections from this computer (MaxStartups, PerSourcePenalties)"
+        return (
+            f"{said}: the server accepted the connection but sent no banner; "
+            "it may be starting, or limiting connections from this computer (MaxStartups, PerSourcePenalties)"
+        )
     return said
 
 
@@ -143,7 +155,10 @@ def runs_nothing(name: str, user: str, end: Endpoint, said: Output) -> LoginRefu
         )
     elif _EXPIRED_PASSWORD.search(words):
         what = f"the password of {user} on {name} has expired and must be changed before commands can run"
-        next = f"log in to set a new password: ssh -t -p {end.port} {user}@{end.host}; or, as root on that host: chage -M -1 -d $(date +%F) {user}"
+        next = (
+            f"log in to set a new password: ssh -t -p {end.port} {user}@{end.host}; "
+            f"or, as root on that host: chage -M -1 -d $(date +%F) {user}"
+        )
     elif _NO_SHELL.search(words):
         what = f"{user} on {name} has no login shell"
         next = f"on that host, as root: chsh -s /bin/sh {user}; or log in as another user"
@@ -179,6 +194,9 @@ def forwarding_refused(name: str, user: str, end: Endpoint, seen: str) -> LoginR
         where=f"{name} ({user}@{end})",
         wanted="AllowTcpForwarding yes (or local), no DisableForwarding, and no PermitOpen that excludes the cluster's ports",
         seen=seen[:_MOST],
-        next=f"on {name}, correct sshd_config and remove restrict or no-port-forwarding from {user}'s authorized_keys, then: systemctl reload ssh",
+        next=(
+            f"on {name}, correct sshd_config and remove restrict or no-port-forwarding from {user}'s authorized_keys, "
+            "then: systemctl reload ssh"
+        ),
         code=Code.FORWARDING_REFUSED,
     )

@@ -69,7 +69,8 @@ class Probe(Generic[T]):
     """A question and how its answer is read.
 
     Example:
-        >>> free = Probe(sh("df --output=avail -B1 / | tail -n 1 | as free"), lambda facts: number(facts["free"][0].strip()))
+        >>> free = Probe(sh("df --output=avail -B1 / | tail -n 1 | as free"),
+        ...              lambda facts: number(facts["free"][0].strip()))
         >>> free.answer("free\\n  41943040\\n", "sw1")
         41943040
         >>> free.answer("free\\n  a lot\\n", "sw1")

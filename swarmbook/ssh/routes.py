@@ -255,11 +255,14 @@ def _refuse_unknown(entry: Entry, file: Path) -> None:
             if entry.by
             else f"a `Host {entry.name}` block with a HostName line",
             seen=str(error.strerror or error) + (f"; similar names in the file: {', '.join(near)}" if near else ""),
-            next=f"add HostName, or correct hosts or ssh_jump in the parameters; to see the effective settings: ssh -G -F {typed(file)} {entry.name}",
+            next=(
+                "add HostName, or correct hosts or ssh_jump in the parameters; "
+                f"to see the effective settings: ssh -G -F {typed(file)} {entry.name}"
+            ),
         ) from None
 
 
-# -- keys ------------------------------------------------------------------------------------------------------------------
+# -- keys --------------------------------------------------------------------------------------------------------------
 
 
 def identities_of(way: Route, name: str) -> list[Identity]:

@@ -22,7 +22,9 @@ chmod @{mode} @{new} || exit 1"""
 
 
 def taking(files: Mapping[str, tuple[int, int]]) -> Script:
-    """Build the command that takes files from its standard input, one behind the other: written aside, given their modes, renamed.
+    """Build the command that reads consecutive files from standard input.
+
+    Each file is written under a temporary name, given its mode, and renamed.
 
     They are synced before they are renamed, so that a power cut leaves the old file or the new one, and never an empty
     one.

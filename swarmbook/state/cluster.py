@@ -141,7 +141,10 @@ class Cluster:
 
     @property
     def ssh_config(self) -> Path:
-        """What OpenSSH reads to reach the nodes; written again where the folder was moved, since it names files of it."""
+        """The OpenSSH configuration file for reaching the nodes.
+
+        The file refers to paths in the cluster's folder, so it is rewritten if the folder has moved.
+        """
         file = self.folder / "ssh_config"
         wanted = ssh_config_of(self.nodes, self.identity_file, self.known_hosts)
         with contextlib.suppress(OSError):  # a folder that may only be read
@@ -175,7 +178,10 @@ class Cluster:
         return [have[name] for name in wanted]
 
     def leaving(self, wanted: Collection[str]) -> list[str]:
-        """List the nodes of the inventory that are not among these: the parameters' nodes and those that are left out."""
+        """List the inventory nodes that are not in `wanted`.
+
+        `wanted` holds the nodes in the parameters and the nodes that the run leaves out.
+        """
         return [node.name for node in self.nodes if node.name not in wanted]
 
     def refuse_removal(self, wanted: list[str]) -> None:
@@ -198,7 +204,10 @@ class Cluster:
         return self.folder / "id_ed25519"
 
     def identity_file(self, identity: Identity) -> Path:
-        """Return the file by which OpenSSH knows a key: that of the key, or of its public part, which is written where an agent has the key."""
+        """Return the file that identifies a key to OpenSSH.
+
+        For a key held by an SSH agent, this is a public key file, which is created if necessary.
+        """
         if identity.own:
             return self.key_file
         if identity.file:

@@ -274,7 +274,9 @@ class CertificateAuthority:
 
 
 def forget_first(pki: Path) -> None:
-    """Remove the authority for everything of an earlier version, with all that it signed, once each purpose has its own.
+    """Remove the single CA of an earlier version, and all certificates that it signed.
+
+    The CA is removed only once each purpose has its own CA.
 
     The database's goes on trusting it until its clients have the new one (``pki/database``), and keeps it there.
 

@@ -69,7 +69,10 @@ def prepare(session: Session) -> None:
         f"CREATE TABLE {_TRANSFER} (writer INT, number INT, source INT NOT NULL, target INT NOT NULL, amount BIGINT NOT NULL, "
         f"PRIMARY KEY (writer, number)) ENGINE=InnoDB COMMENT='{MARK}'"
     )
-    session.write(f"INSERT INTO {_ACCOUNT} VALUES (%s, %s)", [(number, EACH) for number in range(ACCOUNTS)])  # noqa: S608
+    session.write(
+        f"INSERT INTO {_ACCOUNT} VALUES (%s, %s)",  # noqa: S608
+        [(number, EACH) for number in range(ACCOUNTS)],
+    )
     session.commit()
 
 

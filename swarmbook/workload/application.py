@@ -112,7 +112,11 @@ class Application:
                 self._ready.abort()
 
     def seen(self) -> Counters:
-        """Return what it has done so far; after its end, up to when it was asked to stop, and what came to its end after that."""
+        """Return the application's counters so far.
+
+        After the application has ended, the duration runs up to the stop request, and the counts include operations
+        that finished later.
+        """
         seen = self._tally.seen()
         return seen if self._ended is None else replace(seen, seconds=self._ended)
 

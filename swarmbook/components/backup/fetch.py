@@ -73,7 +73,10 @@ def require_room(free: dict[str, int], snapshot: Snapshot, replaced: dict[str, i
                 + (f"; earlier restores left replaced-1 to replaced-{replaced[name]}" if replaced.get(name) else "")
                 for name, size in small.items()
             ),
-            next=f"log in and free some space, for example by deleting the replaced-N directories of earlier restores: swarmbook ssh {next(iter(small))}",
+            next=(
+                "log in and free some space, for example by deleting the replaced-N directories of earlier restores: "
+                f"swarmbook ssh {next(iter(small))}"
+            ),
             code=Code.RESTORE_NO_ROOM,
         )
 
@@ -91,7 +94,8 @@ def require_series(series: str, snapshot: Snapshot, repository: str) -> None:
     """
     if snapshot.series and snapshot.series != series:
         raise UsageError(
-            f"the snapshot {snapshot.short} was taken with MariaDB {snapshot.series} and cannot be restored with {series}; nothing was changed",
+            f"the snapshot {snapshot.short} was taken with MariaDB {snapshot.series} and cannot be restored with "
+            f"{series}; nothing was changed",
             where=repository,
             wanted=f"a snapshot of MariaDB {series}, or mariadb_version: '{snapshot.series}'",
             seen=f"mariadb_version: '{series}'",

@@ -24,8 +24,10 @@ def last_transaction(params: Params, name: str, folder: str, image: str, include
         include: An option file that overrides the operator's settings.
     """
     options = [
-        f"--datadir={AT}", "--tmpdir=/tmp", "--pid-file=/tmp/recover.pid", "--socket=/tmp/recover.sock", "--skip-networking", "--innodb-buffer-pool-size=128M",
-        "--binlog-format=ROW", "--wsrep-on=ON", "--wsrep-provider=/usr/lib/galera/libgalera_smm.so", "--wsrep-cluster-address=gcomm://", "--wsrep-gtid-mode=ON", "--wsrep-recover", SMALL_ADDRESS_SPACE,
+        f"--datadir={AT}", "--tmpdir=/tmp", "--pid-file=/tmp/recover.pid", "--socket=/tmp/recover.sock",
+        "--skip-networking", "--innodb-buffer-pool-size=128M",
+        "--binlog-format=ROW", "--wsrep-on=ON", "--wsrep-provider=/usr/lib/galera/libgalera_smm.so",
+        "--wsrep-cluster-address=gcomm://", "--wsrep-gtid-mode=ON", "--wsrep-recover", SMALL_ADDRESS_SPACE,
     ]  # fmt: skip
     return sh(
         "@!{run} 2>&1 </dev/null | sed -n 's/.*WSREP: Recovered position: *//p' | tail -n 1",

@@ -18,7 +18,8 @@ _MARK = b"XBSTCK01"
 _HEAD = struct.Struct("<8sBcI")
 #: Length, offset, checksum.
 _PAYLOAD = struct.Struct("<QQI")
-#: Bytes that follow the path, by chunk type: payload, end of file, remove, rename (the new path's length), seek (an offset).
+#: Bytes that follow the path, by chunk type: payload, end of file, remove, rename (the new path's length),
+#: seek (an offset).
 #: The last three are written when DDL runs during the backup, or when the Aria log rotates.
 _AFTER_PATH = {b"P": _PAYLOAD.size, b"E": 0, b"D": 0, b"R": 4, b"S": 8}
 _MOST_PATH = 4096

@@ -111,7 +111,9 @@ def contents_of(book: Book, *, required: bool = False) -> Contents | None:
 
 @contextlib.contextmanager
 def alone_at(book: Book, limit_s: float) -> Iterator[None]:
-    """Let only one archive run work at a time. This is not the cluster's lock, because archiving continues during a backup.
+    """Allow only one archive run at a time.
+
+    This lock is separate from the cluster lock, because archiving continues during a backup.
 
     Args:
         book: The open book.

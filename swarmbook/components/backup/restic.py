@@ -36,16 +36,20 @@ __all__ = ["BackupStream", "Contents", "Restic"]
 T = TypeVar("T")
 
 #: What would lead restic elsewhere than the parameters say.
-_NOT_OURS = ("RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE", "RESTIC_REPOSITORY", "RESTIC_REPOSITORY_FILE")  # fmt: skip
+_NOT_OURS = (
+    "RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE", "RESTIC_REPOSITORY", "RESTIC_REPOSITORY_FILE"
+)  # fmt: skip
 _LOCKED = (11, r"already locked")
 #: Exit code (from 0.17 on), words, code of ours, what that is, what to do.
 _FAILURES = (
     (12, r"wrong password|no key found", Code.REPOSITORY_PASSWORD, "the repository password is wrong",
      "supply the password that the repository was created with: backup_password: file:PATH"),
-    (*_LOCKED, Code.REPOSITORY_LOCKED, "the repository is locked by a restic process that is still running or was killed",
+    (*_LOCKED, Code.REPOSITORY_LOCKED,
+     "the repository is locked by a restic process that is still running or was killed",
      "wait for that process; if no restic process is using the repository: restic -r REPOSITORY unlock"),
     (10, r"no such file or directory|does not exist|specified key does not exist|404 Not Found|unable to open config file|NoSuchBucket",
-     Code.REPOSITORY_NOT_THERE, "the repository was not found", "correct backup_repository, or mount or start the repository's storage"),
+     Code.REPOSITORY_NOT_THERE, "the repository was not found",
+     "correct backup_repository, or mount or start the repository's storage"),
 )  # fmt: skip
 #: Nothing but the word that the file is not there: a number in an id, say, is no such word.
 _NO_CONFIG = re.compile(
@@ -95,7 +99,9 @@ class Restic:
     # -- what is there -------------------------------------------------------------------------------------------
 
     def contents(self) -> Contents | None:
-        """List what is ours in it, with one call: each takes half a second, for the password; None where there is no repository.
+        """List swarmbook's snapshots and archive segments, or return None if the repository does not exist.
+
+        Uses a single restic call, because each call spends half a second on the password.
 
         Raises:
             WorldError: Its place cannot be reached, the password is another one's, or its list is not understood.
@@ -211,7 +217,10 @@ class Restic:
         words = ["backup", "--stdin", "--stdin-filename", file, "--host", cluster, "--json", "--quiet"]
         tagged = [word for tag in tags for word in ("--tag", tag)]
         with self._started([*words, *tagged], stdin=subprocess.PIPE) as (process, out, err), _guarded(process) as guard:
-            taking = BackupStream(process, guard, lambda: self._failed("restic stopped accepting the backup data", process.poll() or 1, _read(err)))  # fmt: skip
+            taking = BackupStream(
+                process, guard,
+                lambda: self._failed("restic stopped accepting the backup data", process.poll() or 1, _read(err)),
+            )  # fmt: skip
             yield taking
             if taking.committed:
                 if process.returncode != 0:
@@ -404,7 +413,10 @@ def _not_here() -> WorldError:
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:
-    """End restic where it still runs: before its standard input is closed, which it would take for the end of the stream."""
+    """Stop restic if it is still running.
+
+    Call this before closing its standard input, which restic would treat as the end of the stream.
+    """
     if process.poll() is None:
         process.send_signal(signal.SIGINT)  # it takes its lock away
         try:

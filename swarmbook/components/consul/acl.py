@@ -95,7 +95,10 @@ def let_in(consul: ConsulApi) -> bool:
 
 
 def _forget_others(consul: ConsulApi) -> None:
-    """Delete the tokens that may do everything, but for ours: those that Consul handed out first, and those that ours has replaced."""
+    """Delete all management tokens except the current one.
+
+    These are the tokens that Consul issued initially and the tokens that the current one replaced.
+    """
     own = consul.get("acl/token/self")["AccessorID"]
     for entry in consul.get("acl/tokens"):
         ours = entry["Description"] == _OURS and entry["AccessorID"] != own

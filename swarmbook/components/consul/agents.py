@@ -42,7 +42,7 @@ def wait_for_container(book: Book, host: Host, service: str) -> None:
 
 
 def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
-    """Wait until Consul has a leader that every server follows, every agent is a member, and the servers are found by their name.
+    """Wait until all Consul servers follow one leader, all agents have joined, and the servers resolve by name.
 
     A server that was away has its vote back only when it has been stable for 10 s; until then another one must not go.
 

@@ -25,7 +25,9 @@ def key_mark(key: str) -> str:
 
 
 def known_keys(consul: ConsulApi) -> frozenset[str]:
-    """List the marks of the keys that agents accept; none where Consul does not let us look, or not all agents have answered it.
+    """Return the fingerprints of the gossip keys that the agents accept.
+
+    The result is empty if Consul denies access or some agents did not respond.
 
     The servers' own ring (WAN) takes half a second to ask. It need not be: Consul changes it first, and this one after
     it. https://github.com/hashicorp/consul/blob/v1.8.7/agent/consul/internal_endpoint.go (KeyringOperation)

@@ -91,7 +91,9 @@ def lingering(wanted: Token, known: Collection[str]) -> bool:
 
 
 def write_token(book: Book, consul: ConsulApi, wanted: Token) -> None:
-    """Write a policy, and a token of the same name that carries it; one that was replaced stays for now. Safe to repeat.
+    """Write a policy and a token of the same name that uses it.
+
+    The call is idempotent. A replaced token is not deleted yet.
 
     Args:
         book: The open book.
@@ -145,7 +147,11 @@ def forget_others(book: Book, consul: ConsulApi, wanted: Iterable[Token]) -> Non
                 consul.delete(f"acl/token/{id}")
 
     for token in wanted:
-        patiently(book, f"Consul has deleted the old tokens named {token.name}", lambda token=token: forget(token))  # type: ignore[misc]
+        patiently(
+            book,
+            f"Consul has deleted the old tokens named {token.name}",
+            lambda token=token: forget(token),  # type: ignore[misc]
+        )
 
 
 def _of_name(consul: ConsulApi, name: str) -> dict[uuid.UUID, str]:

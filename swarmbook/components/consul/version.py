@@ -52,11 +52,16 @@ def refuse_open_raft(version: tuple[int, ...], configs: Mapping[str, Mapping[str
     if accepted or not clients or not takes_raft_from_all(version):
         return
     raise WorldError(
-        f"in Consul {_text(version)}, a client certificate allows writes to the Raft log ({_CVE}), and {subject(clients, 'is a client', 'are clients')}; no agent was deployed",
+        f"in Consul {_text(version)}, a client certificate allows writes to the Raft log ({_CVE}), "
+        f"and {subject(clients, 'is a client', 'are clients')}; no agent was deployed",
         where=", ".join(clients),
         wanted="Consul 1.8.15, 1.9.9, 1.10.2 or later, or no client agents",
         seen=f"Consul {_text(version)} from Debian, because HashiCorp's releases were unreachable; client agents on {', '.join(clients)}",
-        next="give this computer and its containers access to releases.hashicorp.com and set consul_source: hashicorp; or make every node a manager (swarm_managers); or, to accept that a compromised worker can control Consul, set consul_source: debian",
+        next=(
+            "give this computer and its containers access to releases.hashicorp.com and set consul_source: hashicorp; "
+            "or make every node a manager (swarm_managers); "
+            "or, to accept that a compromised worker can control Consul, set consul_source: debian"
+        ),
     )
 
 

@@ -124,7 +124,8 @@ def _way(book: Book, role: str) -> Address:
     there = list(ends(book, role).values())
     first = there[0] if there else Endpoint(endpoint_name(params, role), 3306)
     kept = folder / "secrets" / f"{params.mariadb_cluster_name}-password"
-    ours = bool(params.mariadb_user) and params.mariadb_password == "generate"  # noqa: S105 - the reference, not a password
+    # "generate" is a secret reference, not a password.
+    ours = bool(params.mariadb_user) and params.mariadb_password == "generate"  # noqa: S105
     return Address(
         first.host,
         first.port,

@@ -148,7 +148,10 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
 
 
 def _agents(book: Book, node: str) -> dict[str, AgentStatus]:
-    """Ask the agents how their members are, until there is a writer that can hand over to this node, or they stick to it."""
+    """Poll the agents until the writer can hand over to this node, and return their status.
+
+    If the writer does not become ready, return the last status that the agents reported.
+    """
     says: dict[str, AgentStatus] = {}
 
     def able() -> tuple[bool, str]:

@@ -13,7 +13,9 @@ MISTAKEN = 65
 
 
 def keep_undo(folder: str = UNDO, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
-    """Return what keeps both files, byte for byte; what a killed run has kept stays: it is older than what that run wrote.
+    """Return the script that saves exact copies of both files.
+
+    Copies saved by a killed run are kept, because they predate that run's changes.
 
     Args:
         folder: Where they are kept.

@@ -143,11 +143,15 @@ def _refuse_ruled_out(host: str, settings: Mapping[str, Any], ours: Iterable[str
             )
     if twice := sorted({*ours} & {*options} - {"hosts"}):
         raise WorldError(
-            f"the dockerd command line on {host} has options that swarmbook sets in daemon.json, and Docker does not start with both; Docker was not changed",
+            f"the dockerd command line on {host} has options that swarmbook sets in daemon.json, "
+            "and Docker does not start with both; Docker was not changed",
             where=f"{host}: systemctl cat docker, /etc/default/docker, /etc/sysconfig/docker",
             wanted=f"none of {', '.join(sorted(ours))} on the command line",
             seen=" ".join(f"--{key}" for key in twice),
-            next=f"log in: swarmbook ssh {host}; remove these options from the command line, then: systemctl daemon-reload && systemctl restart docker",
+            next=(
+                f"log in: swarmbook ssh {host}; "
+                "remove these options from the command line, then: systemctl daemon-reload && systemctl restart docker"
+            ),
             code=Code.ENGINE_SETTINGS_RULE_OUT,
         )
 

@@ -10,8 +10,9 @@ __all__ = ["options_of", "start_line"]
 _MOST = 4096
 #: What dockerd calls an option in daemon.json, where it is not the same word.
 _KEYS = {
-    "dns-opt": "dns-opts", "exec-opt": "exec-opts", "host": "hosts", "label": "labels", "log-opt": "log-opts", "storage-opt": "storage-opts",
-    "graph": "data-root", "b": "bridge", "D": "debug", "G": "group", "g": "data-root", "H": "hosts", "l": "log-level", "s": "storage-driver",
+    "dns-opt": "dns-opts", "exec-opt": "exec-opts", "host": "hosts", "label": "labels", "log-opt": "log-opts",
+    "storage-opt": "storage-opts", "graph": "data-root", "b": "bridge", "D": "debug", "G": "group", "g": "data-root",
+    "H": "hosts", "l": "log-level", "s": "storage-driver",
 }  # fmt: skip
 
 

@@ -151,7 +151,7 @@ def ask_agents(book: Book, *, all_of_them: bool = True) -> Mapping[str, AgentSta
 
 
 def writer_among(params: Params, says: Mapping[str, AgentStatus]) -> str:
-    """Return the node whose member is the writer, by the newest that is known of the election; nothing where there is none.
+    """Return the writer's node according to the latest known election, or an empty string if there is none.
 
     Args:
         params: The parameters.

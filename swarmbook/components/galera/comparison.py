@@ -1,4 +1,7 @@
-"""Compares the members' schemas and table contents, and separates real differences from those caused by concurrent DDL."""
+"""Compares the members' schemas and table contents.
+
+Real differences are distinguished from differences caused by concurrent DDL.
+"""
 
 from __future__ import annotations
 

@@ -62,7 +62,8 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
     containers = host.ask(running_of(service), quiet=True)
     if not containers:
         raise WorldError(
-            f"the member on {host.name} is not running", where=host.name, next="swarmbook status PARAMS", code=Code.MEMBER_DOWN
+            f"the member on {host.name} is not running", where=host.name, next="swarmbook status PARAMS",
+            code=Code.MEMBER_DOWN
         )  # fmt: skip
     timeout_s, began, failure = book.params.wait_timeout, time.monotonic(), "interrupted"
     converters: dict[Any, Any] = {**pymysql.converters.conversions, Secret: _escape_secret}
@@ -97,7 +98,8 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
                 failure = str(error)
                 if error.args[0] == _READ_ONLY_TRANSACTION:
                     raise ChangeRefused(
-                        f"{service} is read-only here. A statement can write only on the writer, and not while planning, verifying or observing."
+                        f"{service} is read-only here. "
+                        "A statement can write only on the writer, and not while planning, verifying or observing."
                     ) from None
                 raise
             finally:

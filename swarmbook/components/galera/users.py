@@ -138,7 +138,10 @@ def read_logins(facts: Facts) -> Logins | None:
 
 
 def _name(text: str) -> str:
-    """Parse a login's name: one that is to be removed goes into a statement, so it is held to what a parameter may be."""
+    """Parse an account name.
+
+    The name is validated like a parameter, because it is inserted into the statement that removes the account.
+    """
     if not _NAME.fullmatch(text):
         raise ValueError(f"invalid account name: {text[:80]!r}")
     return text

@@ -164,7 +164,10 @@ class SyncWait:
 
 
 def _failures(manager: Engine, stack: str) -> frozenset[str]:
-    """Return the ids of a stack's containers that have failed, as far as the swarm knows; none where it does not answer."""
+    """Return the IDs of a stack's containers that the swarm reports as failed.
+
+    The result is empty if the swarm does not respond.
+    """
     try:
         return frozenset(task.id for task in manager.tasks(stack) if task.state in ("failed", "rejected"))
     except WorldError:
@@ -172,7 +175,10 @@ def _failures(manager: Engine, stack: str) -> frozenset[str]:
 
 
 def _announced(consul: ConsulApi, service: str, names: Iterable[str]) -> bool:
-    """Tell whether members are well by what they say to Consul; also where it does not answer: then they have to be asked themselves."""
+    """Tell whether the members are healthy according to Consul.
+
+    Returns True if Consul does not respond, so that the caller queries the members directly.
+    """
     try:
         found = consul.get(f"health/service/{service}")
         with understood(consul.name):

@@ -33,7 +33,10 @@ ENGINE_PACKAGES: Mapping[str, str] = {"system": "docker.io", "docker": "docker-c
 
 #: All that is asked for when an engine is installed, whatever the source.
 ENGINE_OF_OURS = frozenset(
-    [*ENGINE_PACKAGES.values(), "docker-cli", "docker-ce-cli", "containerd", "containerd.io", "runc", "iptables", "iptables-nft"]
+    [
+        *ENGINE_PACKAGES.values(), "docker-cli", "docker-ce-cli", "containerd", "containerd.io", "runc", "iptables",
+        "iptables-nft",
+    ]
 )  # fmt: skip
 
 
@@ -114,8 +117,8 @@ FAMILIES: Mapping[str, Family] = {
     "rhel": Family(
         "rhel",
         {
-            "certificates": "ca-certificates", "partitions": "util-linux", "lvm": "lvm2", "thin": "device-mapper-persistent-data",
-            "btrfs": "btrfs-progs", "xfs": "xfsprogs", "wall": "nftables",
+            "certificates": "ca-certificates", "partitions": "util-linux", "lvm": "lvm2",
+            "thin": "device-mapper-persistent-data", "btrfs": "btrfs-progs", "xfs": "xfsprogs", "wall": "nftables",
         },
         installed="rpm -q --qf '%{NAME}\\n' -- @{packages} | grep -v ' '",
         versions="rpm -q --qf '%{NAME} %{VERSION}-%{RELEASE}\\n' -- @{packages} | grep -v 'not installed'",

@@ -80,7 +80,7 @@ def noted_file(path: str) -> Script:
     )
 
 
-# -- looked at -----------------------------------------------------------------------------------------------------------
+# -- looked at ---------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True)
@@ -265,11 +265,12 @@ _ALONE = {
 }
 
 
-# -- what stays in any case, and going -----------------------------------------------------------------------------------
+# -- what stays in any case, and going ---------------------------------------------------------------------------------
 
 #: For which file systems and volumes a package is there.
 _FOR = {
-    "lvm2": ("LVM2_member",), "thin-provisioning-tools": ("LVM2_member",), "device-mapper-persistent-data": ("LVM2_member",), "btrfs-progs": ("btrfs",),
+    "lvm2": ("LVM2_member",), "thin-provisioning-tools": ("LVM2_member",),
+    "device-mapper-persistent-data": ("LVM2_member",), "btrfs-progs": ("btrfs",),
     "xfsprogs": ("xfs",),
 }  # fmt: skip
 
@@ -305,7 +306,9 @@ DEBIAN_FRONTEND=noninteractive apt-get remove -y -q -- $all || exit
 
 
 def removal(family: str, packages: Iterable[str], keep: Iterable[str], files: Iterable[str]) -> Script:
-    """Return what removes packages, and nothing else: what has come to need them since they were looked at ends it before anything goes.
+    """Return the script that removes exactly these packages.
+
+    If another package has come to depend on them since they were inspected, the script fails before removing anything.
 
     Args:
         family: debian or rhel.

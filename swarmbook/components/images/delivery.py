@@ -223,7 +223,10 @@ def _only_on_worker(tag: str, worker: str, takers: Sequence[str]) -> WorldError:
         where=", ".join(takers),
         wanted=f"{tag} on this computer or on a manager",
         seen=f"on the worker {worker}",
-        next="run this command on the computer that built the image; or rebuild the image: swarmbook images PARAMS --refresh; then: swarmbook run PARAMS",
+        next=(
+            "run this command on the computer that built the image; "
+            "or rebuild the image: swarmbook images PARAMS --refresh; then: swarmbook run PARAMS"
+        ),
     )
 
 

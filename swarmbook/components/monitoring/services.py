@@ -69,7 +69,10 @@ def password_of(book: Book) -> Secret:
 
 
 def tokens(book: Book) -> tuple[Token, Token]:
-    """Return the tokens: one that reads who there is and what agents measure, and one that registers the node exporters."""
+    """Return the Consul tokens for monitoring.
+
+    One token reads the catalog and the agents' metrics. The other registers the node exporters.
+    """
     name = watch_stack(book.params)
     reads = 'node_prefix "" { policy = "read" }\nservice_prefix "" { policy = "read" }\nagent_prefix "" { policy = "read" }\n'
     writes = f'service "{node_targets(book.params)}" {{ policy = "write" }}\n'

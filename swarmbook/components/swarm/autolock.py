@@ -20,7 +20,9 @@ KEY = "swarm-unlock-key"
 
 
 def key_is_kept(book: Book, manager: str) -> bool:
-    """Tell whether the cluster's folder has the swarm's unlock key: a rotation may have been killed, or a person have made another.
+    """Tell whether the cluster's folder holds the swarm's current unlock key.
+
+    The stored key can be outdated after an interrupted or manual rotation.
 
     Args:
         book: The open book.
@@ -65,7 +67,9 @@ def keep_new_key(book: Book, manager: str) -> None:
 
 
 def refuse_key_to_worker(params: Params, name: str) -> None:
-    """Refuse a node that asks for the unlock key and is no manager by the parameters: a stolen worker would only have to say so.
+    """Refuse the unlock key to a node that the parameters do not list as a manager.
+
+    Otherwise a compromised worker could obtain the key by claiming to be locked.
 
     Args:
         params: The parameters.
@@ -80,7 +84,10 @@ def refuse_key_to_worker(params: Params, name: str) -> None:
             where=name,
             wanted=f"a manager: {', '.join(params.managers())}",
             seen="a worker whose Docker Engine reports that it is locked",
-            next=f"if you changed nodes or swarm_managers, revert the change and run again before you scale; otherwise treat {name} as compromised and continue without it: swarmbook run PARAMS --without {name}",
+            next=(
+                "if you changed nodes or swarm_managers, revert the change and run again before you scale; "
+                f"otherwise treat {name} as compromised and continue without it: swarmbook run PARAMS --without {name}"
+            ),
         )
 
 

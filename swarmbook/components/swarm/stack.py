@@ -140,7 +140,9 @@ def secret_base(name: str) -> str:
 
 
 def replaced_secrets(have: Iterable[str], wanted: Iterable[str], bases: Iterable[str] = ()) -> tuple[str, ...]:
-    """List the swarm's secrets that others have taken the place of: what they hold should not stay in the managers' logs.
+    """List the swarm secrets that have been replaced.
+
+    Their contents should not remain in the managers' logs.
 
     Args:
         have: Names of those that are there.

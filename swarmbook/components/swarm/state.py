@@ -139,7 +139,10 @@ def read(book: Book, local: Mapping[str, Local]) -> Swarm:
 
 
 def _after_election(book: Book, manager: str) -> Local:
-    """Ask a manager again: without a leader it knew neither the swarm's id nor its settings, as if there were no swarm."""
+    """Query a manager again after a leader election.
+
+    Without a leader, a manager reports neither the swarm's ID nor its settings, as if there were no swarm.
+    """
     seen = Local()
 
     def knows() -> tuple[bool, str]:
@@ -194,7 +197,10 @@ def listed(book: Book, manager: str) -> tuple[SwarmNode, ...]:
 
 
 def _broken(names: list[str], local: Mapping[str, Local]) -> WorldError:
-    """Build the error for nodes that are in a swarm and take no part: to leave it would destroy what can be repaired."""
+    """Build the error for nodes that belong to a swarm but are not active in it.
+
+    Leaving the swarm would destroy state that can still be repaired.
+    """
     locked = all(local[name].state is SwarmState.LOCKED for name in names)
     return WorldError(
         f"the Docker Engine on {', '.join(names)} cannot participate in its swarm",

@@ -51,7 +51,7 @@ class WorkloadResult:
 
 
 def with_retries(door: Connector, ask: Callable[[Session], T]) -> T:
-    """Ask behind a door; where the session is lost, or the door is closed just now, try again, as every application has to.
+    """Run a query through a connector, and retry if the connection is lost or refused.
 
     Raises:
         WaitTimeout: No try came to its end; carries what the last one met.
@@ -208,9 +208,12 @@ def _rows(member: str, acknowledged: int, found: Verdict | str) -> list[Check]:
         *_keys("present, but never sent with these values", found.strange),
     ]
     return [
-        equal(member, "commits acknowledged, and there", all_there, "; ".join(seen) or f"{found.acknowledged}, each once"),
+        equal(
+            member, "commits acknowledged, and there", all_there, "; ".join(seen) or f"{found.acknowledged}, each once"
+        ),
         Check(
-            member, "commits of unknown outcome", "there or not", f"{unknown}: {found.unknown_there} there, {found.unknown_not} not", True
+            member, "commits of unknown outcome", "there or not",
+            f"{unknown}: {found.unknown_there} there, {found.unknown_not} not", True
         ),
         equal(member, "accounts together", TOTAL, found.total),
         equal(

@@ -280,11 +280,17 @@ class _Run:
         rows = [
             Check(node, "archived now", "what is new", new, True),
             Check("here", "longest outside the archive", "measured", waited, True),
-            Check("here", "moments that can be had", "from the last backup up to now", f"{reach.earliest} to {reach.latest}", True),
+            Check(
+                "here", "moments that can be had", "from the last backup up to now",
+                f"{reach.earliest} to {reach.latest}", True,
+            ),
         ]  # fmt: skip
         if reach.lacks_replicated(followed_by_any(self.members)):
             then = "point-in-time restore is unavailable on a standby" if member.follows else "take another backup"
-            rows.append(Check("here", "received as a standby since the last backup", "nothing", f"transactions: {then}", bool(member.follows)))  # fmt: skip
+            rows.append(Check(
+                "here", "received as a standby since the last backup", "nothing", f"transactions: {then}",
+                bool(member.follows),
+            ))  # fmt: skip
         if before := [gap for gap in self.gaps() if gap[1] <= reach.number]:
             rows.append(Check("here", "gaps before the last backup", "none", named(before), True))
         after = [gap for gap in self.gaps() if gap[1] > reach.number]

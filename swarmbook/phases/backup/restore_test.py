@@ -187,13 +187,23 @@ def prove(book: Book) -> Table | list[Check]:
             host.run(removed(_CONTAINER, work), check=False)
         rows = [
             Check(node, "restored for a trial", "a server starts on it", in_words(snapshot), True),
-            equal(node, "tables that are not well", "none", "; ".join(f"{name}: {said}" for name, said in trial.wrong.items()) or "none"),
+            equal(
+                node, "tables that are not well", "none",
+                "; ".join(f"{name}: {said}" for name, said in trial.wrong.items()) or "none",
+            ),
             Check(node, "tables read", "all", many(len(trial.tables), "table"), bool(trial.tables)),
         ]  # fmt: skip
         rows.append(_against_member(book, host, member, folder, snapshot, trial))
         if all(row.ok for row in rows):
             tell(book, host.name, BackupMetric.VERIFIED, snapshot.time)
-    book.keep_files({"backup-tables.json": json.dumps({"snapshot": snapshot.id, "position": snapshot.position, "checksums": dict(trial.sums)}, indent=2) + "\n"})  # fmt: skip
+    book.keep_files(
+        {
+            "backup-tables.json": json.dumps(
+                {"snapshot": snapshot.id, "position": snapshot.position, "checksums": dict(trial.sums)}, indent=2
+            )
+            + "\n"
+        }
+    )
     return rows
 
 
@@ -214,5 +224,8 @@ def _against_member(book: Book, host: Host, member: str, folder: str, snapshot: 
         living = host.ask(tables_read(member, ["--user=root"], check=False), timeout_s=book.params.backup_timeout)
         if host.ask(at(member, folder)).position == snapshot.position:
             equal_, other = compared(trial, living)
-            return Check(host.name, name, wanted, f"different: {', '.join(other)}" if other else f"the same for {many(equal_, 'table')}", not other)  # fmt: skip
+            return Check(
+                host.name, name, wanted,
+                f"different: {', '.join(other)}" if other else f"the same for {many(equal_, 'table')}", not other,
+            )  # fmt: skip
     return Check(host.name, name, wanted, "not comparable: there were commits meanwhile", True)

@@ -119,7 +119,10 @@ class TakeBackup(Step[Backups, Params]):
         params, there = book.params, contents_of(book)
         found = there or Contents()
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
-        seen = Backups(place_of_backups(book), there is not None, opened, tuple(found.snapshots), tuple(found.pieces), owner=owner_of(book))  # fmt: skip
+        seen = Backups(
+            place_of_backups(book), there is not None, opened, tuple(found.snapshots), tuple(found.pieces),
+            owner=owner_of(book),
+        )  # fmt: skip
         if seen.taken is not None:
             nodes = [node for node in params.members() if member_name(params, node) == seen.taken.member]
             left_out = book.fleet[nodes[0]].ask(unreplicated(service_name(params, nodes[0]))) if nodes else ()
@@ -178,13 +181,26 @@ class TakeBackup(Step[Backups, Params]):
             ]
         whole = sum(one.complete for one in seen.own)
         rows.append(equal("here", "restic's check of the repository", "no errors", seen.wrong or "no errors"))
-        rows.append(Check("here", "snapshots of this cluster", "1 or more, all complete", f"{whole}, and {len(seen.own) - whole} not complete", whole > 0 and (whole == len(seen.own) or not wanted.backup_keep)))  # fmt: skip
+        rows.append(Check(
+            "here", "snapshots of this cluster", "1 or more, all complete",
+            f"{whole}, and {len(seen.own) - whole} not complete",
+            whole > 0 and (whole == len(seen.own) or not wanted.backup_keep),
+        ))  # fmt: skip
         if seen.repeated and not wanted.backup_keep:
-            rows.append(Check("here", "redundant archive segments", "removed, unless the repository is append-only", str(len(seen.repeated)), True))  # fmt: skip
+            rows.append(Check(
+                "here", "redundant archive segments", "removed, unless the repository is append-only",
+                str(len(seen.repeated)), True,
+            ))  # fmt: skip
         if seen.left_out:
-            rows.append(Check("here", "WARNING: tables whose rows may be missing", "none; convert them with mariadb_convert_tables", ", ".join(seen.left_out), True))  # fmt: skip
+            rows.append(Check(
+                "here", "WARNING: tables whose rows may be missing", "none; convert them with mariadb_convert_tables",
+                ", ".join(seen.left_out), True,
+            ))  # fmt: skip
         if wanted.backup_password == "generate":  # noqa: S105
-            rows.append(Check("here", "the password", "a copy elsewhere, where backups should outlive the cluster's folder", "generated, in the cluster's folder", True))  # fmt: skip
+            rows.append(Check(
+                "here", "the password", "a copy elsewhere, where backups should outlive the cluster's folder",
+                "generated, in the cluster's folder", True,
+            ))  # fmt: skip
         return rows
 
 
@@ -234,7 +250,9 @@ def command(container: str, folder: str) -> Script:
         folder: Its data folder on the node, which the container has as /var/lib/galera.
     """
     streams = sh("@!{backup} | @!{pack} > @{pipe}", backup=BACKUP, pack=PACK, pipe=f"/var/lib/galera/{_PIPE}")
-    run = sh("docker exec --user mysql @{container} bash -o pipefail -c @{streams}", container=container, streams=streams)  # fmt: skip
+    run = sh(
+        "docker exec --user mysql @{container} bash -o pipefail -c @{streams}", container=container, streams=streams
+    )
     return poured_out(run, f"{folder}/{_PIPE}")
 
 

@@ -307,7 +307,10 @@ def _refuse_version(wanted: DesiredConsul, seen: Agents) -> None:
 
 
 def _deployed_version(engines: Mapping[str, Engine], manager: str) -> tuple[int, ...]:
-    """Return the version in the image of the servers' service; empty if there is no such service or no node has its image."""
+    """Return the Consul version in the image of the server service.
+
+    The result is empty if the service does not exist or no node has its image.
+    """
     service = engines[manager].stack_services(STACK).get("server")
     image = service.labels.get("com.docker.stack.image", "") if service else ""
     carrier = next((engine for engine in engines.values() if carries(engine, image)), None)

@@ -22,7 +22,10 @@ __all__ = ["prove"]
 
 
 class _Answers(NamedTuple):
-    """What one agent answers: its leader, its settings, the key that it has stored, a stranger's status, and its node."""
+    """The responses of one Consul agent.
+
+    Holds its leader, its settings, its stored key, the status of an unauthorized request, and its node's state.
+    """
 
     leader: str
     own: Mapping[str, Any]

@@ -16,7 +16,7 @@ from swarmbook.ssh.commands import Script, lines, sh
 __all__ = ["COMMANDS"]
 
 
-# -- the commands of each change: what was approved is what is named ----------------------------------------------------
+# -- the commands of each change: what was approved is what is named ---------------------------------------------------
 
 #: Rules and bridges that an engine leaves behind when it stops. DOCKER_OUTPUT and DOCKER_POSTROUTING are not its own:
 #: on a machine that is itself a container they are its name server.

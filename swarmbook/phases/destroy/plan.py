@@ -30,7 +30,10 @@ def refuse_mounted(host: str, remains: Installation) -> None:
 
 
 def refuse_taken(host: str, disk: Disk) -> None:
-    """Refuse to take away the layout of a disk while something else is mounted in its place: that would have to go first."""
+    """Refuse to remove a disk layout while another file system is mounted in its place.
+
+    That file system must be unmounted first.
+    """
     if disk.taken:
         raise WorldError(
             f"another file system is mounted at {MOUNT_POINT} on {host}; nothing was removed",

@@ -205,12 +205,14 @@ FAULTS: Mapping[str, Fault] = {
     "pause": Fault(
         "The writer freezes for 8 s", _pause, 50,
         "Writes pause until a new writer is elected. The old writer cannot commit when it resumes.",
-        "The other members evict the writer after `evs.suspect_timeout`, and elect a new writer. The old writer rejoins when it resumes.",
+        "The other members evict the writer after `evs.suspect_timeout`, and elect a new writer. "
+        "The old writer rejoins when it resumes.",
     ),
     "two": Fault(
         "The writer and one other member are killed", _two, 60,
         "Reads and writes fail, because the remaining member has no quorum.",
-        "The swarm restarts both members. The third member stops its server, and all three compare their positions and resume.",
+        "The swarm restarts both members. "
+        "The third member stops its server, and all three compare their positions and resume.",
         "None. If the members cannot restart, run `swarmbook recover`.",
     ),
     "all": Fault(
@@ -221,41 +223,50 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "machine": Fault(
         "The writer's node loses power for 20 s", _machine, 80,
-        "Writes pause until a new writer is elected. Clients that connected through the failed node must use another node.",
+        "Writes pause until a new writer is elected. "
+        "Clients that connected through the failed node must use another node.",
         "Another member becomes the writer. When the node is back, its member catches up by IST.",
         wanted_s=8.0,
     ),
     "power": Fault(
         "All nodes lose power and restart in random order", _power, 140,
         "The cluster is unavailable until the nodes are back.",
-        "Docker, the swarm and Consul start at boot. The members wait for each other, compare their positions and resume.",
+        "Docker, the swarm and Consul start at boot. "
+        "The members wait for each other, compare their positions and resume.",
         "None. If a node does not come back, run `swarmbook recover`.",
     ),
     "staggered": Fault(
         "The writer fails while the readers lag, and then the readers fail and return first", _staggered, 160,
-        "The database is unavailable until the writer's node is back. `swarmbook status` shows that the readers are waiting for it.",
-        "The readers wait, because only the writer has its last commits on disk. When it returns, the cluster resumes from its position.",
+        "The database is unavailable until the writer's node is back. "
+        "`swarmbook status` shows that the readers are waiting for it.",
+        "The readers wait, because only the writer has its last commits on disk. "
+        "When it returns, the cluster resumes from its position.",
         "Bring the writer's node back. If that is impossible, run `swarmbook recover`.",
     ),
     "cut": Fault(
         "The writer's node is disconnected for 15 s", _cut, 110,
-        "Writes pause until a new writer is elected. The isolated member has no quorum and refuses writes. Clients that connected through its node hang until they time out.",
-        "The other members elect a new writer. When the network is restored, the swarm restarts the node's containers, and its member catches up by IST.",
+        "Writes pause until a new writer is elected. The isolated member has no quorum and refuses writes. "
+        "Clients that connected through its node hang until they time out.",
+        "The other members elect a new writer. "
+        "When the network is restored, the swarm restarts the node's containers, and its member catches up by IST.",
     ),
     "deaf": Fault(
         "The writer's node cannot receive packets for 15 s", partial(_cut, outwards=False), 110,
-        "Writes pause until a new writer is elected. Clients that connected through the affected node hang until they time out.",
+        "Writes pause until a new writer is elected. "
+        "Clients that connected through the affected node hang until they time out.",
         "The other members evict the writer, although they still receive its messages, and elect a new writer.",
     ),
     "mute": Fault(
         "The writer's node cannot send packets for 15 s", partial(_cut, inwards=False), 110,
-        "Writes pause until a new writer is elected. Clients that connected through the affected node hang until they time out.",
+        "Writes pause until a new writer is elected. "
+        "Clients that connected through the affected node hang until they time out.",
         "The other members evict the writer and elect a new writer.",
     ),
     "flap": Fault(
         "The writer's network link drops five times, for up to 3 s each", _flap, 110,
         "Writes pause repeatedly, and the writer may change.",
-        "The cluster tolerates interruptions shorter than the suspect timeout. After a longer interruption, the other members elect a new writer.",
+        "The cluster tolerates interruptions shorter than the suspect timeout. "
+        "After a longer interruption, the other members elect a new writer.",
         "Repair the network link.",
     ),
     "leader": Fault(
@@ -265,12 +276,14 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "consul": Fault(
         "All Consul servers are killed", _consul, 40,
-        "Consul cannot register or resolve services for a few seconds. The database and the endpoint keep working, because they do not depend on Consul.",
+        "Consul cannot register or resolve services for a few seconds. "
+        "The database and the endpoint keep working, because they do not depend on Consul.",
         "The swarm restarts the servers, which load their saved state and elect a leader.",
     ),
     "consul-leader": Fault(
         "The Consul leader is killed", _consul_leader, 40,
-        "Consul cannot register services for a few seconds, but still resolves existing services. The database keeps working.",
+        "Consul cannot register services for a few seconds, but still resolves existing services. "
+        "The database keeps working.",
         "The other servers elect a new leader, and the swarm restarts the killed server.",
     ),
     "disk": Fault(
@@ -291,7 +304,8 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "schema": Fault(
         "A table of 200,000 rows is altered under load", _schema, 40,
-        "Writes pause until the schema change finishes, because Galera runs it on all members at once (total order isolation).",
+        "Writes pause until the schema change finishes, "
+        "because Galera runs it on all members at once (total order isolation).",
         "Writes resume when the change is complete.",
         "For large tables, use an online schema change tool such as pt-online-schema-change.",
     ),
@@ -306,6 +320,14 @@ FAULTS: Mapping[str, Fault] = {
 #: Faults that a drill cannot inject into containers, each with the reason.
 NOT_HERE: Mapping[str, str] = {
     "Clock jumps": "Lab nodes share the control host's clock.",
-    "Certificate expiry": "A separate test covers this case (`tests/live/test_ended.py`). Existing connections keep working, new connections fail with *certificate has expired*, and `swarmbook run` renews all certificates. `swarmbook verify` and `swarmbook status` warn you beforehand.",
-    "Loss of unsynced disk writes": "Lab disks are files on the control host, so unsynced writes survive when a node is killed. A separate test uses disks that discard those writes, and checks that no acknowledged commit is lost (`tests/live/test_forgetting.py`).",
+    "Certificate expiry": (
+        "A separate test covers this case (`tests/live/test_ended.py`). "
+        "Existing connections keep working, new connections fail with *certificate has expired*, "
+        "and `swarmbook run` renews all certificates. `swarmbook verify` and `swarmbook status` warn you beforehand."
+    ),
+    "Loss of unsynced disk writes": (
+        "Lab disks are files on the control host, so unsynced writes survive when a node is killed. "
+        "A separate test uses disks that discard those writes, "
+        "and checks that no acknowledged commit is lost (`tests/live/test_forgetting.py`)."
+    ),
 }

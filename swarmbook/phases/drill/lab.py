@@ -290,7 +290,10 @@ done""",
 
 
 def _wires(verb: str, *, inwards: bool = True, outwards: bool = True) -> Script:
-    """Build the command that pulls a machine's cable (``-I``), or plugs it in again (``-D``): also for what it passes on."""
+    """Build the command that disconnects a machine from the network (``-I``) or reconnects it (``-D``).
+
+    The command also affects forwarded traffic.
+    """
     into = sh("iptables -w -t raw @{verb} PREROUTING -i eth0 -j DROP", verb=verb)
     out = sh("iptables -w -t mangle @{verb} POSTROUTING -o eth0 -j DROP", verb=verb)
     return lines(*([into] if inwards else []), *([out] if outwards else []))

@@ -117,7 +117,10 @@ class _Looking:
 
 
 def _settle(book: Book) -> None:
-    """Wait until no member is patient any more for the sake of an earlier change: a fault before that is a second one, and another matter."""
+    """Wait until no member still uses an extended timeout because of an earlier change.
+
+    A fault injected before then would be a double fault, which is a different scenario.
+    """
 
     def asked() -> tuple[bool, str]:
         seen = []
@@ -257,8 +260,10 @@ def hold(book: Book, name: str, seed: int, heard: Callable[[Counters], None]) ->
     wrong += [f"{one.host}, {one.name}: expected {one.wanted}, actual {one.seen}" for one in checks.failed]
     figures = ran.figures
     result = Result(
-        name, seed, stage.writer, detected(seen, hit, moment[0]), figures.gap_s, figures.slowest_s, whole(seen, moment[0]), figures.acknowledged,
-        figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, overlap(ran.seen.commits), not checks.failed, tuple(wrong), "; ".join(f"{error.what}: {error.seen}" for error in failed), unhealed,
+        name, seed, stage.writer, detected(seen, hit, moment[0]), figures.gap_s, figures.slowest_s,
+        whole(seen, moment[0]), figures.acknowledged,
+        figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, overlap(ran.seen.commits),
+        not checks.failed, tuple(wrong), "; ".join(f"{error.what}: {error.seen}" for error in failed), unhealed,
     )  # fmt: skip
     return DrillResult(result, ran, checks)
 

@@ -84,7 +84,9 @@ def course_picture(course: DrillResult) -> str:
 
 
 def result_checks(result: Result) -> list[Check]:
-    """Put the figures into rows; what can be wrong is that the fault was not done, or that the cluster did not become whole.
+    """Convert a drill's results to checks.
+
+    A check fails if the fault was not injected or the cluster did not fully recover.
 
     Args:
         result: Of a drill.
@@ -96,10 +98,22 @@ def result_checks(result: Result) -> list[Check]:
         Check("cluster", "noticed by a member that was not hit", "-", _seconds(result.detect_s, "not at all"), True),
         Check("application", "longest time without a commit", gap, _seconds(result.gap_s), True),
         Check("application", "slowest transfer", "-", _seconds(result.slowest_s), True),
-        Check("application", "reads that missed an acknowledged commit", "-", f"{result.stale} of {many(result.reads, 'read')}", True),
-        Check("cluster", "two members took commits at once", "never", f"for {result.double_s:.3f} s" if result.double_s else "never", not result.double_s),
-        Check("cluster", "all members serve again, by themselves", "yes", _seconds(result.whole_s, "no: " + "; ".join(result.wrong)), result.whole_s is not None),
-        Check("cluster", "the swarm, its services and Consul are whole again", "yes", result.unhealed or "yes", not result.unhealed),
+        Check(
+            "application", "reads that missed an acknowledged commit", "-",
+            f"{result.stale} of {many(result.reads, 'read')}", True,
+        ),
+        Check(
+            "cluster", "two members took commits at once", "never",
+            f"for {result.double_s:.3f} s" if result.double_s else "never", not result.double_s,
+        ),
+        Check(
+            "cluster", "all members serve again, by themselves", "yes",
+            _seconds(result.whole_s, "no: " + "; ".join(result.wrong)), result.whole_s is not None,
+        ),
+        Check(
+            "cluster", "the swarm, its services and Consul are whole again", "yes", result.unhealed or "yes",
+            not result.unhealed,
+        ),
     ]  # fmt: skip
 
 

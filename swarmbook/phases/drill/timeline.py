@@ -82,7 +82,9 @@ def whole(looks: Mapping[str, Sequence[Sample]], at: float) -> float | None:
 
 
 def overlap(commits: Iterable[Commit]) -> float:
-    """Say for how long two members took commits at the same time for certain, seconds: one took another after the other had acknowledged one.
+    """Return the number of seconds during which two members certainly both accepted commits.
+
+    An overlap means that one member accepted a further commit after the other member had acknowledged a commit.
 
     An acknowledgement that was on its way while the next writer began is no second writer.
 
@@ -107,7 +109,11 @@ def overlap(commits: Iterable[Commit]) -> float:
 
 
 def _spans(commits: Sequence[Commit]) -> list[tuple[float, float]]:
-    """Join one member's commits, in order: from the first acknowledgement to the last beginning. What is farther apart than :data:`_APART_S` is not one."""
+    """Merge one member's ordered commits into time spans.
+
+    A span runs from the first acknowledgement to the start of the last commit. A gap longer than :data:`_APART_S`
+    starts a new span.
+    """
     spans: list[tuple[float, float]] = []
     last = 0.0
     for commit in commits:

@@ -46,7 +46,10 @@ class Elect(Step[Mapping[str, AgentStatus], Params]):
         return len(book.params.members())
 
     def observe(self, book: Book) -> Mapping[str, AgentStatus]:
-        """Ask who is the writer; where the members are about to elect another one, as after a restore, ask once more when they have."""
+        """Find the current writer.
+
+        If an election is imminent, for example after a restore, query again after the election.
+        """
         says = ask_agents(book)
         if any(one.term for one in says.values()) and not self._agreed(book.params, says):
             with contextlib.suppress(WaitTimeout):

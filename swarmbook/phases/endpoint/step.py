@@ -238,7 +238,10 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
 
     def verify(self, wanted: DesiredEndpoint, seen: Endpoint) -> list[Check]:
         rows = [
-            equal("cluster", f"service {endpoint_service(wanted.params, role)}", "as the file says", "as the file says" if seen.specs.get(role) == spec else "another")
+            equal(
+                "cluster", f"service {endpoint_service(wanted.params, role)}", "as the file says",
+                "as the file says" if seen.specs.get(role) == spec else "another",
+            )
             for role, spec in wanted.specs.items()
         ]  # fmt: skip
         return rows + [

@@ -67,7 +67,10 @@ def _who(cursor: Any) -> _Answer:
 
 
 def _heard(book: Book) -> Mapping[str, AgentStatus]:
-    """Ask the agents; one that has not looked for a second calls its member no reader, and on a busy machine that happens."""
+    """Query the agents, and retry while a Synced member is not reported as a reader.
+
+    An agent whose last check is over a second old reports its member as no reader. This happens on busy machines.
+    """
     says: dict[str, AgentStatus] = {}
 
     def asked() -> tuple[bool, str]:
@@ -86,7 +89,10 @@ def _heard(book: Book) -> Mapping[str, AgentStatus]:
 
 @look(traces=f"the database {VERIFY_SCHEMA}, which held one test row")
 def prove(book: Book) -> CheckTable:
-    """Resolve both names in a container on each node, connect by both, write through the writer, read through the reader."""
+    """Test the writer and reader endpoints from a container on each node.
+
+    Resolves and connects to both names, writes through the writer, and reads through the reader.
+    """
     params = book.params
     says = _heard(book)
     names = book.fleet.each(lambda host: host.ask(names_of(params)), book.ready())
@@ -105,7 +111,10 @@ def prove(book: Book) -> CheckTable:
             )
         rows += [
             equal(node, f"{endpoint_name(params, 'writer')} leads to", f"{writer}, open", _words(takes)),
-            equal(node, f"{endpoint_name(params, 'reader')} leads to", "a member that is Synced", _of_the_synced(gives, params, says)),
+            equal(
+                node, f"{endpoint_name(params, 'reader')} leads to", "a member that is Synced",
+                _of_the_synced(gives, params, says),
+            ),
             equal(node, "a row of the writer's, read by the reader", "there", "there" if row else "not there"),
             equal(node, "TLS, both names verified", "TLSv1.3, TLSv1.3", f"{takes.tls}, {gives.tls}"),
         ]  # fmt: skip
@@ -118,7 +127,10 @@ def prove(book: Book) -> CheckTable:
 
 
 def _agreed(book: Book) -> tuple[str, Mapping[str, AgentStatus], Mapping[str, tuple[_Answer, _Answer, bool]]]:
-    """Return the writer as the agents name it, what they say, and where the endpoint leads; again where another member has just become it."""
+    """Return the elected writer, the agents' status, and the members that the endpoint connects to.
+
+    Retries if the writer has just changed.
+    """
     tries: list[tuple[str, Mapping[str, AgentStatus], Mapping[str, tuple[_Answer, _Answer, bool]]]] = []
 
     def agree() -> tuple[bool, str]:
@@ -146,8 +158,13 @@ def _of_a_standby(
     for node, gives in book.fleet.each(read, book.ready()).items():
         found = len(names[node]["reader"])
         rows += [
-            equal(node, f"{endpoint_name(params, 'reader')}, in a container", f"{count} addresses", f"{found} addresses"),
-            equal(node, f"{endpoint_name(params, 'reader')} leads to", "a member that is Synced", _of_the_synced(gives, params, says)),
+            equal(
+                node, f"{endpoint_name(params, 'reader')}, in a container", f"{count} addresses", f"{found} addresses"
+            ),
+            equal(
+                node, f"{endpoint_name(params, 'reader')} leads to", "a member that is Synced",
+                _of_the_synced(gives, params, says),
+            ),
             equal(node, "TLS, the name verified", "TLSv1.3", gives.tls),
         ]  # fmt: skip
     for node, one in says.items():

@@ -297,7 +297,10 @@ def _put_settings(book: Book, host: Host, wanted: DesiredEngines, engine: Engine
 
 
 def _keep_record(engine: Engine) -> Script:
-    """Note what the engine was before the book came, and keep its settings: 90 goes by the one and puts back the other."""
+    """Record Docker's original state and save its settings.
+
+    Notebook 90 uses the record to decide what to undo, and restores the settings.
+    """
     was = EngineBefore.STOPPED if engine.version else EngineBefore.ABSENT
     return sh(
         """mkdir -p @{folder}

@@ -233,10 +233,14 @@ def still_reached(book: Book, ports: Sequence[Port], before: Mapping[str, frozen
 
 def _taken_back(where: str, wanted: str, seen: str) -> WorldError:
     return WorldError(
-        "the new firewall rules blocked required connections and were rolled back; unreachable nodes roll back automatically within wait_timeout",
+        "the new firewall rules blocked required connections and were rolled back; "
+        "unreachable nodes roll back automatically within wait_timeout",
         where=where,
         wanted=wanted,
         seen=seen,
-        next="check that the nodes connect to each other from the listed addresses: swarmbook ls; if they do not, set private_addresses; to disable the firewall, set firewall: never",
+        next=(
+            "check that the nodes connect to each other from the listed addresses: swarmbook ls; "
+            "if they do not, set private_addresses; to disable the firewall, set firewall: never"
+        ),
         code=Code.WALL_TAKEN_BACK,
     )

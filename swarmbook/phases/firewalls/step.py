@@ -189,7 +189,10 @@ def _can_stand(host: str, wall: FirewallState) -> None:
             where=host,
             wanted="a kernel with nf_tables",
             seen=wall.trouble,
-            next="run modprobe nf_tables, or install a kernel with that module; or set firewall: never, and restrict the cluster's ports outside the nodes",
+            next=(
+                "run modprobe nf_tables, or install a kernel with that module; "
+                "or set firewall: never, and restrict the cluster's ports outside the nodes"
+            ),
         )
 
 
@@ -224,7 +227,7 @@ def stands(host: str, wall: FirewallState) -> Check:
 
 @look()
 def from_outside(book: Book) -> CheckTable:
-    """See that the walls stand, and try the cluster's ports at the nodes' public addresses: none of them takes a connection."""
+    """Check that the firewalls are active and that the cluster's ports are closed on public addresses."""
     walls = book.fleet.each(lambda host: host.ask(WALL)) if book.params.walled() else {}
     rows = [stands(host, wall) for host, wall in walls.items()]
     return CheckTable([*rows, *outside_checks(book, before_wall=False)])

@@ -41,7 +41,10 @@ class DesiredAccounts:
 
 
 class Accounts(Step[Logins, DesiredAccounts]):
-    """Give the application's user its password, the book and the administrator their certificates; take root off the network.
+    """Set up the database accounts.
+
+    Sets the application user's password, sets up the certificates of swarmbook and the administrator, and disables
+    network access for root.
 
     Raises:
         OutOfOrder: No member serves.

@@ -252,7 +252,10 @@ class MemberOperations:
         ) from None
 
     def _at_ease(self, name: str) -> None:
-        """Wait before a member goes until the others can do without it: it would be one too many where another is behind."""
+        """Wait until the other members can serve without a member that is about to stop.
+
+        Stopping it is unsafe while another member is lagging.
+        """
         others = [node for node, member in self._seen.members.items() if node != name and member.spec]
         wait_for(
             f"the other members are Synced and free of flow control, so that the member on {name} can restart",
@@ -283,7 +286,9 @@ class MemberOperations:
             ).wait()
 
     def reunite(self, within_s: int) -> None:
-        """Wait until a member serves. No member is bootstrapped for that: the members resume by themselves, or an operator decides.
+        """Wait until a member serves.
+
+        No member is bootstrapped: either the members resume automatically, or an operator decides.
 
         Args:
             within_s: Seconds that they may take.

@@ -68,7 +68,9 @@ def _converted(service: str, table: Table) -> Script:
 
 
 class Convert(Step[Unconverted, Params]):
-    """With ``mariadb_convert_tables``, replace each MyISAM and Aria table with an InnoDB table that holds the writer's rows.
+    """Convert MyISAM and Aria tables to InnoDB if ``mariadb_convert_tables`` is set.
+
+    Each new table holds the writer's rows.
 
     Raises:
         OutOfOrder: No member accepts writes.

@@ -33,7 +33,9 @@ def token_name(cluster: str) -> str:
 
 
 def retired_secrets(cluster: str) -> list[str]:
-    """List the names of secrets that members of earlier versions were given: passwords, which stay with the operator now.
+    """List the names of the secrets that earlier versions gave to the members.
+
+    These secrets hold passwords, which now stay with the operator.
 
     Args:
         cluster: The parameter ``mariadb_cluster_name``.

@@ -64,7 +64,10 @@ def _members(book: Book) -> int:
 
 @look(hosts=_members)
 def state(book: Book) -> CheckTable:
-    """Check every member's Galera state and TLS settings, and compare the members' schemas and, with ``verify_deep``, their rows."""
+    """Check every member's Galera state and TLS settings, and compare the members' schemas.
+
+    With ``verify_deep``, also compare their rows.
+    """
     members = book.params.members()
 
     def one(host: Host) -> _Answer:
@@ -182,7 +185,10 @@ def _taking_writes(cursors: Mapping[str, Any], timeout_s: float) -> list[str]:
 
 
 def _replicated_from_afar(cursors: Mapping[str, Any], source: str, timeout_s: float) -> list[Check]:
-    """Look at a standby: no one may write, and what any member has of its source's transactions, all have a moment later."""
+    """Check replication on a standby cluster.
+
+    No member may accept writes, and a source transaction found on any member must reach all members shortly afterwards.
+    """
 
     def positions(of: str) -> dict[str, dict[str, int]]:
         found: dict[str, dict[str, int]] = {}
@@ -217,13 +223,22 @@ def _replicated_from_afar(cursors: Mapping[str, Any], source: str, timeout_s: fl
     wanted = ", ".join(f"{domain}: {count}" for domain, count in sorted(before.items())) or "nothing yet"
     return [
         equal("cluster", f"members that take writes while it follows {source}", "none", " ".join(open_) or "none"),
-        *(Check(name, "the source's transactions, by domain", wanted, wanted if name not in behind else "fewer", name not in behind) for name in cursors),
+        *(
+            Check(
+                name, "the source's transactions, by domain", wanted, wanted if name not in behind else "fewer",
+                name not in behind,
+            )
+            for name in cursors
+        ),
     ]  # fmt: skip
 
 
 @look(hosts=_members, traces=f"the database {_SCHEMA}, which held one test row from each writable member")
 def replication(book: Book) -> CheckTable:
-    """Write a row on each member, or on the writer where there is one; read it on all members, and take it away again."""
+    """Write a test row, read it on all members, and delete it.
+
+    The row is written on the writer if there is one, and otherwise on each member.
+    """
     members, timeout_s = book.params.members(), scaled(_OPEN_S, book.params.wait_timeout)
     with contextlib.ExitStack() as stack:
         # Safe from several threads: each appends to the stack's deque, and nothing more.
@@ -234,7 +249,8 @@ def replication(book: Book) -> CheckTable:
         open_ = _taking_writes(cursors, timeout_s)
         # All of them without an endpoint; where 20 was run, the others are fenced.
         taken = Check(
-            "cluster", "members that take writes", "all, or the writer alone", " ".join(open_) or "none", len(open_) in (1, len(members))
+            "cluster", "members that take writes", "all, or the writer alone", " ".join(open_) or "none",
+            len(open_) in (1, len(members))
         )  # fmt: skip
         if not taken.ok:
             return CheckTable([taken])
@@ -253,7 +269,10 @@ def replication(book: Book) -> CheckTable:
             rows = [taken]
             for name, cursor in cursors.items():
                 cursor.execute("SET SESSION wsrep_sync_wait = 7")
-                cursor.execute(f"SELECT member FROM {_SCHEMA}.canary WHERE run = %s ORDER BY member", (run,))  # noqa: S608
+                cursor.execute(
+                    f"SELECT member FROM {_SCHEMA}.canary WHERE run = %s ORDER BY member",  # noqa: S608
+                    (run,),
+                )
                 seen = [row[0] for row in cursor.fetchall()]
                 rows.append(
                     equal(name, "rows of all that take writes, read here", " ".join(sorted(open_)), " ".join(seen))

@@ -219,7 +219,10 @@ class Deploy(Step[MonitoringState, DesiredMonitoring]):
 
     def verify(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Check]:
         rows = [
-            equal("cluster", f"service {watch_service(wanted.params, name)}", "as the file says", "as the file says" if seen.specs.get(name) == spec else "another")
+            equal(
+                "cluster", f"service {watch_service(wanted.params, name)}", "as the file says",
+                "as the file says" if seen.specs.get(name) == spec else "another",
+            )
             for name, spec in wanted.specs.items()
         ]  # fmt: skip
         rows.append(equal("cluster", "does not run yet", "none", "; ".join(late(wanted, seen)) or "none"))

@@ -46,7 +46,10 @@ def wanted_targets(params: Params) -> Mapping[str, Sequence[str]]:
 
 @look()
 def prove(book: Book) -> CheckTable:
-    """Wait until all that should be asked answers, and see that every rule works and nothing listens on a node's own address."""
+    """Check that all scrape targets respond, all rules work, and nothing listens on a node's own address.
+
+    Waits for the targets to respond first.
+    """
     params = book.params
     with prometheus(book) as asked:
         targets = _settled(book, asked)

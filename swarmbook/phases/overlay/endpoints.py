@@ -99,7 +99,9 @@ def standing(book: Book, network: str, manager: Engine, gone: Collection[str] = 
 
 
 def from_place(place: OverlayEndpoint, others: Mapping[str, str], mtu: int | None) -> Probe[dict[str, PingResult]]:
-    """Ping others from where a container stands; the container notices nothing of it, unless its node has no ping of its own.
+    """Ping other addresses from a container's network namespace.
+
+    The container is not affected, unless its node has no ping program.
 
     Args:
         place: Where to ping from.

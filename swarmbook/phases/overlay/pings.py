@@ -41,7 +41,9 @@ _FOR_AN_ANSWER, _FOR_A_REFUSAL = ("-W", "1"), ("-w", "1", "-i", "0.02")
 
 
 def pings(addresses: Mapping[str, str], mtu: int | None) -> Script:
-    """Send a small packet, one that fits and one that does not to every address; DF is set, so that nothing is cut in two.
+    """Ping every address with a small packet, a packet that fits the MTU, and a packet that exceeds it.
+
+    The DF flag is set to prevent fragmentation.
 
     Args:
         addresses: By the name of their node.

@@ -50,7 +50,10 @@ def reach(book: Book) -> CheckTable:
         raise OutOfOrder(
             f"run the earlier steps first: {what}",
             where=manager,
-            next="swarmbook run PARAMS --from 06; if your notebook lacks that step, compare it with the current version: swarmbook init --diff",
+            next=(
+                "swarmbook run PARAMS --from 06; "
+                "if your notebook lacks that step, compare it with the current version: swarmbook init --diff"
+            ),
         )
     seen = _until_decided(book, lambda: standing(book, found.name, engine), found.mtu)
     if found.encrypted and (blocked := [pair for pair, carried in seen.items() if not carried.small]):

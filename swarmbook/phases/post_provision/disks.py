@@ -262,7 +262,10 @@ def _fstab(layout: Layout) -> str:
 
 
 def _named_disk(host: Host, device: str) -> Disk:
-    """Ask for a node's second disk; one that was named and is not there may only just be coming: a machine that has booted tells of its disks one after the other."""
+    """Look up a node's second disk.
+
+    A named disk that is missing may still appear, because a freshly booted machine detects its disks one at a time.
+    """
     seen: list[Disk] = []
 
     def there() -> tuple[bool, str]:
@@ -361,7 +364,10 @@ def _may_be_wiped(params: Params, name: str, disk: Disk) -> None:
             where=f"{name}: {disk.device}",
             wanted=params.storage_layout,
             seen=f"{' or '.join(ours)}{mounted}",
-            next=f"to keep the layout, set storage_layout: auto; to erase the disk, set wipe_disks: [{name}]; or, to delete the cluster and its layouts, set undo_storage: true, then: swarmbook destroy PARAMS",
+            next=(
+                f"to keep the layout, set storage_layout: auto; to erase the disk, set wipe_disks: [{name}]; "
+                "or, to delete the cluster and its layouts, set undo_storage: true, then: swarmbook destroy PARAMS"
+            ),
         )
     raise ForeignData(
         f"the second disk of {name} contains data that swarmbook did not create; nothing was changed",

@@ -36,7 +36,7 @@ _FOLDER = re.compile(r"/run/swarmbook-preflight-[A-Za-z0-9]{6}")
 _END = re.compile(r"(?P<protocol>tcp|udp)/(?P<number>[0-9]{1,5})")
 
 
-# -- what a node is asked ------------------------------------------------------------------------------------------------
+# -- what a node is asked ----------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True)
@@ -194,7 +194,7 @@ def _clear(folder: str) -> Probe[None]:
     return Probe(sh("dir=@{folder}\n@!{clear}", folder=folder, clear=CLEAR), lambda facts: None)
 
 
-# -- the tries -----------------------------------------------------------------------------------------------------------
+# -- the tries ---------------------------------------------------------------------------------------------------------
 
 
 def _groups(names: Iterable[str], kernels: Mapping[str, str]) -> list[list[str]]:

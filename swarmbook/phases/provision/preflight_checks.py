@@ -91,7 +91,10 @@ def judge(
 
 
 def _shut_out(params: Params, node: Node, other: Facts, closed: Sequence[Port] | None) -> bool:
-    """Tell whether another node's firewall blocks this node until 03 admits it: ours, or a ufw or firewalld that 03 configures."""
+    """Tell whether another node's firewall blocks this node until notebook 03 admits it.
+
+    This covers swarmbook's own firewall, and a ufw or firewalld that notebook 03 configures.
+    """
     if other.host_firewall and closed and params.walled():
         return True
     return bool(other.admits) and node.private_address not in other.admits
@@ -184,7 +187,8 @@ def _alone(node: Node, facts: Facts) -> list[Check]:
             "overlay, VXLAN",
             f"without {', '.join(lacking)}" if lacking else "overlay, VXLAN",
             not lacking,
-            f"run modprobe -a {' '.join(name.lower() for name in lacking)}, or install a kernel with these modules (Ubuntu: linux-modules-extra-$(uname -r))",
+            f"run modprobe -a {' '.join(name.lower() for name in lacking)}, "
+            "or install a kernel with these modules (Ubuntu: linux-modules-extra-$(uname -r))",
         ),
         Check(node.name, "kernel, to know", "-", ", ".join(notes), True),
         *(
@@ -215,7 +219,8 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             "to the engine's API and Consul's",
             f"not to {barred}" if barred else "to both",
             not barred,
-            "set AllowTcpForwarding local in sshd_config, remove any PermitOpen, restrict or no-port-forwarding that blocks these ports, then: systemctl reload ssh",
+            "set AllowTcpForwarding local in sshd_config, remove any PermitOpen, "
+            "restrict or no-port-forwarding that blocks these ports, then: systemctl reload ssh",
             code=Code.FORWARDING_REFUSED,
         )
     ]
@@ -250,7 +255,8 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             "no other node's machine id, address or host key",
             f"the same as {', '.join(twins)}" if twins else f"shared with none of {many(len(others), 'node')}",
             not twins,
-            "check whether the host is listed twice; if it is a clone: rm /etc/machine-id /etc/ssh/ssh_host_*; systemd-machine-id-setup; ssh-keygen -A",
+            "check whether the host is listed twice; if it is a clone: rm /etc/machine-id /etc/ssh/ssh_host_*; "
+            "systemd-machine-id-setup; ssh-keygen -A",
         ),
         _row(
             node,
@@ -307,7 +313,10 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
 
 
 def _apart(clock: tuple[float, float]) -> str:
-    """Return by how much clocks differ at most, in whole seconds: reading one over SSH takes a moment, each time another."""
+    """Return the largest difference between the clocks, in whole seconds.
+
+    More precision is pointless, because reading a clock over SSH takes a variable amount of time.
+    """
     by, trip = clock
     return f"{math.ceil(abs(by) + trip) or 1} s apart at most"
 
@@ -361,7 +370,9 @@ def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Received, l
             "reached",
             "not reached: " + "; ".join(f"{ports} of {name}" for name, ports in closed.items()) if closed else fine,
             not closed,
-            f"allow these ports from {node.private_address} to {', '.join(others[name] for name in closed)} in the hosts' firewalls and in any security group. A host's firewall must also allow {', '.join(map(str, for_containers))} from docker0 and docker_gwbridge",
+            f"allow these ports from {node.private_address} to {', '.join(others[name] for name in closed)} in the "
+            "hosts' firewalls and in any security group. "
+            f"A host's firewall must also allow {', '.join(map(str, for_containers))} from docker0 and docker_gwbridge",
             code=Code.PORTS_CLOSED,
         )
     ]

@@ -61,7 +61,9 @@ class KeyFile:
 
 
 class Key(Step[KeyFile, str]):
-    """Take the SSH key that ``ssh_key_file`` names, or generate one for the cluster; none where hosts of one's own take other keys.
+    """Use the SSH key in ``ssh_key_file``, or generate a key for the cluster.
+
+    No key is generated if the user's own hosts accept other keys.
 
     Raises:
         UsageError: The key that is named cannot be used, or none is known for a host.
@@ -273,7 +275,9 @@ def _require_usable(book: Book, provider: Provider) -> None:
 
 
 def _prove(book: Book, nodes: Sequence[Node]) -> None:
-    """Log in to machines that the inventory does not have, or has otherwise, with the host keys that their provider names.
+    """Log in to machines that are new to the inventory or differ from their entries.
+
+    The logins use the host keys that the provider reports.
 
     Raises:
         HostUnreachable: One does not answer.

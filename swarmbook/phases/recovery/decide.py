@@ -114,7 +114,8 @@ def decide(members: Mapping[str, MemberState], known: Mapping[str, Position], pr
     """Choose the member from which the cluster can continue without loss.
 
     Example:
-        >>> here = {"sw1": Standing(data=True, position=Position("a", 7)), "sw2": Standing(data=True, position=Position("a", 9))}
+        >>> here = {"sw1": Standing(data=True, position=Position("a", 7)),
+        ...         "sw2": Standing(data=True, position=Position("a", 9))}
         >>> decide(here, {}).chosen
         'sw2'
 
@@ -197,7 +198,8 @@ def _continues(members: Mapping[str, MemberState], chosen: str, why: str, loss: 
     assert own is not None
     behind = {
         name: own.seqno - member.position.seqno
-        if loss is None and member.holds.condition is Condition.SOUND and member.position and member.position.uuid == own.uuid
+        if loss is None and member.holds.condition is Condition.SOUND
+        and member.position and member.position.uuid == own.uuid
         else None
         for name, member in members.items()
         if name != chosen and member.reached

@@ -93,12 +93,22 @@ def replay(
     except SwarmbookError:
         host.run(cleared, check=False)
         raise
-    book.keep_files({"restored-to.json": json.dumps({"snapshot": way.base.id, "gtid": reached.gtid, "said": str(reached), "exact": way.before is None}, indent=2) + "\n"})  # fmt: skip
+    book.keep_files(
+        {
+            "restored-to.json": json.dumps(
+                {"snapshot": way.base.id, "gtid": reached.gtid, "said": str(reached), "exact": way.before is None},
+                indent=2,
+            )
+            + "\n"
+        }
+    )
     return reached
 
 
 def recovered(params: Params, name: str, folder: str, image: str) -> Probe[str]:
-    """Ask the storage engine of restored data for the last transaction in it: ``UUID:SEQNO,GTID``; nothing where it does not say.
+    """Query the storage engine for the last transaction in the restored data.
+
+    The result has the form ``UUID:SEQNO,GTID``, or is empty if the engine reports no transaction.
 
     Args:
         params: The parameters.
@@ -211,7 +221,10 @@ def _require_one_line(way: RestorePlan, part: Part, held: StreamContents, latest
         where=f"snapshot {part.piece.short}",
         wanted="one unbroken history from the backup to the target",
         seen=seen,
-        next=f"restore a point after a later backup, or an earlier point: swarmbook restore PARAMS --to {way.source}-{part.after}@{way.base.history[:8]}",
+        next=(
+            "restore a point after a later backup, or an earlier point: "
+            f"swarmbook restore PARAMS --to {way.source}-{part.after}@{way.base.history[:8]}"
+        ),
         code=Code.MOMENT_BEHIND_GAP,
     )
 
@@ -222,17 +235,26 @@ def _apply(book: Book, host: Host, way: RestorePlan, logs: list[_Fetched], image
     # It writes a log itself: in that its own numbers can be read. What is lost in a crash is done again from the
     # beginning.
     options = [
-        f"--tmpdir={work}/scratch", f"--log-error={work}/said.err", f"--log-bin={work}/done", "--log-slave-updates=ON", "--sync-binlog=0", "--max-allowed-packet=1G",
+        f"--tmpdir={work}/scratch", f"--log-error={work}/said.err", f"--log-bin={work}/done", "--log-slave-updates=ON",
+        "--sync-binlog=0", "--max-allowed-packet=1G",
         "--innodb-flush-log-at-trx-commit=0", "--skip-slave-start", "--log-bin-trust-function-creators=ON",
     ]  # fmt: skip
     again = "the database was not changed; to try another point in time: swarmbook restore PARAMS --to TIME"
     started(book, host, name, image, folder, options, again)
     for part in logs:
-        done = host.run(command(name, way.source, part.folder, part.names, part.after, part.through, part.others), check=False, timeout_s=book.params.backup_timeout)  # fmt: skip
+        done = host.run(
+            command(name, way.source, part.folder, part.names, part.after, part.through, part.others), check=False,
+            timeout_s=book.params.backup_timeout,
+        )  # fmt: skip
         if not done.ok:
             raise _unreplayed(host.name, done.stderr or done.stdout)
     wanted = f"{way.source}-{logs[-1].through}"
-    done = host.run(sh("docker exec @{name} mariadb @{login} --batch --skip-column-names -e 'SELECT @@gtid_binlog_pos'", name=name, login=LOGIN))  # fmt: skip
+    done = host.run(
+        sh(
+            "docker exec @{name} mariadb @{login} --batch --skip-column-names -e 'SELECT @@gtid_binlog_pos'", name=name,
+            login=LOGIN,
+        )
+    )  # fmt: skip
     if wanted not in done.stdout.strip().split(","):
         raise _unreplayed(host.name, f"the replay reached {done.stdout.strip() or 'no GTID'} instead of {wanted}")
     stopped = sh(

@@ -223,7 +223,9 @@ class Restore(Step[RestoreState, DesiredRestore]):
 
     def verify(self, wanted: DesiredRestore, seen: RestoreState) -> list[Check]:
         snapshot = seen.snapshot
-        rows = [Check("here", "the snapshot", "complete", in_words(snapshot) if snapshot else "none", snapshot is not None)]  # fmt: skip
+        rows = [
+            Check("here", "the snapshot", "complete", in_words(snapshot) if snapshot else "none", snapshot is not None)
+        ]
         for name, place in seen.places.items():
             if name == seen.first:
                 there = (
@@ -235,7 +237,10 @@ class Restore(Step[RestoreState, DesiredRestore]):
                 )
                 rows.append(equal(name, "data in place", "of the snapshot", there))
                 if wanted.params.restore_to:
-                    rows.append(Check(name, "replayed up to", str(read_moment(wanted.params.restore_to)), place.reached or "nothing", bool(place.reached)))  # fmt: skip
+                    rows.append(Check(
+                        name, "replayed up to", str(read_moment(wanted.params.restore_to)), place.reached or "nothing",
+                        bool(place.reached),
+                    ))  # fmt: skip
                 if isinstance(seen.way, RestorePlan) and seen.way.before:
                     rows.append(Check(name, "precision", "one second", APPROXIMATE, True))
             else:
@@ -305,7 +310,9 @@ def _stop(book: Book, services: list[str], nodes: list[str]) -> None:
         )
 
     def stopped() -> tuple[bool, str]:
-        left = book.fleet.each(lambda host: host.ask(running_of(service_name(book.params, host.name)), quiet=True), nodes)  # fmt: skip
+        left = book.fleet.each(
+            lambda host: host.ask(running_of(service_name(book.params, host.name)), quiet=True), nodes
+        )
         names = [name for name, ids in left.items() if ids]
         return not names, ", ".join(names)
 

@@ -49,7 +49,9 @@ class Rolling:
 
 
 def order(names: Sequence[str], leader: str, writer: str) -> list[str]:
-    """Return the nodes in the order of their turns: who has to hand something over comes last, so that it does so once; pure.
+    """Return the nodes in the order in which to process them.
+
+    Nodes that must hand over a role come last, so that each role moves only once. The function is pure.
 
     Example:
         >>> order(["sw1", "sw2", "sw3"], leader="sw2", writer="sw1")

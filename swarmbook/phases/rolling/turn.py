@@ -164,7 +164,10 @@ def _reboot(book: Book, host: Host) -> None:
     provider = provider_for(book)
 
     def start() -> str:
-        """Start the machine if it stays down, as one that is a container does; return why the provider could not look."""
+        """Start the machine if it stays down, as a container does.
+
+        Returns the reason if the provider could not check the machine.
+        """
         try:
             found = provider.plan([host.name], provider.machines())
         except WorldError as error:

@@ -73,7 +73,9 @@ def listing(book: Book, manager: str) -> dict[str, SwarmNode]:
 
 
 def raft_peers(book: Book, name: str) -> dict[str, bool]:
-    """Return the nodes with a Consul server in raft, and whether each has a vote: one that was away has none for its first 10 s.
+    """Return the nodes whose Consul server is a Raft peer, and whether each is a voter.
+
+    A server that rejoins has no vote for its first 10 s.
 
     Args:
         book: The open book.

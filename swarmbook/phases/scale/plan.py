@@ -104,7 +104,10 @@ def _refuse(params: Params, seen: Topology) -> None:
             subject(demoted(params, seen), "is the last manager", "are the last managers"),
             where="swarm",
             wanted=f"one of {', '.join(params.managers())} already in the swarm",
-            next=f"add {', '.join(demoted(params, seen))} to `nodes` again, then: swarmbook run PARAMS; remove the old managers in a second step",
+            next=(
+                f"add {', '.join(demoted(params, seen))} to `nodes` again, then: swarmbook run PARAMS; "
+                "remove the old managers in a second step"
+            ),
         )
 
 

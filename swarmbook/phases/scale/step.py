@@ -180,7 +180,7 @@ class _Leaving:
         return True
 
     def _raft_whole(self, servers: list[str], without: str | None) -> None:
-        """Wait until all of Consul's servers that stay follow one leader and have a vote, and one that left has no place in raft any more.
+        """Wait until all remaining Consul servers are voters under one leader, and removed servers have left Raft.
 
         Without a vote they could elect no leader once the last one that has one is gone.
         """
@@ -205,7 +205,7 @@ class _Leaving:
         )
         self._wait(what, look, ", ".join(servers))
 
-    # -- the swarm ------------------------------------------------------------------------------------------------------
+    # -- the swarm -----------------------------------------------------------------------------------------------------
 
     def _on_manager_node(self, verb: str, name: str) -> None:
         """Promote or demote a node, and wait until raft is whole again."""
@@ -235,7 +235,10 @@ class _Leaving:
             host.run(RELEASE)
 
     def _forget(self, id: str) -> None:
-        """Remove a node's entry. It has left, and the swarm would take a minute to see that; raft takes a moment to let it go."""
+        """Remove a node's entry from the swarm.
+
+        The node has already left, but the swarm would take a minute to notice. Raft needs a moment to release the node.
+        """
         script = sh(
             'exec 2>&1; ids=$(docker node ls -q) || exit 1; echo "$ids" | grep -q @{id} || exit 0; docker node rm --force @{id}',
             id=id,

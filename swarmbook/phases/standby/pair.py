@@ -102,7 +102,10 @@ class Pair:
 
     @property
     def row(self) -> Row | None:
-        """Which cluster the standby follows; a row of the source's own, that came with its backup, says nothing of that."""
+        """The row that identifies the cluster that the standby follows.
+
+        The source's own row, which arrives with its backup, is ignored.
+        """
         row = self.here.row
         return row if row is not None and row.source == self.source.owner else None
 
@@ -121,7 +124,8 @@ class Pair:
         if row is None or not row.wanted or there is None or row.history in ("", there.history):
             return
         raise WorldError(
-            f"{self.source.owner} was restored or discarded commits in a recovery, so this standby may have transactions that its source lacks",
+            f"{self.source.owner} was restored or discarded commits in a recovery, "
+            "so this standby may have transactions that its source lacks",
             where=", ".join(self.here.members),
             wanted=f"cluster UUID {row.history}",
             seen=f"cluster UUID {there.history}",

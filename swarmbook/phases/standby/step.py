@@ -215,9 +215,15 @@ def lag(book: Book) -> Table:
         ["last transaction on the source", f"{domain}-{domain}-{committed}" if committed is not None else "unknown"],
         ["this cluster", follows],
         ["last transaction applied here", str(pair.arrived)],
-        ["transactions behind", "unknown" if committed is None or row is None else str(max(0, committed - pair.arrived))],
+        [
+            "transactions behind",
+            "unknown" if committed is None or row is None else str(max(0, committed - pair.arrived)),
+        ],
         ["replicating member", f"{holder}: {replica.state}" if replica is not None else "no member"],
-        ["replication lag", f"{replica.seconds} s" if replica is not None and replica.seconds is not None else "unknown"],
+        [
+            "replication lag",
+            f"{replica.seconds} s" if replica is not None and replica.seconds is not None else "unknown",
+        ],
         ["replication error", replica.error if replica is not None and replica.error else "none"],
     ]  # fmt: skip
     return Table(["", "status"], rows)

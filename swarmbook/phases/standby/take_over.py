@@ -170,7 +170,8 @@ def _require_close(wanted: DesiredPromotion, seen: Pair) -> None:
     if replica is None or replica.state != "runs" or (replica.seconds or 0) > BEHIND_S:
         seconds = "" if replica is None or replica.seconds is None else f", {replica.seconds} s behind"
         raise WorldError(
-            f"the standby is stopped or too far behind {source}, and a switchover would block writes until it caught up; nothing was changed",
+            f"the standby is stopped or too far behind {source}, "
+            "and a switchover would block writes until it caught up; nothing was changed",
             where=holder or ", ".join(here.members),
             wanted=f"a running replica that is at most {BEHIND_S} s behind",
             seen=(replica.state + seconds + (f": {replica.error}" if replica.error else ""))

@@ -23,7 +23,9 @@ Wanted = tuple[Params, Images]
 
 
 class Build(Step[Seen, Wanted]):
-    """Form the swarm, and send Consul's image to every node and MariaDB's to the managers and to those that will carry a member.
+    """Form the swarm and distribute the images.
+
+    Every node receives the Consul image. Managers and nodes that will run a member receive the MariaDB image.
 
     Raises:
         ForeignData: A node belongs to another swarm.

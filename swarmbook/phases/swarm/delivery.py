@@ -42,7 +42,11 @@ class Images:
 
 
 def _wanted(params: Params, tag_of: Callable[[str], str]) -> Images:
-    """Return Consul's image for every node, and MariaDB's for those that will carry a member and for managers, which pass it on."""
+    """Return the images that each node needs.
+
+    Every node needs the Consul image. The MariaDB image goes to nodes that will run a member, and to the managers,
+    which forward it.
+    """
     keepers = {*params.members(), *params.managers()}
     names = {node: ("consul", *(("galera",) if node in keepers else ())) for node in params.nodes}
     tags = {name: tag_of(name) for name in ALWAYS}

@@ -80,7 +80,10 @@ class Form(Step[Swarm, Params]):
                     where=name,
                     wanted=f"managers: {', '.join(managers)}",
                     seen=f"{name}: manager",
-                    next="restore the previous value of swarm_managers; or, to remove the node's Consul server and demote the node: swarmbook scale PARAMS",
+                    next=(
+                        "restore the previous value of swarm_managers; "
+                        "or, to remove the node's Consul server and demote the node: swarmbook scale PARAMS"
+                    ),
                 )
             if node.labels.get("name") != name:
                 if seen.local[name].foreign:
@@ -222,7 +225,10 @@ def _forgotten(params: Params, seen: Swarm) -> list[Change]:
 
 
 def _left_out(params: Params, seen: Swarm) -> list[Change]:
-    """Plan that the swarm counts no longer on nodes that are gone: it would wait for them in the middle of an update."""
+    """Plan the changes that stop the swarm from relying on unavailable nodes.
+
+    Otherwise the swarm would wait for those nodes in the middle of an update.
+    """
     return [
         Change(node.name, Action.LEAVE_OUT, (node.id,))
         for node in seen.nodes.values()

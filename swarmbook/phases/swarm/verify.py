@@ -64,7 +64,10 @@ def _card(name: str, node: SwarmNode | None) -> Card:
 
 
 def engine_checks(local: Mapping[str, Local]) -> list[Check]:
-    """Check that every node's engine answers: one that is stopped takes its manager, its Consul agent and its member along."""
+    """Check that Docker responds on every node.
+
+    When Docker is stopped, the node's manager, Consul agent and member are down too.
+    """
     return [
         Check(name, "engine", "running", "running" if seen.answers else seen.silence, seen.answers, Code.ENGINE_STOPPED)
         for name, seen in local.items()

@@ -56,7 +56,9 @@ def _who(door: Connector) -> tuple[str, str]:
 
 @look(sentence="The workload has finished. Its tables are kept for the next step.")
 def work(book: Book) -> Table:
-    """Let the application work for ``use_seconds``, and draw it: while it works where a person watches, and once in the end.
+    """Run the application for ``use_seconds`` and plot its activity.
+
+    The plot is updated live in an interactive notebook, and drawn once at the end.
 
     Raises:
         OutOfOrder: There is no endpoint.

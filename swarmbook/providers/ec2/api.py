@@ -47,7 +47,10 @@ _NEXT = {
     "InstanceLimitExceeded": "request a higher quota from AWS (Service Quotas, Amazon EC2), or use fewer nodes; then run again",
     "Insufficient": "EC2 has no capacity in that zone: choose another ec2_type, or ec2_subnets in other zones; or run again later",
     "UnauthorizedOperation": "grant these credentials the permissions listed in docs/rented-machines.md, then run again",
-    "OperationNotPermitted": "if termination protection is on, turn it off: aws ec2 modify-instance-attribute --no-disable-api-termination --instance-id ID",
+    "OperationNotPermitted": (
+        "if termination protection is on, turn it off: "
+        "aws ec2 modify-instance-attribute --no-disable-api-termination --instance-id ID"
+    ),
 }
 
 
@@ -104,7 +107,10 @@ class Ec2Api:
 
     @contextlib.contextmanager
     def _driver(self) -> Iterator[Any]:
-        """Open a connection of its own for each call: libcloud's keeps what it is at, and several threads ask at once."""
+        """Open a separate connection for each call.
+
+        A libcloud connection holds per-request state, and several threads make calls concurrently.
+        """
         from libcloud.compute.drivers.ec2 import EC2NodeDriver
 
         host = self._address.hostname or ""
@@ -176,7 +182,10 @@ class Ec2Api:
             ]
 
     def zones(self, type: str) -> set[str]:
-        """List the availability zones that offer an instance type; empty if the credentials or the service do not allow the call."""
+        """List the availability zones that offer an instance type.
+
+        The result is empty if the credentials or the service do not allow the call.
+        """
         asked = {"LocationType": "availability-zone", **_filter("instance-type", type)}
         action, path = "DescribeInstanceTypeOfferings", "instanceTypeOfferingSet/item"
         return {
@@ -218,7 +227,10 @@ class Ec2Api:
             return lambda field: _text(found[0], field)
 
     def _items(self, what: str, action: str, asked: dict[str, str], path: str, *, optional: bool = False) -> list[Any]:
-        """Call an action and return the XML elements at a path. An ``optional`` call that is not allowed returns none."""
+        """Call an action and return the XML elements at a path.
+
+        An ``optional`` call that is not allowed returns no elements.
+        """
 
         def read(ec2: Any) -> list[Any]:
             try:
@@ -352,7 +364,10 @@ class Ec2Api:
 
 @cache
 def _answers() -> type:
-    """Return libcloud's class of answers, taught that others name their XML's namespace otherwise than Amazon does, or in other places."""
+    """Return a libcloud response class that supports EC2-compatible services.
+
+    These services use a different XML namespace than Amazon, or declare it in different places.
+    """
     from libcloud.compute.drivers.ec2 import NAMESPACE, EC2Response
 
     class Answer(EC2Response):  # type: ignore[misc]

@@ -51,7 +51,10 @@ class Orders:
         self._settle_s = settle_s
 
     def _token(self, node: str) -> str:
-        """Return the token for an order: that of the last one, if it may have been taken and its instance has not shown itself yet."""
+        """Return the client token for an order.
+
+        The previous token is reused if its order may have been accepted and the instance has not appeared yet.
+        """
         file = self._folder / node
         with contextlib.suppress(OSError):
             if time.time() - file.stat().st_mtime < _SHOWN_S:

@@ -104,7 +104,10 @@ class Ec2Provider:
 
     @property
     def _key_name(self) -> str:
-        """What the key is called in the account: never what another cluster's is, nor another key of a cluster of this name."""
+        """The name of the SSH key in the account.
+
+        The name differs from that of any other cluster's key, and of any other key of a cluster with the same name.
+        """
         digest = hashlib.sha256(" ".join(self._public_key.split()[:2]).encode()).hexdigest()
         return f"swarmbook-{self._book.cluster.name}-{digest[:16]}"
 
@@ -113,7 +116,10 @@ class Ec2Provider:
         return self._api.instances(self._book.cluster.name)
 
     def _is_ours(self, instance: Instance) -> bool:
-        """Tell whether swarmbook ordered an instance for this cluster. A copy has the same tags and key, but another client token."""
+        """Tell whether swarmbook ordered an instance for this cluster.
+
+        A copy of an instance has the same tags and key, but a different client token.
+        """
         return instance.key == self._key_name and (
             bool(_TOKEN.fullmatch(instance.token)) or instance.id in [node.id for node in self._book.cluster.nodes]
         )
@@ -152,11 +158,16 @@ class Ec2Provider:
         if others:
             ids = " ".join(each.id for each in others)
             raise ForeignData(
-                f"instances tagged as cluster {self._book.cluster.name} already exist, but were created with another SSH key or another tool",
+                f"instances tagged as cluster {self._book.cluster.name} already exist, "
+                "but were created with another SSH key or another tool",
                 where=f"{self._api.endpoint}, region {self._api.region}",
                 wanted=f"instances with the key pair {self._key_name}, or no instances of this cluster",
                 seen=", ".join(f"{each.id} ({each.node}): {each.key or 'no key pair'}" for each in others),
-                next=f"choose another name for `cluster`; if the instances are copies: aws ec2 delete-tags --tags Key={CLUSTER} --resources {ids}; if they are yours and their key is lost: aws ec2 terminate-instances --instance-ids {ids}",
+                next=(
+                    "choose another name for `cluster`; "
+                    f"if the instances are copies: aws ec2 delete-tags --tags Key={CLUSTER} --resources {ids}; "
+                    f"if they are yours and their key is lost: aws ec2 terminate-instances --instance-ids {ids}"
+                ),
             )
 
     # -- what it would be, and the plan ------------------------------------------------------------------------
@@ -196,7 +207,9 @@ class Ec2Provider:
 
     @cached_property
     def _subnets(self) -> list[Subnet]:
-        """The subnets over which new instances are spread, sorted by zone. Empty if ``ec2_subnet`` is set or EC2 must choose.
+        """The subnets over which new instances are spread, sorted by zone.
+
+        Empty if ``ec2_subnet`` is set or EC2 must choose.
 
         Raises:
             UsageError: ``ec2_subnets`` spans several VPCs, or includes a zone without the instance type.
@@ -343,7 +356,10 @@ class Ec2Provider:
             progress,
             timeout_s=self._book.params.wait_timeout,
             where=self._api.endpoint,
-            next="run again to keep waiting; to see why an instance was terminated: aws ec2 describe-instances --instance-ids ID; to delete the cluster: swarmbook cancel PARAMS",
+            next=(
+                "run again to keep waiting; to see why an instance was terminated: "
+                "aws ec2 describe-instances --instance-ids ID; to delete the cluster: swarmbook cancel PARAMS"
+            ),
         )
         return found
 
@@ -364,7 +380,10 @@ class Ec2Provider:
         return f"{instance.id} is running, but has no {self._book.params.ec2_ssh_interface} address"
 
     def _node(self, instance: Instance, known: Node | None, progress: Progress) -> Node:
-        """Return what the phases need to know. The host key is pinned once; a public address may be another one after each start."""
+        """Return the node description that the phases need.
+
+        The host key is pinned once. The public address can change at every start.
+        """
         address = self._address(instance)
         end = Endpoint(address, 22)
         same = known is not None and known.id == instance.id and self._book.cluster.pins(known)
@@ -391,7 +410,10 @@ class Ec2Provider:
             end,
             progress,
             timeout_s=self._book.params.wait_timeout,
-            next="check that a security group allows port 22 from this computer, and that the address selected by ec2_ssh_interface is reachable; then run again",
+            next=(
+                "check that a security group allows port 22 from this computer, "
+                "and that the address selected by ec2_ssh_interface is reachable; then run again"
+            ),
         )
         started, found = (
             time.monotonic(),
@@ -403,11 +425,15 @@ class Ec2Provider:
             )
             if key.split()[1] not in "".join(written.split()):
                 raise HostKeyMismatch(
-                    f"the SSH server at the address of {instance.node} presented a host key that is not on the instance's console; nothing was sent to it",
+                    f"the SSH server at the address of {instance.node} presented a host key that is not on the "
+                    "instance's console; nothing was sent to it",
                     where=str(end),
                     wanted=f"one of the keys on the console of {instance.id}: {' '.join(written.split())}",
                     seen=key,
-                    next=f"verify which machine is at this address; to read the console: aws ec2 get-console-output --region {self._api.region} --latest --instance-id {instance.id}",
+                    next=(
+                        "verify which machine is at this address; to read the console: "
+                        f"aws ec2 get-console-output --region {self._api.region} --latest --instance-id {instance.id}"
+                    ),
                 )
             found = "the console confirms the host key"
         except WaitTimeout:

@@ -38,7 +38,10 @@ class Kind:
 
 @dataclass(frozen=True)
 class Image:
-    """A machine image; ``root`` is the device name of its disk, and ``architecture`` is ``x86_64``, ``arm64`` or the like."""
+    """A machine image.
+
+    ``root`` is the device name of its disk. ``architecture`` is a value such as ``x86_64`` or ``arm64``.
+    """
 
     id: str
     name: str

@@ -261,7 +261,10 @@ class GenericProvider(Provider):
                 if error.code is not Code.LOGIN_REFUSED or not all(each.own for each in identities or [node.identity]):
                     raise
                 by = f"-o ProxyJump={node.jump.user}@{node.jump.ssh} " if node.jump is not None else ""
-                error.next = f"ssh-copy-id {by}-i {self._book.cluster.key_file}.pub -p {node.ssh.port} {node.user}@{node.ssh.host}; or set ssh_key_file to another key"
+                error.next = (
+                    f"ssh-copy-id {by}-i {self._book.cluster.key_file}.pub -p {node.ssh.port} "
+                    f"{node.user}@{node.ssh.host}; or set ssh_key_file to another key"
+                )
                 raise
             finally:
                 host.close()
@@ -302,7 +305,11 @@ class GenericProvider(Provider):
             if error.code is not Code.LOGIN_NOT_YET:
                 error.code = Code.JUMP_OR_ADDRESS_WRONG
             error.where = f"{name} ({login})"
-            error.next = f"test the connection: ssh -p {login.end.port} {login.user}@{login.end.host}; if the address is wrong, correct hosts or ssh_jump{', or the entry in ' + self._book.params.ssh_config if self._book.params.ssh_config else ''}"
+            error.next = (
+                f"test the connection: ssh -p {login.end.port} {login.user}@{login.end.host}; "
+                "if the address is wrong, correct hosts or "
+                f"ssh_jump{', or the entry in ' + self._book.params.ssh_config if self._book.params.ssh_config else ''}"
+            )
             raise
 
     def _ask(self, host: Host, login: Login) -> HostInfo:

@@ -43,7 +43,8 @@ def _logins(params: Params) -> Mapping[str, Login]:
     for name, login in logins.items():
         if login.end.host != "127.0.0.1":
             raise UsageError(
-                f"the address of {name} is not on this computer", where=f"hosts: {name}={login}", wanted="127.0.0.1 and a free port", seen=login.end.host,
+                f"the address of {name} is not on this computer", where=f"hosts: {name}={login}",
+                wanted="127.0.0.1 and a free port", seen=login.end.host,
                 next="remote hosts must already exist; to deploy to them: swarmbook run PARAMS",
             )  # fmt: skip
     return logins

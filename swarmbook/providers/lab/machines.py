@@ -377,7 +377,10 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
 
 
 def _drawn(count: int) -> list[int]:
-    """Draw ports by lot, from those that no system hands out by itself; which of them are free, the engine's host knows."""
+    """Pick random ports from a range that operating systems do not assign automatically.
+
+    Only the Docker host can tell which of these ports are free.
+    """
     return random.SystemRandom().sample(_PORTS, count)
 
 

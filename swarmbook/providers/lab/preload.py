@@ -65,7 +65,10 @@ def with_images(machines: Machines, machine: str, images: Sequence[str]) -> str:
                 containers.put(helper, _FOLDER, archive)
             containers.start(helper)
             if containers.wait(helper, _PACK_S) != 0:
-                raise WorldError("the images cannot be preloaded into the lab's machine image", where=engine.name, seen=containers.said(helper))  # fmt: skip
+                raise WorldError(
+                    "the images cannot be preloaded into the lab's machine image", where=engine.name,
+                    seen=containers.said(helper),
+                )  # fmt: skip
             # The helper's own labels name the lab that needed it first.
             own = {**dict.fromkeys(labels, ""), LABEL: "node-with-images", RECIPE: recipe}
             commit_image(engine, helper, tag, like=machine, labels=own)

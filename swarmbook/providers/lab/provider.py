@@ -67,7 +67,10 @@ class LabProvider(Provider):
                 where=where,
                 wanted=f"engine {kept}",
                 seen=f"engine {about.id}",
-                next=f"unset DOCKER_HOST, or set it to the original engine; if that engine and its machines are permanently lost: rm {typed(self._engine_file)}",
+                next=(
+                    "unset DOCKER_HOST, or set it to the original engine; "
+                    f"if that engine and its machines are permanently lost: rm {typed(self._engine_file)}"
+                ),
             )
         if not kept and {label.partition("=")[0] for label in about.labels} >= _NODE_LABELS:
             raise WorldError(
@@ -238,7 +241,10 @@ class LabProvider(Provider):
                 "the lab's machines cannot be listed, because no Docker Engine responds; nothing was changed",
                 where=own_environment().get("DOCKER_HOST") or "this computer",
                 wanted="the Docker Engine on which the machines were created",
-                next="run systemctl start docker, or unset DOCKER_HOST; if swarmbook had started the engine: swarmbook run PARAMS --only 01",
+                next=(
+                    "run systemctl start docker, or unset DOCKER_HOST; "
+                    "if swarmbook had started the engine: swarmbook run PARAMS --only 01"
+                ),
                 code=Code.ENGINE_NOT_THERE,
             )
         return machines

@@ -84,7 +84,8 @@ class SoftLayerApi:
             username, api_key = USERNAME, rehearsal_key
             if not rehearsal_key:
                 raise UsageError(
-                    "the endpoint is a local address, but no rehearsal server of this project runs there; a real API key is never sent to a local address",
+                    "the endpoint is a local address, but no rehearsal server of this project runs there; "
+                    "a real API key is never sent to a local address",
                     where=f"sl_endpoint {self.endpoint}",
                     wanted="the key file that `swarmbook rehearse --serve` writes in this project directory",
                     next="set sl_endpoint: rehearsal, which needs no separate server",
@@ -287,7 +288,10 @@ class SoftLayerApi:
 
 
 def _fails(error: Exception) -> bool:
-    """Tell whether a call raised it: the client, what it lets through when an answer is no XML-RPC, or what it stands on."""
+    """Tell whether an exception came from an API call.
+
+    This includes exceptions from the client, from its dependencies, and from parsing a response that is not XML-RPC.
+    """
     return foreign(error) or isinstance(error, (ValueError, KeyError, TypeError))
 
 

@@ -109,7 +109,10 @@ class Orders:
             found = self._wait_for(f"{spec.fqdn} appears in the account", look, timeout_s=self._settle_s)
         except WaitTimeout:
             error.wanted = f"a response, or the instance in the account within {self._settle_s:g} s"
-            error.next = f"the instance may still appear and be billed; check with slcli vs list --hostname {spec.hostname}; the next run also checks before it orders"
+            error.next = (
+                f"the instance may still appear and be billed; check with slcli vs list --hostname {spec.hostname}; "
+                "the next run also checks before it orders"
+            )
             raise error from None
         assert found is not None
         return found.id
@@ -140,7 +143,10 @@ class Orders:
         )
 
     def cancel(self, instance: Instance, timeout_s: float, progress: Progress) -> None:
-        """Cancel until it is gone: an instance that is being worked on may refuse. A lost answer shows in the next look.
+        """Cancel an instance, and retry until it is gone.
+
+        An instance with an active transaction may refuse cancellation. The next poll detects the outcome of a lost
+        response.
 
         Args:
             instance: Which.

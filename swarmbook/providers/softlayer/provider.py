@@ -180,7 +180,10 @@ class SoftLayerProvider:
 
     @cached_property
     def _priced(self) -> tuple[Spec, Price]:
-        """All nodes are alike, so one price is theirs; what the account does not offer is said before anything is ordered."""
+        """Return the price of a node, which is the same for all nodes.
+
+        Options that the account does not offer are reported before anything is ordered.
+        """
         spec = self._spec(self._book.params.nodes[0])
         offering = self._api.offering()
         for name, value, offered in (
@@ -208,7 +211,10 @@ class SoftLayerProvider:
                     where=f"{self._api.endpoint}, id {instance.id}",
                     wanted=f"the tag {self._tag} and the cluster's SSH key, or no instance of that name",
                     seen=f"tags: {', '.join(instance.tags) or 'none'}",
-                    next=f"choose other names in `nodes`, or another sl_domain; if it has the cluster's SSH key and only lacks the tag: slcli vs edit {instance.id} --tag {self._tag}",
+                    next=(
+                        "choose other names in `nodes`, or another sl_domain; if it has the cluster's SSH key and only "
+                        f"lacks the tag: slcli vs edit {instance.id} --tag {self._tag}"
+                    ),
                 )
         return [
             Found(
@@ -220,7 +226,8 @@ class SoftLayerProvider:
     def states(self) -> dict[str, str]:
         return {
             instance.hostname: self._shown(
-                f"instance {instance.id} is {instance.power.lower() or 'in no known state'}{instance.transaction and f': {instance.transaction}'}"
+                f"instance {instance.id} is "
+                f"{instance.power.lower() or 'in no known state'}{instance.transaction and f': {instance.transaction}'}"
             )
             for instance in self._instances()
             if self._is_ours(instance)
@@ -365,7 +372,10 @@ class SoftLayerProvider:
                 where=self._api.endpoint,
                 wanted=f"instances ordered with {self._book.cluster.key_file}",
                 seen=", ".join(f"{instance.fqdn} (id {instance.id})" for instance in named),
-                next="in the project directory that created them: swarmbook cancel PARAMS; if they are yours and that directory is lost: slcli vs cancel ID",
+                next=(
+                    "in the project directory that created them: swarmbook cancel PARAMS; "
+                    "if they are yours and that directory is lost: slcli vs cancel ID"
+                ),
             )
         return sorted(found) + [
             self._shown(f"SSH key {key.label} (id {key.id}) in the account") for key in self._key.own()

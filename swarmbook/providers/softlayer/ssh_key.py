@@ -55,7 +55,10 @@ class RegisteredKey:
                 if public
                 else "no key with that label, because the cluster has no key yet",
                 seen=key.fingerprint,
-                next=f"choose another sl_ssh_key_label, or restore the cluster's key; if that key is no longer needed: slcli sshkey remove {key.id}",
+                next=(
+                    "choose another sl_ssh_key_label, or restore the cluster's key; "
+                    f"if that key is no longer needed: slcli sshkey remove {key.id}"
+                ),
             )
         return None
 
@@ -76,11 +79,17 @@ class RegisteredKey:
                 ours = fingerprint(self._public())
                 for key in self._api.keys(""):
                     if key.fingerprint == ours:
-                        error.next = f"the key is already registered under another label; set sl_ssh_key_label: {key.label} in the parameters"
+                        error.next = (
+                            "the key is already registered under another label; "
+                            f"set sl_ssh_key_label: {key.label} in the parameters"
+                        )
             raise
 
     def own(self) -> list[AccountKey]:
-        """List the key that this cluster registered. Another cluster of the same name has the same label and notes, but another key."""
+        """List the key that this cluster registered.
+
+        Another cluster with the same name has the same label and notes, but a different key.
+        """
         ours = self.fingerprint()
         return [
             key for key in self._api.keys(self.label) if ours and (key.fingerprint, key.notes) == (ours, self._notes)

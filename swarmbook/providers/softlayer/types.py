@@ -84,8 +84,9 @@ class Spec:
     def arguments(self, key_ids: Iterable[int] = ()) -> dict[str, Any]:
         """Return what ``VSManager.create_instance`` takes; it ignores what it does not know."""
         found: dict[str, Any] = {
-            "hostname": self.hostname, "domain": self.domain, "datacenter": self.datacenter, "os_code": self.os_code, "cpus": self.cpus,
-            "memory": self.memory_mb, "hourly": self.hourly, "local_disk": self.local_disk, "disks": [str(size) for size in self.disks_gb],
+            "hostname": self.hostname, "domain": self.domain, "datacenter": self.datacenter, "os_code": self.os_code,
+            "cpus": self.cpus, "memory": self.memory_mb, "hourly": self.hourly, "local_disk": self.local_disk,
+            "disks": [str(size) for size in self.disks_gb],
             "nic_speed": self.nic_mbps, "ssh_keys": list(key_ids), "userdata": self.mark,
         }  # fmt: skip
         vlans = {"public_vlan": self.public_vlan, "private_vlan": self.private_vlan}
@@ -95,7 +96,8 @@ class Spec:
         """Describe the instance for a person."""
         disks = " + ".join(str(size) for size in self.disks_gb)
         return (
-            f"{self.cpus} cores, {self.memory_mb} MB, {self.os_code}, {disks} GB {'local' if self.local_disk else 'SAN'}, {self.nic_mbps} Mbps, "
+            f"{self.cpus} cores, {self.memory_mb} MB, {self.os_code}, "
+            f"{disks} GB {'local' if self.local_disk else 'SAN'}, {self.nic_mbps} Mbps, "
             f"{self.datacenter}, {'hourly' if self.hourly else 'monthly'}"
         )
 

@@ -39,15 +39,16 @@ class Item:
         """Return the item's price as an order has it."""
         item = {"id": self.id, "keyName": self.key, "description": self.description, "capacity": self.value}
         return {
-            "id": self.id + 1000, "itemId": self.id, "hourlyRecurringFee": self.hourly, "recurringFee": self.monthly, "setupFee": "0",
+            "id": self.id + 1000, "itemId": self.id, "hourlyRecurringFee": self.hourly, "recurringFee": self.monthly,
+            "setupFee": "0",
             "locationGroupId": "", "item": item, "categories": [{"id": self.id, "categoryCode": self.category}],
         }  # fmt: skip
 
     def document(self) -> dict[str, Any]:
         """Return the item as a package has it."""
         found: dict[str, Any] = {
-            "id": self.id, "keyName": self.key, "description": self.description, "capacity": self.value, "attributes": [],
-            "itemCategory": {"id": self.id, "categoryCode": self.category}, "prices": [self.price()],
+            "id": self.id, "keyName": self.key, "description": self.description, "capacity": self.value,
+            "attributes": [], "itemCategory": {"id": self.id, "categoryCode": self.category}, "prices": [self.price()],
         }  # fmt: skip
         if self.category == "os":
             found["softwareDescription"] = {
@@ -60,9 +61,11 @@ class Item:
 
 def _items() -> Iterator[Item]:
     systems = {
-        "DEBIAN_12_64": "Debian GNU/Linux 12 Minimal (64 bit)", "UBUNTU_22_64": "Ubuntu Linux 22.04 LTS Minimal (64 bit)",
+        "DEBIAN_12_64": "Debian GNU/Linux 12 Minimal (64 bit)",
+        "UBUNTU_22_64": "Ubuntu Linux 22.04 LTS Minimal (64 bit)",
         "UBUNTU_24_64": "Ubuntu Linux 24.04 LTS Minimal (64 bit)",
-        "UBUNTU_20_64": "Ubuntu Linux 20.04 LTS Minimal (64 bit)", "UBUNTU_LATEST": "Ubuntu Linux 22.04 LTS Minimal (64 bit)",
+        "UBUNTU_20_64": "Ubuntu Linux 20.04 LTS Minimal (64 bit)",
+        "UBUNTU_LATEST": "Ubuntu Linux 22.04 LTS Minimal (64 bit)",
     }  # fmt: skip
     rows: list[tuple[str, str, str, str, str, str]] = []
     rows += [("os", f"OS_{code}", name, code, "0", "0") for code, name in systems.items()]
@@ -166,9 +169,10 @@ class Catalog:
         """Return what ``Account::getNetworkVlans`` gives, but for what is on each."""
         return [
             {
-                "id": v.id, "vlanNumber": v.number, "networkSpace": v.space, "fullyQualifiedName": f"{v.datacenter}.rehearsal.{v.number}", "name": "REHEARSAL",
-                "datacenter": self.datacenter(v.datacenter), "podName": f"{v.datacenter}.pod01", "hardwareCount": 0, "subnetCount": 1,
-                "totalPrimaryIpAddressCount": 16, "virtualGuestCount": 0, "tagReferences": [],
+                "id": v.id, "vlanNumber": v.number, "networkSpace": v.space,
+                "fullyQualifiedName": f"{v.datacenter}.rehearsal.{v.number}", "name": "REHEARSAL",
+                "datacenter": self.datacenter(v.datacenter), "podName": f"{v.datacenter}.pod01", "hardwareCount": 0,
+                "subnetCount": 1, "totalPrimaryIpAddressCount": 16, "virtualGuestCount": 0, "tagReferences": [],
                 "primaryRouter": {"datacenter": self.datacenter(v.datacenter)},
             }
             for v in self.vlans

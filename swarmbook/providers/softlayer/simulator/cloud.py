@@ -367,7 +367,8 @@ class Cloud:
     def _template(self, spec: Mapping[str, Any]) -> dict[str, Any]:
         prices = self.catalog.priced(spec)
         return {
-            "complexType": "SoftLayer_Container_Product_Order_Virtual_Guest", "packageId": 46, "location": str(self.catalog.datacenter(spec["datacenter"]["name"])["id"]),
+            "complexType": "SoftLayer_Container_Product_Order_Virtual_Guest", "packageId": 46,
+            "location": str(self.catalog.datacenter(spec["datacenter"]["name"])["id"]),
             "quantity": 1, "useHourlyPricing": bool(spec.get("hourlyBillingFlag")), "prices": prices,
             "virtualGuests": [{key: value for key, value in spec.items() if key != "userData" and value is not None}],
         }  # fmt: skip

@@ -11,7 +11,8 @@ from typing import Literal, get_args
 __all__ = ["CALL_KINDS", "KINDS", "Fault", "FaultPlan", "HttpFailure", "ServiceError", "refusal"]
 
 Kind = Literal[
-    "slow", "lost-answer", "http-500", "rate-limit", "bad-credentials", "quota", "unknown-datacenter", "refused", "cancel-refused", "never-up", "no-private-address"
+    "slow", "lost-answer", "http-500", "rate-limit", "bad-credentials", "quota", "unknown-datacenter", "refused",
+    "cancel-refused", "never-up", "no-private-address"
 ]  # fmt: skip
 KINDS: tuple[str, ...] = get_args(Kind)
 #: Those that meet a call; the others meet a machine.

@@ -90,29 +90,47 @@ def guest_document(
     found: dict[str, Any] = {
         **guest.receipt(),
         "domain": spec["domain"], "modifyDate": guest.created, "provisionDate": guest.ready,
-        "notes": "REHEARSAL: nothing was rented", "maxCpu": spec.get("startCpus"), "maxMemory": spec.get("maxMemory"), "localDiskFlag": bool(spec.get("localDiskFlag")),
-        "hourlyBillingFlag": bool(spec.get("hourlyBillingFlag")), "privateNetworkOnlyFlag": bool(spec.get("privateNetworkOnlyFlag")),
+        "notes": "REHEARSAL: nothing was rented", "maxCpu": spec.get("startCpus"), "maxMemory": spec.get("maxMemory"),
+        "localDiskFlag": bool(spec.get("localDiskFlag")), "hourlyBillingFlag": bool(spec.get("hourlyBillingFlag")),
+        "privateNetworkOnlyFlag": bool(spec.get("privateNetworkOnlyFlag")),
         "dedicatedAccountHostOnlyFlag": False, "transientGuestFlag": False,
         "primaryIpAddress": condition.public_address or None,
         "primaryBackendIpAddress": None if guest.no_private_address else condition.private_address or None,
-        "powerState": {"keyName": power[0], "name": power[1]}, "lastKnownPowerState": {"keyName": power[0], "name": power[1]},
-        "status": {"keyName": "ACTIVE", "name": "Active"}, "deviceStatus": {"name": "Running" if running else "Provisioning"},
+        "powerState": {"keyName": power[0], "name": power[1]},
+        "lastKnownPowerState": {"keyName": power[0], "name": power[1]},
+        "status": {"keyName": "ACTIVE", "name": "Active"},
+        "deviceStatus": {"name": "Running" if running else "Provisioning"},
         "datacenter": catalog.datacenter(spec["datacenter"]["name"]),
         "networkComponents": [
-            {"id": guest.id * 10 + port, "name": "eth", "port": port, "maxSpeed": (spec.get("networkComponents") or [{"maxSpeed": 100}])[0]["maxSpeed"],
+            {"id": guest.id * 10 + port, "name": "eth", "port": port,
+             "maxSpeed": (spec.get("networkComponents") or [{"maxSpeed": 100}])[0]["maxSpeed"],
              "securityGroupBindings": []} for port in (0, 1)],
         "blockDevices": [
             {"id": guest.id * 10 + int(disk["device"]), "device": disk["device"], "mountType": "Disk",
-             "diskImage": {"capacity": int(disk["diskImage"]["capacity"]), "units": "GB", "description": f"REHEARSAL disk {disk['device']}"}} for disk in disks],
-        "operatingSystem": {"passwords": [{"username": "root", "password": password}], "softwareLicense": {"softwareDescription": software}},
-        "softwareComponents": [{"passwords": [{"username": "root", "password": password}], "softwareLicense": {"softwareDescription": software}}],
+             "diskImage": {
+                 "capacity": int(disk["diskImage"]["capacity"]), "units": "GB",
+                 "description": f"REHEARSAL disk {disk['device']}",
+             }} for disk in disks],
+        "operatingSystem": {
+            "passwords": [{"username": "root", "password": password}],
+            "softwareLicense": {"softwareDescription": software},
+        },
+        "softwareComponents": [{
+            "passwords": [{"username": "root", "password": password}],
+            "softwareLicense": {"softwareDescription": software},
+        }],
         "userData": [dict(data) for data in spec.get("userData") or []],
-        "tagReferences": [{"id": guest.id * 10 + at, "tag": {"id": at, "name": tag}} for at, tag in enumerate(guest.tags)],
+        "tagReferences": [
+            {"id": guest.id * 10 + at, "tag": {"id": at, "name": tag}} for at, tag in enumerate(guest.tags)
+        ],
         "networkVlans": vlans,
         "sshKeys": [keys[key["id"]] for key in spec.get("sshKeys") or [] if key["id"] in keys],
         "billingItem": {
             "id": guest.id + 5_000_000, "nextInvoiceTotalRecurringAmount": monthly, "nextInvoiceChildren": [],
-            "orderItem": {"id": guest.id + 6_000_000, "order": {"id": guest.id + 7_000_000, "userRecord": {"username": "REHEARSAL"}}}},
+            "orderItem": {
+                "id": guest.id + 6_000_000,
+                "order": {"id": guest.id + 7_000_000, "userRecord": {"username": "REHEARSAL"}},
+            }},
     }  # fmt: skip
     if doing:
         found["activeTransaction"] = {

@@ -25,7 +25,9 @@ _FRESH_S = 0.3
 
 
 class LabInstances:
-    """See :class:`swarmbook.providers.softlayer.simulator.Machines`. What is begun here is found by every other process: it lies with the engine.
+    """A lab implementation of :class:`swarmbook.providers.softlayer.simulator.Machines`.
+
+    The state is stored in Docker, so every other process can find the machines started here.
 
     Args:
         name: Of the lab that they make up; also of its network.

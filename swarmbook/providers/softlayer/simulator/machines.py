@@ -33,10 +33,15 @@ class Condition:
 
 
 class Machines(Protocol):
-    """Where rehearsed instances run. Calls come from several threads, and none may block: a machine comes up by itself."""
+    """The backend that runs simulated instances.
+
+    Calls come from several threads and must not block. Machines start in the background.
+    """
 
     def begin(self, id: int, hostname: str, public_keys: tuple[str, ...], second_disk_gb: int) -> None:
-        """Begin to make a machine that lets these keys in as root; nothing new where it was begun before, by any process.
+        """Start creating a machine that accepts these keys for root.
+
+        Does nothing if any process has already started creating the machine.
 
         Args:
             id: By which it is asked for from now on.
