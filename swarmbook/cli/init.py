@@ -89,6 +89,7 @@ def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
         ParameterError: A setting is nothing that a parameter may be.
         UsageError: There is such a parameter file already.
     """
+    from swarmbook.base.inputs import BadInput, read_input
     from swarmbook.params import load_params
     from swarmbook.params.kinds import near_name
     from swarmbook.params.walkthrough import parameters_of, rendered
@@ -101,7 +102,15 @@ def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
             where=str(folder / file),
             next="move the existing file, or rename the file that you pass to --from",
         )
-    text = rendered(parameters_of(conf.read_text(encoding="utf-8", errors="replace"), name), conf.name)
+    try:
+        text = rendered(parameters_of(read_input(conf), name), conf.name)
+    except BadInput as error:
+        raise UsageError(
+            "the settings file cannot be converted",
+            where=str(conf),
+            seen=str(error),
+            next="correct the file and run the command again",
+        ) from None
     with tempfile.TemporaryDirectory(prefix="swarmbook-") as aside:
         trial = Path(aside) / f"{conf.name}, as parameters"
         trial.write_text(text, encoding="utf-8")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import PurePosixPath
@@ -56,6 +57,18 @@ _PORTS = {
     22: "SSH", 53: "Consul's DNS", 2377: "the swarm's managers", 4789: "the overlay (VXLAN)", 7946: "the swarm's gossip", 8300: "Consul's servers",
     8301: "Consul's gossip", 8302: "Consul's gossip between datacenters",
 }  # fmt: skip
+
+
+#: Names that Docker refuses for a new network, or that a swarm already uses.
+_RESERVED_NETWORKS = ("bridge", "default", "host", "ingress", "none")
+#: Address ranges that cannot carry traffic between containers.
+_SPECIAL_RANGES = {
+    "0.0.0.0/8": "unspecified",
+    "127.0.0.0/8": "loopback",
+    "169.254.0.0/16": "link-local",
+    "224.0.0.0/4": "multicast",
+    "255.255.255.255/32": "broadcast",
+}
 
 
 def _may_hold_data(path: str) -> bool:
@@ -155,6 +168,20 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             subnets[key] = ipaddress.IPv4Network(getattr(p, key))
         except ValueError as error:
             yield Mistake(0, key, str(error), "an IPv4 network such as 10.200.0.0/24")
+    for key, subnet in subnets.items():
+        for special, name in _SPECIAL_RANGES.items():
+            if subnet.overlaps(ipaddress.IPv4Network(special)):
+                yield Mistake(
+                    0,
+                    key,
+                    f"{subnet} overlaps the {name} range {special}",
+                    "use a private range, such as a part of 10.0.0.0/8",
+                )
+    if p.overlay_network in _RESERVED_NETWORKS:
+        what = f"{p.overlay_network} is a network name that Docker reserves"
+        yield Mistake(0, "overlay_network", what, "choose another name, such as backend")
+    if 0 < p.overlay_mtu < 68:
+        yield Mistake(0, "overlay_mtu", "IPv4 requires an MTU of at least 68 bytes", "use 0 to detect the MTU")
     if "swarm_address_pool" in subnets and subnets["swarm_address_pool"].prefixlen > 24:
         yield Mistake(
             0,
@@ -198,7 +225,8 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         value = getattr(p, key)
         if value:
             try:
-                ipaddress.ip_address(value)
+                if ipaddress.ip_address(value).is_multicast:
+                    yield Mistake(0, key, f"{value} is a multicast address", "use the address of a DNS server")
             except ValueError:
                 yield Mistake(0, key, f"{value!r} is not an address", "an address such as 9.9.9.9, or empty")
     if p.mariadb_data_path and not _may_hold_data(p.mariadb_data_path):
@@ -385,9 +413,16 @@ def _check_hosts(p: Params, bad: set[str]) -> Iterator[Mistake]:
                 )
     for entry in p.private_addresses:
         try:
-            ipaddress.IPv4Address(entry.partition("=")[2])
+            address = ipaddress.IPv4Address(entry.partition("=")[2])
         except ValueError:
             yield Mistake(0, "private_addresses", f"{entry}: not an IPv4 address", "use an entry such as sw1=10.0.0.11")
+            continue
+        if address.is_multicast or address.is_unspecified or (address.is_loopback and len(p.nodes) > 1):
+            what = f"{entry}: other nodes cannot connect to a loopback, multicast or unspecified address"
+            yield Mistake(0, "private_addresses", what, "use the address of one of the host's network interfaces")
+    for key, login in [*(("hosts", entry) for entry in p.hosts), ("ssh_jump", p.ssh_jump)]:
+        if (port := re.search(r":([0-9]+)$", login)) and not 0 < int(port[1]) < 65536:
+            yield Mistake(0, key, f"{login}: the port is out of range", "use a port from 1 to 65535")
     if not (p.ssh_key_file or p.ssh_config or p.ssh_agent) and "ssh_key_file" not in bad:
         yield Mistake(
             0,

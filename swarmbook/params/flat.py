@@ -7,41 +7,36 @@ from typing import Any
 
 import yaml
 
+from swarmbook.base.inputs import BadInput, compose_yaml
 from swarmbook.params.checks import Mistake
 
-__all__ = ["RETIRED", "read_flat"]
+__all__ = ["RETIRED", "read_flat", "value_of"]
 
 #: Parameters of earlier versions: what to do about them. In a record they are passed over.
 RETIRED = {
     "mariadb_root_password": "remove the line: root can log in only through the member's local socket (swarmbook ssh NODE docker exec ...); for remote administration, set mariadb_admin",
 }
+_FORM = "write one 'name: value' per line"
 
 
 def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]:
     """Read a flat YAML mapping's values and line numbers; PyYAML alone keeps the last of two equal keys, silently."""
     try:
-        root = yaml.compose(text, Loader=yaml.SafeLoader)
+        root = compose_yaml(text)
+    except BadInput as error:
+        return {}, {}, [Mistake(error.problem.line, error.key or "(file)", error.problem.what, error.problem.fix)]
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         # What it quotes may be a secret that was put where a reference belongs: an alias, to YAML, when it begins with `*`.
         problem = re.sub(r" '..+'", "", getattr(error, "problem", None) or "syntax error")
-        return (
-            {},
-            {},
-            [
-                Mistake(
-                    (mark.line + 1) if mark else 1, "(file)", f"not YAML: {problem}", "write one 'name: value' per line"
-                )
-            ],
-        )
+        return {}, {}, [Mistake((mark.line + 1) if mark else 1, "(file)", f"not YAML: {problem}", _FORM)]
     if root is None:
         return {}, {}, []
     if not isinstance(root, yaml.MappingNode):
-        return {}, {}, [Mistake(1, "(file)", "not a mapping", "write one 'name: value' per line")]
+        return {}, {}, [Mistake(1, "(file)", "not a mapping", _FORM)]
     values: dict[str, Any] = {}
     lines: dict[str, int] = {}
     mistakes: list[Mistake] = []
-    loader = yaml.SafeLoader("")
     for key_node, value_node in root.value:
         key, line = str(key_node.value), key_node.start_mark.line + 1
         if key in lines:
@@ -49,14 +44,41 @@ def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]
             continue
         lines[key] = line
         try:
-            values[key] = loader.construct_object(value_node, deep=True)
-        except Exception:  # PyYAML lets ValueError, KeyError and others through; its words would repeat the value, which may be a secret
-            mistakes.append(
-                Mistake(
-                    line,
-                    key,
-                    "the value cannot be parsed",
-                    "use plain scalars and lists only; put quotes around text that starts with a special character",
-                )
-            )
+            values[key] = value_of(value_node)
+        except BadInput as error:
+            mistakes.append(Mistake(error.problem.line, key, error.problem.what, error.problem.fix))
     return values, lines, mistakes
+
+
+class _Loader(yaml.SafeLoader):
+    """Refuses the numbers that YAML 1.1 does not read as decimal, such as 0600 (384) and +10:00 (600)."""
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        value = super().construct_object(node, deep)
+        if type(value) in (int, float):
+            line, written = node.start_mark.line + 1, node.value.replace("_", "")
+            if ":" in written:
+                raise BadInput(line, "YAML reads digits with a colon as a base-60 number", "put the value in quotes")
+            if re.fullmatch("[-+]?0[0-9]+", written) and int(written) != value:
+                fix = "remove the leading zero, or put the value in quotes if it is text"
+                raise BadInput(line, "YAML reads a number with a leading zero as octal", fix)
+        return value
+
+
+def value_of(node: yaml.Node | None) -> Any:
+    """Convert a YAML node to a value.
+
+    Raises:
+        BadInput: The value is invalid or ambiguous. The message omits the value, which may be a secret.
+    """
+    if node is None:
+        return None
+    try:
+        value = _Loader("").construct_object(node, deep=True)
+        repr(value)  # fails for an integer with thousands of digits, which no message could show
+    except BadInput:
+        raise
+    except Exception:  # PyYAML raises ValueError, KeyError and others
+        fix = "use plain scalars and lists only; put quotes around text that starts with a special character"
+        raise BadInput(node.start_mark.line + 1, "the value cannot be parsed", fix) from None
+    return value

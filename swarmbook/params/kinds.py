@@ -37,7 +37,8 @@ def kind(pattern: str, words: str, most: int = 255) -> Any:
 
 def near_name(text: str) -> str:
     """Return the name that a node may have in the parameters, for one that its owner gave it: DB_1.example.com is db-1."""
-    label = re.sub("[^a-z0-9-]+", "-", text.partition(".")[0].lower()).strip("-")
+    short = text if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else text.partition(".")[0]  # an address stays whole
+    label = re.sub("[^a-z0-9-]+", "-", short.lower()).strip("-")
     if not label[:1].isalpha():
         label = f"n{label}"
     return (label if len(label) > 1 else f"{label}1")[:32].rstrip("-")

@@ -7,7 +7,9 @@ from typing import Any, get_origin
 
 import yaml
 
+from swarmbook.base.inputs import BadInput, compose_yaml
 from swarmbook.params.checks import Mistake
+from swarmbook.params.flat import value_of
 from swarmbook.params.schema import Params
 
 __all__ = ["OPTION", "read_given"]
@@ -42,8 +44,11 @@ def read_given(given: Iterable[str]) -> tuple[dict[str, Any], list[Mistake]]:
             if _is_text(name):
                 continue
             try:
-                values[name] = yaml.safe_load(text)
-            except Exception:  # PyYAML lets ValueError and others through
+                values[name] = value_of(compose_yaml(text))
+            except BadInput as error:
+                del values[name]
+                mistakes.append(_mistake(name, error.problem.what, error.problem.fix))
+            except yaml.YAMLError:
                 del values[name]
                 mistakes.append(
                     _mistake(name, "the value cannot be parsed", f"a list is written as {OPTION} '{name}=[a, b]'")

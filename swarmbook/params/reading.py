@@ -12,8 +12,9 @@ from pydantic import ValidationError
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ParameterError
+from swarmbook.base.inputs import BadInput, listed, read_input
 from swarmbook.base.secrets import REFERENCE
-from swarmbook.base.text import many
+from swarmbook.base.text import cut, many
 from swarmbook.model.phases import PHASES
 from swarmbook.params.checks import Mistake, cross_checks
 from swarmbook.params.flat import RETIRED, read_flat
@@ -50,7 +51,7 @@ def load_params(path: str | Path, *, names_cluster: bool = False, given: Iterabl
     """
     path = Path(path)
     try:
-        text = path.read_text(encoding="utf-8")
+        text = read_input(path, errors="strict")
     except OSError as error:
         raise ParameterError(
             f"the parameter file cannot be read: {error.strerror}",
@@ -58,13 +59,11 @@ def load_params(path: str | Path, *, names_cluster: bool = False, given: Iterabl
             next="specify an existing file, such as params/lab.yaml",
             code=Code.PARAMETERS_NOT_READ,
         ) from None
-    except UnicodeDecodeError as error:
+    except BadInput as error:
         raise ParameterError(
-            "the parameter file is not text",
-            where=str(path),
-            wanted="UTF-8",
-            seen=str(error.reason),
-            next="save it as UTF-8",
+            f"the parameter file cannot be read: {error.problem.what}",
+            where=f"{path}, line {error.problem.line}" if error.problem.line else str(path),
+            next=error.problem.fix,
             code=Code.PARAMETERS_NOT_READ,
         ) from None
     values, lines, mistakes = read_flat(text)
@@ -164,7 +163,7 @@ def differing(kept: Params, given: Params, named: Iterable[str] = ()) -> str:
 def _raise(mistakes: list[Mistake], source: str) -> None:
     if not mistakes:
         return
-    found = "\n".join(f"{_place(m)}: {m.what}\n    fix: {m.fix}" for m in sorted(mistakes))
+    found = listed([f"{_place(m)}: {m.what}\n    fix: {m.fix}" for m in sorted(mistakes)])
     raise ParameterError(
         f"{many(len(mistakes), 'mistake')} in the parameters; nothing was changed",
         where=source,
@@ -225,7 +224,7 @@ def _mistake(key: str, item: Any) -> Mistake:
     at = "".join(f"[{part}]" for part in item["loc"][1:])
     secret = any(getattr(limit, "pattern", "") == REFERENCE for limit in field.metadata)
     # A value that should have been a reference may well be the secret itself: it is not repeated.
-    seen = "" if secret else f" (seen: {item['input']!r})"
+    seen = "" if secret else f" (seen: {cut(repr(item['input']), 200)})"
     fix = f"{field.description}; default {field.default!r}"
     if isinstance(item["input"], str) and "pattern" in item.get("ctx", {}):
         fix = _near(key, item["input"]) or fix

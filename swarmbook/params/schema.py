@@ -218,7 +218,7 @@ class Params(BaseModel):
     )
     mariadb_version: Series = _p(
         "11.8",
-        "01 03 07 26 27",
+        "01 03 07 25 26 27 28",
         "MariaDB release series; a later series starts a rolling upgrade; downgrades are refused",
     )
     mariadb_port: int = _p(

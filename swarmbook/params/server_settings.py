@@ -54,7 +54,6 @@ _MANAGED = (
      r"|binlog_(do_db|ignore_db|checksum|space_limit|expire_logs_seconds)|slave_connections_needed_for_purge"
      r"|gtid_(domain_id|strict_mode|ignore_duplicates|pos_auto_engines)|wsrep_gtid_(mode|domain_id)",
      "the archive and standbys depend on it; use the parameter mariadb_binlog_days"),
-    (r"include|includedir", "an option file cannot include other files"),
 )  # fmt: skip
 
 
@@ -109,7 +108,7 @@ def as_entries(given: Any) -> Any:
     Args:
         given: As it was read; what is neither comes back as it is.
     """
-    words = {True: "ON", False: "OFF"}
+    words = {True: "ON", False: "OFF", None: ""}
     if isinstance(given, Mapping):
-        return [f"{name}={words[value] if isinstance(value, bool) else value}" for name, value in given.items()]
+        return [f"{name}={words[value] if isinstance(value, bool | None) else value}" for name, value in given.items()]
     return [given] if isinstance(given, str) else given

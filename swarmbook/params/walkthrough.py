@@ -3,17 +3,23 @@
 from __future__ import annotations
 
 import re
-import shlex
-from collections.abc import Mapping
+from collections import ChainMap, deque
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 import yaml
 
+from swarmbook.base.inputs import BadInput
+
 __all__ = ["ImportedSettings", "parameters_of", "rendered"]
 
-_ASSIGNMENT = re.compile(r"\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_]*)=(.*)", re.DOTALL)
-_REFERENCE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}|\$([A-Za-z_][A-Za-z0-9_]*)")
+_PART = r"""'[^']*'|"(?:[^"\\]|\\.)*"|\\.|[^\s'"\\;()&|<>]+"""
+_TOKEN = re.compile(rf"[ \t]+|\\\n|#[^\n]*|(?P<token>(?:{_PART})+|.)", re.DOTALL)
+_ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
+_EXPANSION = re.compile(r"\\(?P<escaped>.)|\$\{(?P<braced>\w+)\}|\$(?P<name>\w+)|[$`]", re.DOTALL)
+_MAX_VALUE = 4096
+_NO_SETTING = "not a setting"
 
 #: Settings that are parameters, under another name or the same.
 _NAMES = {
@@ -68,72 +74,102 @@ def parameters_of(text: str, cluster: str) -> ImportedSettings:
     Args:
         text: Of ``swarm.conf`` or ``swarm.local``.
         cluster: Name for the cluster; the file has none.
+
+    Raises:
+        BadInput: A parenthesis is not closed, or a value is too long.
     """
     said: dict[str, str | list[str]] = {}
     notes = []
-    for number, statement in _statements(text):
-        match = _ASSIGNMENT.fullmatch(statement)
-        words = _words(match[2], said) if match else None
-        if match is None or words is None:
-            if not statement.lstrip().startswith("export "):
-                notes.append(f"line {number}: not a setting; ignored")
+    for number, tokens in _statements(text):
+        try:
+            assigned = _assignments(tokens, said, number)
+        except LookupError as error:
+            notes.append(f"line {number}: {error.args[0]}; ignored")
             continue
-        name = match[1]
-        if name in _LEFT_OUT:
-            notes.append(f"line {number}: {name}: {_LEFT_OUT[name]}")
-        elif name not in _NAMES and name not in ("nodelist", "sl_disk_type"):
-            notes.append(f"line {number}: {name}: no equivalent parameter")
-        said[name] = words if name == "nodelist" else " ".join(words)
+        for name in assigned:
+            if name in _LEFT_OUT:
+                notes.append(f"line {number}: {name}: {_LEFT_OUT[name]}")
+            elif name not in _NAMES and name not in ("nodelist", "sl_disk_type"):
+                notes.append(f"line {number}: {name}: no equivalent parameter")
+        said |= assigned
     values: dict[str, Any] = {"cluster": cluster, "provider": "softlayer"}
-    nodes = said.get("nodelist")
-    if isinstance(nodes, list) and nodes:
+    names = said.get("nodelist", "")
+    if nodes := (names if isinstance(names, str) else " ".join(names)).split():
         values |= {"nodes": nodes, "swarm_managers": 3 if len(nodes) >= 3 else 1}
     for name, parameter in _NAMES.items():
-        if (value := said.get(name)) and isinstance(value, str):
+        if value := _text(said.get(name, "")):
             values[parameter] = int(value) if parameter in _NUMBERS and value.isdecimal() else value
     if "sl_disk_type" in said:
         values["sl_local_disk"] = said["sl_disk_type"] != "--san"
     return ImportedSettings(values, tuple(notes))
 
 
-def _statements(text: str) -> list[tuple[int, str]]:
-    """Give each line that says something, with those that it goes on in: after a backslash, or within brackets."""
-    found: list[tuple[int, str]] = []
-    pending = ""
-    begun = 0
-    for number, line in enumerate(text.splitlines(), 1):
-        begun = begun if pending else number
-        pending += line
-        if pending.endswith("\\"):
-            pending = pending[:-1] + " "
-            continue
-        if re.search(r"=\s*\([^)]*\Z", pending):
-            pending += " "
-            continue
-        if pending.strip() and not pending.lstrip().startswith("#"):
-            found.append((begun, pending))
-        pending = ""
+def _statements(text: str) -> Iterator[tuple[int, list[str]]]:
+    """Yield the first line and the tokens of each statement."""
+    tokens: list[str] = []
+    line = first = 1
+    depth = 0
+    for match in _TOKEN.finditer(f"{text}\n\n"):
+        token = match["token"]
+        first = first if tokens else line
+        line += match[0].count("\n")
+        depth = max(0, depth + {"(": 1, ")": -1}.get(token, 0))
+        if token not in (None, "\n", ";"):
+            tokens.append(token)
+        elif token and tokens and not depth:
+            yield first, tokens
+            tokens = []
+    if tokens:
+        raise BadInput(first, "a parenthesis is not closed", "add the missing )")
+
+
+def _assignments(tokens: list[str], said: dict[str, str | list[str]], line: int) -> dict[str, str | list[str]]:
+    """Evaluate a statement that consists of assignments; raise LookupError with the reason for any other statement."""
+    found: dict[str, str | list[str]] = {}
+    known = ChainMap(found, said)
+    exported = tokens[0] == "export"
+    rest = deque(tokens[exported:])
+    while rest:
+        word = rest.popleft()
+        match = _ASSIGNMENT.fullmatch(word)
+        if match is None:
+            if not (exported and word.isidentifier()):
+                raise LookupError(_NO_SETTING)
+        elif not match[2] and rest and rest[0] == "(":
+            rest.popleft()
+            found[match[1]] = [_expanded(each, known, line) for each in iter(rest.popleft, ")")]
+        else:
+            found[match[1]] = _expanded(match[2], known, line)
     return found
 
 
-def _words(value: str, said: Mapping[str, str | list[str]]) -> list[str] | None:
-    """Take the words of a value; None where bash would run something for it."""
-    if "`" in value or "$(" in value:
-        return None
+def _expanded(word: str, said: Mapping[str, str | list[str]], line: int) -> str:
+    """Remove a word's quotes and substitute its variables, as bash does."""
+    size = len(word)
 
-    def known(match: re.Match[str]) -> str:
-        found = said.get(match[1] or match[2], "")
-        return " ".join(found) if isinstance(found, list) else found
+    def substitute(match: re.Match[str]) -> str:
+        nonlocal size
+        if escaped := match["escaped"]:
+            return match[0] if match.string[0] == '"' and escaped not in '$`"\\\n' else escaped.strip("\n")
+        if not (name := match["braced"] or match["name"]):
+            raise LookupError(_NO_SETTING)
+        if name not in said:
+            raise LookupError("uses a variable that the file does not set")
+        size += len(_text(said[name]))
+        return _text(said[name]) if size <= _MAX_VALUE else ""
 
-    value = value.strip()
-    try:
-        words = shlex.split(_REFERENCE.sub(known, value), comments=True)
-    except ValueError:
-        return None
-    if value.startswith("("):
-        inside = " ".join(words)
-        return inside.strip("()").split()
-    return words[:1]
+    value = ""
+    for part in re.findall(_PART, word, re.DOTALL):
+        text = part if part[0] == "'" else _EXPANSION.sub(substitute, part)
+        value += text[1:-1] if part[0] in "'\"" else text
+    if size > _MAX_VALUE:
+        raise BadInput(line, f"a value is longer than {_MAX_VALUE:,} characters", "shorten or remove the value")
+    return value
+
+
+def _text(value: str | list[str]) -> str:
+    """Return a variable as text; as in bash, an array stands for its first element."""
+    return value if isinstance(value, str) else "".join(value[:1])
 
 
 def rendered(taken: ImportedSettings, source: str) -> str:

@@ -11,6 +11,7 @@ from typing import Any
 import yaml
 
 from swarmbook.base.files import write_atomic
+from swarmbook.base.inputs import read_input
 from swarmbook.base.markup import escape, tag
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
@@ -131,7 +132,7 @@ class Form:
             chosen = {
                 name: value for name, value in self.values().items() if value != defaults[name] or name == "cluster"
             }
-            text = self.path.read_text(encoding="utf-8") if self.path.exists() else ""
+            text = read_input(self.path) if self.path.exists() else ""
             self.path, self.cluster = self.file(), chosen["cluster"]
             write_atomic(self.path, rewrite(text, chosen))
             self.status.value = f"✔ saved: {escape(self.path)}; {escape(follow(self.root, self.path))}"

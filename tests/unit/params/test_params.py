@@ -37,6 +37,14 @@ def test_a_file_that_names_the_cluster_alone_gives_the_defaults(tmp_path: Path) 
     assert load_params(file) == Params()
 
 
+def test_a_leading_zero_is_accepted_only_if_it_does_not_change_the_number(tmp_path: Path) -> None:
+    file = tmp_path / "p.yaml"
+    file.write_text("archive_days: 07\n")
+    assert load_params(file).archive_days == 7
+    with pytest.raises(ParameterError, match="-p archive_days: YAML reads a number with a leading zero as octal"):
+        load_params(file, given=["archive_days=010"])
+
+
 def test_values_are_read(tmp_path: Path) -> None:
     file = tmp_path / "p.yaml"
     file.write_text("cluster: shop\nnodes: [a1, b1, c1]\nwipe_disks:\n  - b1\nmariadb_password: env:PW\n")
@@ -62,6 +70,17 @@ MISTAKES = {
     "nine managers": ("swarm_managers: 9", 1, "9 managers", "use 7"),
     "more managers than nodes": ("swarm_managers: 5", 1, "5 managers, but 3 nodes", "use 3, or add nodes"),
     "overlapping subnets": ("overlay_subnet: 10.201.7.0/24", 1, "10.201.7.0/24 overlaps swarm_address_pool 10.201.0.0/16", "do not overlap"),
+    "a reserved network": ("overlay_network: ingress", 1, "ingress is a network name that Docker reserves", "such as backend"),
+    "a loopback subnet": ("overlay_subnet: 127.0.5.0/24", 1, "overlaps the loopback range", "a private range"),
+    "a multicast pool": ("swarm_address_pool: 239.1.0.0/16", 1, "overlaps the multicast range", "a private range"),
+    "a link-local subnet": ("overlay_subnet: 169.254.7.0/24", 1, "overlaps the link-local range", "a private range"),
+    "a multicast DNS server": ("dns_primary: 224.0.0.251", 1, "is a multicast address", "a DNS server"),
+    "a tiny MTU": ("overlay_mtu: 15", 1, "at least 68 bytes", "use 0"),
+    "a loopback private address": (f"{OWN}\nhosts: [sw1=a, sw2=b, sw3=c]\nprivate_addresses: [sw1=127.0.0.1]", 4, "other nodes cannot connect", "network interfaces"),
+    "an SSH port out of range": (f"{OWN}\nhosts: [sw1=a:0, sw2=b, sw3=c]", 3, "the port is out of range", "1 to 65535"),
+    "an octal number": ("wait_timeout: 0600", 1, "as octal", "remove the leading zero"),
+    "a base-60 number": ("wait_timeout: 5:00", 1, "base-60", "in quotes"),
+    "a base-60 setting": ("mariadb_settings:\n  default_time_zone: +10:00", 2, "base-60", "in quotes"),
     "no subnet": ("overlay_subnet: 10.200.0.0/33", 1, "overlay_subnet", "an IPv4 network such as"),
     "host bits": ("overlay_subnet: 10.200.0.5/24", 1, "has host bits set", "an IPv4 network such as"),
     "not IPv4": ("overlay_subnet: fd00::/64", 1, "overlay_subnet", "an IPv4 network such as"),
@@ -234,7 +253,7 @@ def test_any_text_gives_parameters_or_a_parameter_error(tmp_path: Path, text: st
     try:
         load_params(file)
     except ParameterError as error:
-        assert "fix:" in str(error)
+        assert "fix:" in str(error) or error.code is Code.PARAMETERS_NOT_READ
 
 
 json_values = (

@@ -65,6 +65,14 @@ def test_every_setting_is_taken_or_named() -> None:
         ("export sl_cpu=4", "sl_cpu", 4),
         ("sl_disk_type='--san'", "sl_local_disk", False),
         ("d=lon02\ndatacenter=$d", "datacenter", "lon02"),
+        ("nodelist=(\n  sw0  # first (primary)\n  sw1\n)\n", "nodes", ["sw0", "sw1"]),
+        ("# nodelist=(old\nsl_cpu=4", "sl_cpu", 4),
+        ("# C:\\\nsl_cpu=4", "sl_cpu", 4),
+        ("sl_memory=2048; sl_cpu=4", "sl_cpu", 4),
+        ("export sl_memory=2048 sl_cpu=4", "sl_cpu", 4),
+        ("d=lon02\ndatacenter='$d'", "datacenter", "$d"),
+        ("sl_sshkey_name=a#b", "sl_ssh_key_label", "a#b"),
+        ("sl_domain=shop.\\\nexample", "sl_domain", "shop.example"),
         ("sl_cpu=many", "sl_cpu", "many"),  # refused as any other mistake
     ],
 )
@@ -78,6 +86,12 @@ def test_nothing_is_run(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPat
     taken = parameters_of(text, "mine")
     assert "sl_domain" not in taken.values and taken.notes == ("line 1: not a setting; ignored",)
     assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.parametrize("text", ["sl_domain=$UNSET.example", "sl_domain=${d:-example.com}", "sl_domain = example.com"])
+def test_a_value_that_cannot_be_evaluated_is_named(text: str) -> None:
+    taken = parameters_of(f"\n{text}", "mine")
+    assert "sl_domain" not in taken.values and [note[:7] for note in taken.notes] == ["line 2:"]
 
 
 def test_init_writes_a_file_that_can_be_planned(tmp_path: Path) -> None:

@@ -1,0 +1,119 @@
+"""Read the files that users supply: encodings, line endings and the limits in ``docs/limits.md``."""
+
+from __future__ import annotations
+
+import codecs
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from swarmbook.base.text import cut
+
+__all__ = ["MAX_BYTES", "MAX_DEPTH", "BadInput", "Problem", "compose_yaml", "listed", "read_input"]
+
+MAX_BYTES = 256 << 10
+MAX_DEPTH = 100
+_MAX_VALUES = 5_000
+_MAX_LISTED = 30
+#: UTF-32 comes first, because its little-endian mark starts with that of UTF-16.
+_ENCODINGS = {
+    "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),
+    "utf-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
+}
+
+
+@dataclass(frozen=True, order=True)
+class Problem:
+    """What is wrong with a line, and how to correct it. Line 0 stands for the whole file."""
+
+    line: int
+    what: str
+    fix: str
+
+    def __str__(self) -> str:
+        return f"{f'line {self.line}: ' if self.line else ''}{self.what}\n    fix: {self.fix}"
+
+
+class BadInput(ValueError):
+    """A problem that stops the reading of a file. The caller converts it to an error that names the file."""
+
+    def __init__(self, line: int, what: str, fix: str, key: str = "") -> None:
+        self.problem, self.key = Problem(line, what, fix), key
+        super().__init__(str(self.problem))
+
+
+def listed(items: Sequence[object], separator: str = "\n") -> str:
+    """Join items for a message of bounded length, and count the items that are left out."""
+    shown = ["\n".join(cut(line, 400) for line in str(item).split("\n")[:2]) for item in items[:_MAX_LISTED]]
+    more = len(items) - len(shown)
+    return separator.join([*shown, f"and {more:,} more"] if more else shown)
+
+
+def read_input(path: Path, max_bytes: int = MAX_BYTES, *, errors: str = "replace") -> str:
+    """Read a text file in UTF-8, or in the encoding of its byte order mark, and convert its line endings.
+
+    Args:
+        path: The file.
+        max_bytes: The size limit.
+        errors: As for :meth:`bytes.decode`. The default tolerates a comment in a legacy encoding.
+
+    Raises:
+        OSError: The file cannot be read.
+        BadInput: The file is too large, or is not text.
+    """
+    with path.open("rb") as stream:
+        data = stream.read(max_bytes + 1)
+    if len(data) > max_bytes:
+        raise BadInput(0, f"the file is larger than {max_bytes >> 10:,} KiB", "check the path, or shorten the file")
+    encoding = next((name for name, marks in _ENCODINGS.items() if data.startswith(marks)), "utf-8-sig")
+    try:
+        text = data.decode(encoding, errors)
+    except UnicodeDecodeError as error:
+        raise BadInput(data.count(b"\n", 0, error.start) + 1, "the file is not UTF-8", "save it as UTF-8") from None
+    if "\0" in text:
+        raise BadInput(0, "the file is not text", "save it as UTF-8 text")
+    return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def compose_yaml(text: str, max_values: int = _MAX_VALUES, loader: Any = yaml.SafeLoader) -> Any:
+    """Parse YAML into nodes, after checking how large and deep it is with its aliases expanded.
+
+    Raises:
+        yaml.YAMLError: The text is not YAML.
+        BadInput: A limit is exceeded; ``key`` is the top-level key at which that happens.
+    """
+    anchors: dict[str, tuple[int, int]] = {}  # the number of values and levels that an alias adds
+    stack: list[tuple[str, int, int]] = []  # of each open collection: its anchor, and the counters at its start
+    values = deepest = entries = 0
+    key = ""
+    for event in yaml.parse(text, Loader=loader):
+        if len(stack) == 1 and isinstance(event, yaml.NodeEvent):
+            key = key if entries % 2 else getattr(event, "value", "")
+            entries += 1
+        if isinstance(event, yaml.ScalarEvent):
+            size = 1 + len(event.value) // 100
+            values += size
+            if event.anchor:
+                anchors[event.anchor] = size, 0
+        elif isinstance(event, yaml.AliasEvent):
+            size, levels = anchors.get(str(event.anchor), (1, 0))
+            values, deepest = values + size, max(deepest, len(stack) + levels)
+        elif isinstance(event, yaml.CollectionStartEvent):
+            stack.append((event.anchor or "", values, deepest))
+            anchors[event.anchor or ""] = 1, MAX_DEPTH  # an alias inside its own anchor nests without end
+            values, deepest = values + 1, len(stack)
+        elif isinstance(event, yaml.CollectionEndEvent):
+            anchor, before, outer = stack.pop()
+            anchors[anchor] = values - before, deepest - len(stack)
+            deepest = max(deepest, outer)
+        if deepest > MAX_DEPTH:
+            what, fix = f"nested more than {MAX_DEPTH} levels deep", "remove the extra levels"
+        elif values > max_values:
+            what, fix = f"more than {max_values:,} values, with aliases expanded", "remove values or aliases"
+        else:
+            continue
+        raise BadInput(event.start_mark.line + 1, what, fix, key)
+    return yaml.compose(text, Loader=loader)
