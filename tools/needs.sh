@@ -27,7 +27,8 @@ package() {
         npm) echo npm ;;                         # installs a third-party client, and the terminal player of the site
         php) echo php-cli php-mysql php-gd php-intl php-mbstring php-xml ;;  # runs WordPress and MediaWiki
         javac) echo default-jdk-headless ;;      # runs a JDBC client
-        mariadb) echo mariadb-client-core ;;
+        mariadb | my_print_defaults) echo mariadb-client-core ;;
+        ansible-inventory) echo ansible-core ;;  # Ansible's own parser of inventories
         pt-table-checksum) echo percona-toolkit ;;
         stress-ng) echo stress-ng ;;             # keeps a computer busy
         zstd) echo zstd ;;                       # decompresses as a member does

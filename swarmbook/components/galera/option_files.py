@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
+from swarmbook.base.inputs import BadInput, listed, read_input
 from swarmbook.base.translate import border
 from swarmbook.params import Params
 from swarmbook.params.server_settings import normal, refusals
@@ -16,13 +17,25 @@ from swarmbook.ssh.commands import Script, sh
 __all__ = ["own_settings", "server"]
 
 _FILE = "file:"
-#: Groups of an option file that a MariaDB server reads.
-_GROUPS = re.compile(r"mariadbd|mysqld|server|mariadb|galera|(mariadbd|mysqld|mariadb)-\d+\.\d+")
-_MOST = 64 << 10
+#: The groups that a MariaDB server reads; a group with a series applies only to that series.
+_GROUPS = re.compile(r"(?:mariadbd|mysqld|mariadb)(?:-(?P<series>\d+\.\d+))?|server|galera|client-server")
+#: The part of a line before its comment, which starts at the first # outside quotes.
+_CODE = re.compile(r"""(?:[^#'"]+|"(?:\\.|[^"])*"?|'(?:\\.|[^'])*'?)*""")
+#: Options for which each occurrence adds to the earlier ones.
+_CUMULATIVE = re.compile(
+    r"plugin_load_add|replicate_(wild_)?(do|ignore|rewrite)_(db|table)|ignore_db_dirs|optimizer_(switch|trace)"
+    r"|performance_schema_instrument"
+)
+#: In the parameters, ``NAME=`` is an option without a value. For these options it is the empty string.
+_EMPTY = ("sql_mode", "old_mode", "init_connect", "ft_stopword_file", "secure_file_priv")
+#: MariaDB splits a longer line into two options.
+_MAX_LINE = 4094
+#: All settings become one command-line argument, which Linux limits to 128 KiB.
+_MAX_TOTAL = 64 << 10
 
 
 def own_settings(params: Params) -> dict[str, str]:
-    """Return one line of an option file for each setting, by the name that the server uses.
+    """Return the option file lines of each setting, by the name that the server uses.
 
     Args:
         params: The parameters.
@@ -30,18 +43,26 @@ def own_settings(params: Params) -> dict[str, str]:
     Raises:
         UsageError: A file cannot be read, or a setting is refused.
     """
-    # A later one wins, however its name is written.
-    given: dict[str, tuple[str, str]] = {}
+    given: dict[str, list[str]] = {}
     for entry in params.mariadb_settings:
         if entry.startswith(_FILE):
-            found = _read(Path(entry[len(_FILE) :]).expanduser())
+            options = _read(Path(entry[len(_FILE) :]).expanduser(), params)
+        elif refused := refusals([entry]):
+            raise _refused("mariadb_settings", refused)
         else:
-            name, _, value = entry.partition("=")
-            found = {name.strip(): value.strip()}
-            if refused := refusals([entry]):
-                raise _refused("mariadb_settings", refused)
-        given |= {normal(name): (name, value) for name, value in found.items()}
-    return {key: f"{name}={value}" if value else name for key, (name, value) in given.items()}
+            name, _, value = (part.strip() for part in entry.partition("="))
+            options = [f"{name}={value}" if value or normal(name) in _EMPTY else name]
+        for option in options:
+            name = option.partition("=")[0]
+            key = name if name.lower().startswith("maximum") else normal(name).removeprefix("skip_")
+            if _CUMULATIVE.fullmatch(key):
+                given.setdefault(key, []).append(option)
+            else:  # the last value wins, however its name is written
+                given[key] = [option]
+    settings = {key: "\n".join(lines) for key, lines in given.items()}
+    if sum(len(lines.encode()) for lines in settings.values()) > _MAX_TOTAL:
+        raise _refused("mariadb_settings", [f"the settings are larger than {_MAX_TOTAL >> 10} KiB in total"])
+    return settings
 
 
 def server(params: Params, options: Sequence[str], include: str = "") -> Script:
@@ -60,31 +81,52 @@ def server(params: Params, options: Sequence[str], include: str = "") -> Script:
     )
 
 
-def _read(file: Path) -> dict[str, str]:
+def _read(file: Path, params: Params) -> list[str]:
+    """Return the options that the server would read from a file, with their quotes and escapes unchanged."""
     with border("the file of server settings cannot be read", next="correct mariadb_settings in the parameters"):
-        text = file.read_bytes()[:_MOST].decode("utf-8")
-    found = {}
-    for number, name, value in _options(text):
-        if refused := refusals([f"{name}={value}"]):
-            raise _refused(f"{file}, line {number}", refused)
-        found[name] = value
-    return found
-
-
-def _options(text: str) -> Iterator[tuple[int, str, str]]:
-    """Give the options of the server's groups: line, name and value."""
-    server = False
-    for number, line in enumerate(text.splitlines(), 1):
-        line = line.strip()
+        try:
+            text = read_input(file)
+        except BadInput as error:
+            raise _refused(str(file), [str(error)]) from None
+    options, wrong = [], {}
+    group, applies, has_server_group = None, False, False
+    for number, raw in enumerate(text.split("\n"), 1):
+        line = raw.strip()
         if not line or line[0] in "#;":
             continue
-        if line.startswith("["):
-            server = bool(_GROUPS.fullmatch(line.strip("[] \t").lower()))
-        elif line.startswith("!"):
-            yield number, line[1:].partition(" ")[0], ""
-        elif server:
-            name, _, value = re.sub(r"\s+#.*$", "", line).partition("=")
-            yield number, name.strip(), value.strip()
+        if line[0] == "!":
+            wrong[number] = "an option file cannot include other files; list each file in mariadb_settings"
+        elif line[0] == "[":
+            group = line[1:].partition("]")[0].rstrip().lower()
+            known = _GROUPS.fullmatch(group.lstrip())
+            applies = known is not None and (not known["series"] or known["series"] == params.mariadb_version)
+            has_server_group |= known is not None
+            if "]" not in line or (known and group[0].isspace()):
+                wrong[number] = "MariaDB does not recognize this group; write it as [NAME], without spaces"
+        elif group is None:
+            wrong[number] = "the option is in no group; add the line [mariadbd] above it"
+        elif applies:
+            name, equals, value = (part.strip() for part in _CODE.findall(line)[0].partition("="))
+            if group == "client-server" and name in ("port", "socket"):
+                continue  # these connect local clients to the server, which the container does itself
+            options.append(f"{name}{equals}{value}")
+            if why := _why_refused(name, options[-1]):
+                wrong[number] = why
+    if wrong:
+        raise _refused(f"{file}, line {min(wrong)}", [f"line {number}: {why}" for number, why in wrong.items()])
+    if group is not None and not has_server_group:
+        raise _refused(str(file), [f"the server reads no group of this file; the last group is [{group}]"])
+    return options
+
+
+def _why_refused(name: str, option: str) -> str:
+    if not re.fullmatch(r"[\w.-]+", name, re.ASCII):
+        return "not an option; write NAME = VALUE"
+    if "\N{REPLACEMENT CHARACTER}" in option:
+        return f"{name}: the value is not UTF-8; save the file as UTF-8"
+    if len(option.encode()) > _MAX_LINE:
+        return f"{name}: the line is longer than the {_MAX_LINE:,} bytes that MariaDB reads"
+    return "".join(refusals([option]))
 
 
 def _refused(where: str, refused: list[str]) -> UsageError:
@@ -92,7 +134,7 @@ def _refused(where: str, refused: list[str]) -> UsageError:
         "these server settings are not allowed",
         where=where,
         wanted="settings that are safe in this cluster",
-        seen="\n".join(refused),
-        next="remove them; nothing was changed",
+        seen=listed(refused),
+        next="correct or remove them, and run the command again; nothing was changed",
         code=Code.SETTINGS_REFUSED,
     )

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import bz2
 import gzip
+import io
 import lzma
 import re
+import zlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+
+import zstandard
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
@@ -30,6 +34,17 @@ _OPENERS: Mapping[str, Callable[[Path], Any]] = {
     ".sql.gz": gzip.GzipFile,
     ".sql.bz2": bz2.BZ2File,
     ".sql.xz": lzma.LZMAFile,
+    ".sql.zst": lambda path: io.BufferedReader(zstandard.open(path, "rb")),
+}
+#: The first bytes of files that the MariaDB client and bash cannot run.
+_NOT_TEXT = {
+    (b"\xff\xfe", b"\xfe\xff"): "encoded as UTF-16: save it as UTF-8",
+    (
+        b"\x1f\x8b",
+        b"\xfd7zXZ",
+        b"\x28\xb5\x2f\xfd",
+        b"BZh",
+    ): "contains compressed data: correct its extension, or decompress it",
 }
 _REASONS = {
     ".zip": "an archive: unpack it",
@@ -150,18 +165,30 @@ def _looked_at(entries: Sequence[Path]) -> tuple[dict[str, str], Scripts]:
     read: set[str] = set()
     for path in scripts:
         try:
+            if why := _cannot_run(path):
+                wrong[path.name] = why
+                continue
             for name in _reads(path, others):
                 if name in others or name in {each.name for each in scripts}:
                     read.add(name)
                 else:
                     wrong[path.name] = f"reads {name}, which is not in the folder: it is all that the script can see"
-        except (OSError, EOFError, lzma.LZMAError) as error:
+        except (OSError, EOFError, lzma.LZMAError, zlib.error, zstandard.ZstdError) as error:
             if isinstance(error, OSError) and error.filename:
                 raise
             wrong[path.name] = f"cannot be unpacked: {error}"
     wrong |= {name: _why(name) for name in others if name not in read}
     kept = tuple(path for path in files if path.name not in wrong)
     return wrong, Scripts(kept, tuple(path.name for path in kept if path in scripts and path.name not in read))
+
+
+def _cannot_run(path: Path) -> str:
+    kind = _kind(path.name)
+    with _OPENERS.get(kind, _OPENERS[".sql"])(path) as content:
+        start = content.read(8)
+    if not start and kind not in (".sql", ".sh"):  # the usual result of a failed `mariadb-dump | gzip`
+        return "empty: create the compressed file again"
+    return next((why for marks, why in _NOT_TEXT.items() if start.startswith(marks)), "")
 
 
 def _no_file(path: Path) -> str:
@@ -188,10 +215,7 @@ def _reads(path: Path, others: Iterable[str]) -> Iterator[str]:
         text = path.read_bytes()
         yield from (name for name in others if name.encode() in text)
         return
-    opener = _OPENERS.get(kind)
-    if opener is None:  # packed in a way that Python cannot read: the founder can
-        return
-    with opener(path) as lines:
+    with _OPENERS[kind](path) as lines:
         begins = True
         while line := lines.readline(_LONGEST):
             whole = line.endswith(b"\n") or len(line) < _LONGEST

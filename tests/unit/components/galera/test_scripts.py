@@ -9,6 +9,7 @@ import os
 from pathlib import Path
 
 import pytest
+import zstandard
 
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.scripts import Progress, initial_scripts
@@ -34,7 +35,7 @@ def test_none_is_wanted() -> None:
 
 def test_every_kind_is_run_in_the_order_of_names(folder: Path) -> None:
     put(folder, b__sql=CREATE, a__SQL=CREATE, c__sql__gz=gzip.compress(CREATE), d__sql__xz=lzma.compress(CREATE))
-    put(folder, e__sql__bz2=bz2.compress(CREATE), f__sql__zst=b"\x28\xb5\x2f\xfd", g__sh=b"echo ok\n")
+    put(folder, e__sql__bz2=bz2.compress(CREATE), f__sql__zst=zstandard.compress(CREATE), g__sh=b"echo ok\n")
     found = initial_scripts(str(folder))
     assert found.run == ("a.SQL", "b.sql", "c.sql.gz", "d.sql.xz", "e.sql.bz2", "f.sql.zst", "g.sh")
     assert [path.name for path in found.files] == list(found.run)
@@ -52,9 +53,11 @@ def test_every_kind_is_run_in_the_order_of_names(folder: Path) -> None:
         b"/*!40101 SET NAMES utf8 */;\nsource load.dump",
     ],
 )
-@pytest.mark.parametrize("pack", [bytes, gzip.compress, lzma.compress, bz2.compress])
+@pytest.mark.parametrize("pack", [bytes, gzip.compress, lzma.compress, bz2.compress, zstandard.compress])
 def test_what_a_script_sources_goes_with_it(folder: Path, source: bytes, pack: object) -> None:
-    ending = {gzip.compress: ".gz", lzma.compress: ".xz", bz2.compress: ".bz2"}.get(pack, "")  # type: ignore[call-overload]
+    ending = {gzip.compress: ".gz", lzma.compress: ".xz", bz2.compress: ".bz2", zstandard.compress: ".zst"}.get(
+        pack, ""
+    )  # type: ignore[call-overload]
     (folder / f"all.sql{ending}").write_bytes(pack(source))  # type: ignore[operator]
     put(folder, load__dump=b"INSERT INTO t VALUES (1);\n")
     found = initial_scripts(str(folder))
@@ -95,6 +98,14 @@ def test_a_word_in_the_middle_of_a_statement_sources_nothing(folder: Path, sql: 
         ("README.md", b"read me", "README.md: no script, and no script names it"),
         (".gitkeep", b"", ".gitkeep: no script"),
         ("bad.sql.gz", b"not packed", "bad.sql.gz: cannot be unpacked"),
+        ("zero.sql.gz", b"", "zero.sql.gz: empty"),
+        ("zero.sql.zst", b"", "zero.sql.zst: empty"),
+        ("zero.sql.xz", b"", "zero.sql.xz: cannot be unpacked"),
+        ("failed.sql.gz", gzip.compress(b"", mtime=0), "failed.sql.gz: empty"),
+        ("corrupt.sql.gz", gzip.compress(CREATE, mtime=0)[:10] + b"\xff" * 20, "corrupt.sql.gz: cannot be unpacked"),
+        ("bad.sql.zst", b"not packed", "bad.sql.zst: cannot be unpacked"),
+        ("windows.sql", CREATE.decode().encode("utf-16"), "windows.sql: encoded as UTF-16"),
+        ("renamed.sql", gzip.compress(CREATE, mtime=0), "renamed.sql: contains compressed data"),
         ("cut.sql.xz", lzma.compress(CREATE * 1000)[:40], "cut.sql.xz: cannot be unpacked"),
         ("out.sql", b"source ../other.sql;\n", "out.sql: reads ../other.sql, which is not in the folder"),
         ("out.sql", b"\\. /tmp/x.sql\n", "out.sql: reads /tmp/x.sql, which is not in the folder"),
