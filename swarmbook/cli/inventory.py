@@ -28,7 +28,7 @@ __all__ = ["export", "hosts"]
     type=click.Path(path_type=Path, dir_okay=False),
     required=True,
     metavar="FILE",
-    help="An Ansible inventory (INI or YAML), the output of `tofu output -json`, an SSH configuration file, or a CSV file.",
+    help="An Ansible inventory (INI or YAML), the output of `ansible-inventory --list` or `tofu output -json`, an SSH configuration file, or a CSV file.",
 )
 @click.option(
     "--format", type=click.Choice(FORMATS), help="Format of FILE.  [default: detected from its name and content]"
@@ -51,7 +51,7 @@ def hosts(source: Path, format: str | None, only: str, out: Path | None, as_json
 
     Prints the hosts as parameters for `provider: generic`.
     """
-    values = read_hosts(source, format=format or "", only=only)
+    values = read_hosts(source, format=format or "", only=only, note=lambda text: say(f"note: {text}", err=True))
     if out is not None:
         if out.exists():
             raise ForeignData(

@@ -1,242 +1,302 @@
-"""Read an Ansible inventory.
+"""Read an Ansible inventory: INI, YAML, or the JSON of ``ansible-inventory --list``.
 
-Variables of groups count as they do in Ansible: a group's go before its parent's, a host's before all. What is in
-``host_vars`` and ``group_vars`` is not read; ``ansible-inventory --list --yaml --export`` writes all into one file.
+As in Ansible, a group's variables override those of its parents, and a host's variables override those of its groups.
 """
 
 from __future__ import annotations
 
+import fnmatch
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections import ChainMap, defaultdict
 from dataclasses import dataclass, field
+from string import ascii_letters
 from typing import Any
 
 import yaml
 
-from swarmbook.inventory.host import InventoryHost, Problem, Reading
+from swarmbook.base.inputs import MAX_DEPTH, BadInput
+from swarmbook.inventory.host import MAX_HOSTS, MAX_NODES, InventoryHost, Problem, Reading, check_count
+from swarmbook.inventory.nodes import entries, line_of, text_of
 
 __all__ = ["read_ini", "read_yaml"]
 
-_SECTION = re.compile(r"\[(?P<group>[^\]:]+)(?::(?P<kind>\w+))?\]\s*(?:[#;].*)?")
-_RANGE = re.compile(r"\[(?P<first>\w+):(?P<last>\w+)(?::(?P<step>\d+))?\]")
-#: By each of ours, the variables that say it; the first counts.
+_SECTION = re.compile(r"\[(?P<group>[^\]:\s]+)(?::(?P<kind>\w+))?\]\s*(?:[#;].*)?")
+_RANGE = re.compile(r"\[(?P<first>\w{0,9}):(?P<last>\w{1,9})(?::(?P<step>[0-9]{1,9}))?\]")
+_WITH_PORT = re.compile(r"(?:\[(?P<six>[^]]*:[^]]*:[^]]*)\]|(?P<host>(?:[^:\[\]]|\[[^]]*\])+)):(?P<port>[0-9]+)")
+#: Ansible evaluates an INI value as a Python literal if it can, which drops quotes and a comment.
+_LITERAL = re.compile(r"""(?:"([^"]*)"|'([^']*)'|([0-9]+))\s*(?:#.*)?""")
+#: The variables for each field, in the order of precedence of Ansible's SSH plugin.
 _VARIABLES = {
-    "address": ("ansible_host", "ansible_ssh_host"),
-    "user": ("ansible_user", "ansible_ssh_user"),
-    "port": ("ansible_port", "ansible_ssh_port"),
+    "address": ("ansible_ssh_host", "ansible_host"),
+    "user": ("ansible_ssh_user", "ansible_user"),
+    "port": ("ansible_ssh_port", "ansible_port"),
     "key": ("ansible_ssh_private_key_file", "ansible_private_key_file"),
 }
-_ARGUMENTS = ("ansible_ssh_common_args", "ansible_ssh_extra_args")
-_JUMP = re.compile(r"(?:-J\s*|-o\s*ProxyJump[= ])(?P<jump>[^\s,]+)")
-_MOST = 1000  # hosts of a range
-Variables = dict[str, tuple[str, int]]
+_ARGUMENTS = ("ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args")
+_USED = {*sum(_VARIABLES.values(), _ARGUMENTS), "ansible_connection", "ansible_group_priority"}
+_JUMP = re.compile(r"""(?<!\S)(?:-J\s*|-o\s*['"]?(?i:ProxyJump)[= ]+)['"]?(?P<jump>[^\s'"]+)['"]?""")
+_SSH = ("ssh", "smart", "paramiko", "paramiko_ssh")
+_MAX_LINE = 10_000
+#: The value and line of each variable. The value is None if it is encrypted or a collection.
+Variables = dict[str, tuple[str | None, int]]
 
 
 @dataclass
 class _Group:
     hosts: dict[str, int] = field(default_factory=dict)  # with the line that names each
     variables: Variables = field(default_factory=dict)
-    children: list[str] = field(default_factory=list)
+    parents: dict[str, int] = field(default_factory=dict)  # with the line that makes the group a child
 
 
 @dataclass
-class _Inventory:
-    groups: dict[str, _Group] = field(default_factory=lambda: {"all": _Group()})
-    hosts: dict[str, Variables] = field(default_factory=dict)
+class _Host:
+    line: int
+    groups: list[str] = field(default_factory=list)
+    variables: list[Variables] = field(default_factory=list)  # one item for each line that names the host
     problems: list[Problem] = field(default_factory=list)
 
-    def group(self, name: str) -> _Group:
-        return self.groups.setdefault(name, _Group())
 
-    def add(self, group: str, name: str, line: int, variables: Variables) -> None:
-        hosts = self.group(group).hosts
-        if name in hosts:
-            self.problems.append(
-                Problem(line, f"{name} is listed twice (first on line {hosts[name]})", "remove the duplicate")
-            )
-            return
-        hosts[name] = line
-        known = self.hosts.setdefault(name, {})
-        for key, (value, _) in variables.items():  # a host may be in several groups; what is said of it has to agree
-            if key in known and known[key][0] != value:
-                before, at = known[key]
-                self.problems.append(
-                    Problem(line, f"{name}: {key} is {value} here, but {before} on line {at}", "keep one of the two")
-                )
-        self.hosts[name] = {**variables, **known}
+class _Inventory:
+    def __init__(self) -> None:
+        self.groups: dict[str, _Group] = defaultdict(_Group, all=_Group(), ungrouped=_Group())
+        self.hosts: dict[str, _Host] = {}
+        self.problems: list[Problem] = []
+        self._depths = {"all": 0}
+        self._entries = 0
 
-    def reading(self) -> Reading:
+    def add(self, group: str, pattern: str, line: int, variables: Variables) -> None:
+        if match := _WITH_PORT.fullmatch(pattern):
+            pattern, variables = match["six"] or match["host"], {"ansible_port": (match["port"], line), **variables}
+        members = self.groups[group].hosts
+        for name in _expanded(pattern, line):
+            host = self.hosts.setdefault(name, _Host(line))
+            if members.setdefault(name, line) != line:
+                what = f"{name} is listed twice (first on line {members[name]})"
+                host.problems.append(Problem(line, what, "remove the duplicate"))
+            host.groups.append(group)
+            host.variables.append(variables)
+            self._entries += 1
+        check_count(len(self.hosts), line)
+        check_count(self._entries, line, "group memberships", 10 * MAX_HOSTS)
+
+    def reading(self, only: str) -> Reading:
+        check_count(len(self.groups), 0, "groups")
+        order = sorted(self.groups, key=lambda name: (self._depth(name), self._priority(name), name))
+        selected = {only}
+        for name in order:  # parents come before their children
+            if only == "all" or selected & self.groups[name].parents.keys():
+                selected.add(name)
+        rank = {name: at for at, name in enumerate(order)}
         found = []
-        for name, own in self.hosts.items():
-            groups = [group for group in self.groups if name in self._members(group)]
-            said: Variables = {}
-            for group in sorted(groups, key=lambda group: (self._depth(group), group)):
-                said.update(self.groups[group].variables)
-            said.update(own)
-            line = min(group.hosts[name] for group in self.groups.values() if name in group.hosts)
-            found.append(self._listed(name, line, said, tuple(group for group in groups if group != "all")))
-        return found, self.problems
+        for name, host in self.hosts.items():
+            groups = set(host.groups) - {"all", "ungrouped"} or {"ungrouped"}
+            if groups & selected or fnmatch.fnmatchcase(name, only or "*"):
+                found.append((name, host, groups))
+        if len(found) > MAX_NODES:  # the caller refuses these, so their variables are not needed
+            return Reading([InventoryHost(name, host.line) for name, host, _ in found])
+        hosts = []
+        for name, host, groups in found:
+            added = groups
+            while added := {parent for group in added for parent in self.groups[group].parents} - groups:
+                groups |= added
+            inherited = [self.groups[g].variables for g in sorted(groups | {"all"}, key=rank.__getitem__, reverse=True)]
+            hosts.append(_resolved(name, host, dict(ChainMap(*host.variables, *inherited))))
+        return Reading(hosts, self.problems)
 
-    def _members(self, group: str, seen: frozenset[str] = frozenset()) -> set[str]:
-        if group == "all":
-            return set(self.hosts)
-        known = self.groups.get(group, _Group())
-        below = [self._members(child, seen | {group}) for child in known.children if child not in seen]
-        return set(known.hosts).union(*below)
+    def _depth(self, group: str, level: int = 0) -> int:
+        if group not in self._depths:
+            parents = self.groups[group].parents
+            depth = level
+            if level <= MAX_DEPTH:
+                depth = 1 + max((self._depth(parent, level + 1) for parent in parents), default=0)
+            if depth > MAX_DEPTH:
+                what = f"the group {group} contains itself, or is nested more than {MAX_DEPTH} levels deep"
+                raise BadInput(min(parents.values(), default=0), what, "correct the groups' children")
+            self._depths[group] = depth
+        return self._depths[group]
 
-    def _depth(self, group: str, seen: frozenset[str] = frozenset()) -> int:
-        above = [name for name, known in self.groups.items() if group in known.children and name not in seen]
-        return 0 if group == "all" else 1 + max((self._depth(name, seen | {group}) for name in above), default=0)
-
-    def _listed(self, name: str, line: int, said: Variables, groups: tuple[str, ...]) -> InventoryHost:
-        values = {ours: next((said[v] for v in theirs if v in said), ("", line)) for ours, theirs in _VARIABLES.items()}
-        connection, at = said.get("ansible_connection", ("ssh", line))
-        if connection not in ("ssh", "smart", "paramiko", "paramiko_ssh", "ansible.builtin.ssh"):
-            self.problems.append(
-                Problem(at, f"{name} uses the connection type {connection}", "only SSH connections are supported")
-            )
-        jump = ""
-        for arguments, at in (said[key] for key in _ARGUMENTS if key in said):
-            if match := _JUMP.search(arguments):
-                jump = match["jump"]
-            elif "Proxy" in arguments:
-                self.problems.append(
-                    Problem(at, f"{name}: unsupported proxy option: {arguments}", "specify the jump host as -J HOST")
-                )
-        for ours, (value, at) in values.items():
-            if "{{" in value:
-                self.problems.append(
-                    Problem(at, f"{name}: the template {value} cannot be evaluated", f"give its {ours} as a literal value, or use `ansible-inventory --list --yaml --export`")
-                )  # fmt: skip
-        # A name with a dot is an address; one without is only what the inventory calls it.
-        address = values["address"][0] or (name if re.search(r"[.:]", name) else "")
-        return InventoryHost(
-            name, line, address, values["user"][0], values["port"][0], values["key"][0], jump=jump, groups=groups
-        )
+    def _priority(self, group: str) -> int:
+        value, line = self.groups[group].variables.get("ansible_group_priority", ("1", 0))
+        try:
+            return int(value or "")
+        except ValueError:
+            raise BadInput(line, "ansible_group_priority is not a number", "write a number such as 10") from None
 
 
-def read_ini(text: str) -> Reading:
-    """Read an inventory in INI's format."""
+def _resolved(name: str, host: _Host, said: Variables) -> InventoryHost:
+    """Convert a host's variables to its connection settings."""
+    problems = list(host.problems)
+    for variables in host.variables:  # a host can be in several groups, but its own settings must agree
+        for key in variables.keys() & _USED:
+            (value, line), (first, at) = variables[key], said[key]
+            if value != first:
+                what = f"{name}: {key} is {value} here, but {first} on line {at}"
+                problems.append(Problem(line, what, "keep one of the two"))
+
+    def literal(*keys: str) -> str:
+        key = next((key for key in keys if key in said), "")
+        value, line = said.get(key, ("", 0))
+        if value is not None and not re.search(r"\{[{%]", value):
+            return value
+        what = f"the template {value} cannot be evaluated" if value else f"{key} is encrypted, or is not a single value"
+        problems.append(Problem(line, f"{name}: {what}", f"give {key} a literal value"))
+        return ""
+
+    if (connection := literal("ansible_connection")) and connection.rpartition(".")[2] not in _SSH:
+        what = f"{name} uses the connection type {connection}"
+        problems.append(Problem(said["ansible_connection"][1], what, "only SSH connections are supported"))
+    ignored = [f"variable {key}" for key in said if key not in _USED]
+    jump = ""
+    for key in _ARGUMENTS:
+        arguments = literal(key)
+        if match := _JUMP.search(arguments):
+            jump = jump or match["jump"]
+        elif "proxy" in arguments.lower():
+            what = f"{name}: unsupported proxy option: {arguments}"
+            problems.append(Problem(said[key][1], what, "specify the jump host as -J HOST"))
+        if _JUMP.sub("", arguments).strip():
+            ignored.append(f"options in {key} other than the jump host")
+    address, user, port, key = (literal(*keys) for keys in _VARIABLES.values())
+    jump = "" if jump == "none" else jump
+    return InventoryHost(name, host.line, address or name, user, port, key, "", jump, problems, ignored)
+
+
+def _expanded(pattern: str, line: int) -> list[str]:
+    """Return the names that a pattern such as ``db[01:03]`` stands for."""
+    if len(pattern) > 255:
+        raise BadInput(line, "a host name is longer than 255 characters", "shorten the name")
+    names, end = [""], 0
+    for match in _RANGE.finditer(pattern):
+        first, last, step = match["first"] or "0", match["last"], int(match["step"] or 1)
+        width = len(first) if first[0] == "0" else 1
+        between = []
+        if first.isdecimal() and last.isdecimal() and step and width in (1, len(last)):
+            numbers = range(int(first), int(last) + 1, step)
+            check_count(len(numbers), line)
+            between = [str(number).zfill(width) for number in numbers]
+        elif len(first) == len(last) == 1 and first in ascii_letters and last in ascii_letters and step:
+            between = list(ascii_letters[ascii_letters.index(first) : ascii_letters.index(last) + 1 : step])
+        if not between:
+            raise BadInput(line, f"{match[0]} is not a valid range", "use a range such as [01:03] or [a:c]")
+        check_count(len(names) * len(between), line)
+        names, end = [name + pattern[end : match.start()] + each for name in names for each in between], match.end()
+    return [name + pattern[end:] for name in names]
+
+
+def read_ini(text: str, only: str) -> Reading:
+    """Read an inventory in INI format.
+
+    Raises:
+        BadInput: A section or a range is invalid, or a limit is exceeded.
+    """
     inventory = _Inventory()
     group, kind = "ungrouped", ""
-    for line, raw in enumerate(text.splitlines(), 1):
+    declared, mentioned = {"all", "ungrouped"}, dict[str, int]()
+    for line, raw in enumerate(text.split("\n"), 1):
         written = raw.strip()
         if not written or written[0] in "#;":
             continue
-        if written.startswith("[") and (section := _SECTION.fullmatch(written)):
-            group, kind = section["group"].strip(), section["kind"] or ""
-            inventory.group(group)
-            if kind not in ("", "vars", "children"):
-                inventory.problems.append(
-                    Problem(line, f"[{group}:{kind}] is not a valid section", "use :vars or :children")
-                )
-            continue
-        if kind == "vars":
+        if (
+            written[0] == "["
+            and (section := _SECTION.fullmatch(written))
+            and section["kind"] in (None, "vars", "children")
+        ):
+            group, kind = section["group"], section["kind"] or ""
+            inventory.groups.setdefault(group, _Group())
+            check_count(len(inventory.groups), line, "groups")
+            mentioned.setdefault(group, line)
+            declared |= set() if kind == "vars" else {group}
+        elif written[0] == "[" and written[-1] == "]":
+            raise BadInput(line, f"{written} is not a valid section", "write [NAME], [NAME:vars] or [NAME:children]")
+        elif kind == "vars":
             name, equals, value = written.partition("=")
             if not equals:
                 inventory.problems.append(Problem(line, "not a variable assignment", "write NAME=VALUE"))
-            inventory.group(group).variables[name.strip()] = (value.strip().strip("'\""), line)
-            continue
-        try:
-            first, *rest = shlex.split(written, comments=True)
-        except ValueError as error:
-            inventory.problems.append(Problem(line, f"syntax error: {error}", "add the closing quote"))
-            continue
-        if kind == "children":
-            inventory.group(group).children.append(first)
-            inventory.group(first)
-            continue
-        if strangers := [word for word in rest if "=" not in word]:
-            inventory.problems.append(
-                Problem(
-                    line,
-                    f"{strangers[0]!r} is not a variable assignment",
-                    "write one host per line, followed by NAME=VALUE pairs",
-                )
-            )
-            continue
-        variables = {name: (value, line) for name, _, value in (word.partition("=") for word in rest)}
-        for name in _expanded(first, line, inventory.problems):
-            inventory.add(group, name, line, variables)
-    return inventory.reading()
+            inventory.groups[group].variables[name.strip()] = _literal(value.strip()), line
+        elif kind == "children":
+            child = written.partition("#")[0].strip()
+            inventory.groups[child].parents[group] = line
+            check_count(len(inventory.groups), line, "groups")
+            mentioned.setdefault(child, line)
+        else:
+            first, *rest = _words(written, line)
+            if stranger := next((word for word in rest if "=" not in word), None):
+                fix = "write one host per line, followed by NAME=VALUE pairs"
+                inventory.problems.append(Problem(line, f"{stranger!r} is not a variable assignment", fix))
+            pairs = (word.partition("=") for word in rest)
+            inventory.add(group, first, line, {name: (_literal(value), line) for name, _, value in pairs})
+    for name in mentioned.keys() - declared:
+        fix = f"correct the name, or add a [{name}] section"
+        inventory.problems.append(Problem(mentioned[name], f"the group {name} is not defined", fix))
+    return inventory.reading(only)
 
 
-def _expanded(pattern: str, line: int, problems: list[Problem]) -> Iterator[str]:
-    """Yield the names that a pattern such as ``db[01:03]`` stands for."""
-    match = _RANGE.search(pattern)
-    if match is None:
-        yield pattern
-        return
-    first, last, step = match["first"], match["last"], int(match["step"] or 1)
-    if first.isdigit() and last.isdigit() and step and int(last) - int(first) < _MOST:
-        between = [str(number).zfill(len(first)) for number in range(int(first), int(last) + 1, step)]
-    elif len(first) == len(last) == 1 and first.isalpha() and last.isalpha() and step:
-        between = [chr(code) for code in range(ord(first), ord(last) + 1, step)]
-    else:
-        between = []
-    if not between:
-        problems.append(Problem(line, f"{match[0]} is not a valid range", "use a range such as [01:03] or [a:c]"))
-    for each in between:
-        yield from _expanded(pattern[: match.start()] + each + pattern[match.end() :], line, problems)
+def _words(written: str, line: int) -> list[str]:
+    if len(written) > _MAX_LINE:
+        raise BadInput(line, f"the line is longer than {_MAX_LINE:,} characters", "move variables to a :vars section")
+    try:  # shlex is slow, and most lines do not need it
+        return shlex.split(written, comments=True) if re.search(r"""['"\\#]""", written) else written.split()
+    except ValueError as error:
+        raise BadInput(line, f"syntax error: {error}", "add the closing quote") from None
 
 
-def read_yaml(text: str) -> Reading:
-    """Read an inventory in YAML's format.
+def _literal(value: str) -> str:
+    match = _LITERAL.fullmatch(value)
+    return "".join(match.groups("")) if match else value
+
+
+def read_yaml(root: Any, only: str) -> Reading:
+    """Read a parsed YAML inventory, or the output of ``ansible-inventory --list``.
 
     Raises:
-        yaml.YAMLError: It is none.
+        BadInput: The document does not have the structure of an inventory, or a limit is exceeded.
     """
     inventory = _Inventory()
-    root = yaml.compose(text, Loader=yaml.SafeLoader)
-    for name, node in _entries(root, inventory.problems, "groups"):
-        _read_group(inventory, name.value, node)
-    return inventory.reading()
+    groups = entries(root, "groups")
+    if "plugin" in groups and text_of(groups["plugin"][1]):
+        fix = "import the output of `ansible-inventory -i FILE --list`"
+        raise BadInput(groups["plugin"][0], "the file configures a dynamic inventory", fix)
+    _, meta = groups.pop("_meta", (0, None))
+    for name, (_, node) in groups.items():
+        _read_group(inventory, name, node)
+    _, hostvars = entries(meta, "_meta").get("hostvars", (0, None))
+    for name, (_, node) in entries(hostvars, "hostvars").items():
+        if name in inventory.hosts:
+            inventory.hosts[name].variables.append(_variables(node, name))
+    return inventory.reading(only)
 
 
-def _read_group(inventory: _Inventory, name: str, node: yaml.Node) -> None:
-    group = inventory.group(name)
-    for key, inner in _entries(node, inventory.problems, f"group {name}"):
-        line = key.start_mark.line + 1
-        if key.value == "hosts":
-            for host, variables in _entries(inner, inventory.problems, f"hosts of {name}"):
-                at = host.start_mark.line + 1
-                said = _variables(variables, inventory.problems, host.value)
-                for each in _expanded(host.value, at, inventory.problems):
-                    inventory.add(name, each, at, said)
-        elif key.value == "vars":
-            group.variables.update(_variables(inner, inventory.problems, f"group {name}"))
-        elif key.value == "children":
-            for child, below in _entries(inner, inventory.problems, f"children of {name}"):
-                group.children.append(child.value)
-                _read_group(inventory, child.value, below)
+def _read_group(inventory: _Inventory, name: str, node: Any) -> None:
+    group = inventory.groups[name]
+    for key, (line, inner) in entries(node, f"group {name}").items():
+        if key == "hosts":
+            for host, (at, variables) in _members(inner, f"hosts of {name}").items():
+                inventory.add(name, host, at, _variables(variables, host))
+        elif key == "vars":
+            group.variables.update(_variables(inner, f"group {name}"))
+        elif key == "children":
+            for child, (at, below) in _members(inner, f"children of {name}").items():
+                inventory.groups[child].parents[name] = at
+                _read_group(inventory, child, below)
         else:
-            inventory.problems.append(
-                Problem(line, f"{key.value} is not a valid key in a group", "use hosts, vars or children; list hosts under hosts:")
-            )  # fmt: skip
+            fix = "use hosts, vars or children; list hosts under hosts:"
+            inventory.problems.append(Problem(line, f"{key} is not a valid key in a group", fix))
 
 
-def _variables(node: yaml.Node, problems: list[Problem], of: str) -> Variables:
-    return {
-        key.value: (value.value, key.start_mark.line + 1)
-        for key, value in _entries(node, problems, of)
-        if isinstance(value, yaml.ScalarNode)
-    }
+def _members(node: Any, of: str) -> dict[str, tuple[int, Any]]:
+    """Read hosts or children, which are a mapping, a list of names or a single name."""
+    items = node.value if isinstance(node, yaml.SequenceNode) else [node]
+    names = {_text(item) or "": (line_of(item), None) for item in items}
+    return entries(node, of) if "" in names else dict(names)
 
 
-def _entries(node: Any, problems: list[Problem], of: str) -> list[tuple[Any, Any]]:
-    """Return what a mapping holds; nothing for one that is left empty."""
-    if node is None or (isinstance(node, yaml.ScalarNode) and node.value in ("", "null", "~")):
-        return []
-    if not isinstance(node, yaml.MappingNode):
-        problems.append(Problem(node.start_mark.line + 1, f"{of}: not a mapping", "write one 'NAME:' per line"))
-        return []
-    seen: Mapping[str, int] = {}
-    for key, _ in node.value:
-        line = key.start_mark.line + 1
-        if key.value in seen:
-            problems.append(
-                Problem(line, f"{key.value} is listed twice (first on line {seen[key.value]})", "remove the duplicate")
-            )
-        seen = {key.value: line, **seen}
-    return [(key, value) for key, value in node.value]
+def _variables(node: Any, of: str) -> Variables:
+    return {key: (_text(value), line) for key, (line, value) in entries(node, of).items()}
+
+
+def _text(node: Any) -> str | None:
+    """Return a scalar as text. ``ansible-inventory`` wraps the strings from dynamic inventories in an object."""
+    if isinstance(node, yaml.MappingNode) and len(node.value) == 1 and node.value[0][0].value == "__ansible_unsafe":
+        node = node.value[0][1]
+    return text_of(node)

@@ -2,9 +2,25 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field
 
-__all__ = ["InventoryHost", "Problem", "Reading"]
+from swarmbook.base.inputs import BadInput, Problem
+
+__all__ = ["MAX_HOSTS", "MAX_NODES", "InventoryHost", "Problem", "Reading", "check_count", "fields_of"]
+
+#: The limits for a file, and for the hosts that are selected from it.
+MAX_HOSTS, MAX_NODES = 10_000, 100
+#: The titles of each field in tables and outputs, without separators, in order of preference.
+_TITLES = {
+    "name": "name node nodename hostname host server servername",
+    "address": "address ansiblehost publicip publicipaddress ipv4address accessipv4 ipaddress ip ipv4 sshhost ssh host",
+    "private": "privateaddress privateip privateipaddress ipv4addressprivate networkip internalip private",
+    "user": "user username sshuser sshusername ansibleuser login",
+    "port": "port sshport ansibleport",
+    "key": "key sshkey keyfile sshkeyfile identityfile",
+}
 
 
 @dataclass(frozen=True)
@@ -12,15 +28,16 @@ class InventoryHost:
     """One host.
 
     Args:
-        name: What the list calls it.
-        line: Where it is named.
-        address: Where SSH reaches it; empty if the list does not say.
-        user: Who logs in; empty if the list does not say.
-        port: Of SSH; empty for 22.
-        key: File of the private key.
-        private: Where the other hosts reach it.
-        jump: Host on the way, as ``[USER@]ADDRESS[:PORT]``.
-        groups: What the list calls the groups that it is in.
+        name: Its name in the file.
+        line: The line that names it.
+        address: Its SSH address; empty if the file has none.
+        user: The login user; empty if the file has none.
+        port: The SSH port; empty for 22.
+        key: The file of the private key.
+        private: Its address for traffic between nodes.
+        jump: The jump host, as ``[USER@]ADDRESS[:PORT]``.
+        problems: Problems that matter only if this host is selected.
+        ignored: The columns, keys or variables of this host that are not imported.
     """
 
     name: str
@@ -31,17 +48,39 @@ class InventoryHost:
     key: str = ""
     private: str = ""
     jump: str = ""
-    groups: tuple[str, ...] = ()
+    problems: Sequence[Problem] = ()
+    ignored: Sequence[str] = ()
 
 
-@dataclass(frozen=True, order=True)
-class Problem:
-    """What is wrong with a line, and how to correct it."""
+@dataclass
+class Reading:
+    """The selected hosts of a file, and the problems that affect the whole file."""
 
-    line: int
-    what: str
-    fix: str
+    hosts: list[InventoryHost] = field(default_factory=list)
+    problems: list[Problem] = field(default_factory=list)
 
 
-#: What a reader makes of a text: all that it understood, and all that it did not.
-Reading = tuple[list[InventoryHost], list[Problem]]
+def check_count(count: int, line: int, what: str = "hosts", limit: int = MAX_HOSTS) -> None:
+    """Stop reading a file that lists too many hosts or groups.
+
+    Raises:
+        BadInput: The count exceeds the limit.
+    """
+    if count > limit:
+        raise BadInput(line, f"the file lists more than {limit:,} {what}", "copy the cluster's hosts to a smaller file")
+
+
+def fields_of(titles: Sequence[str], *, named: bool = False) -> dict[str, int]:
+    """Find the position of each field among titles, in any letter case and with any separators.
+
+    Args:
+        titles: Column titles or keys.
+        named: The host already has a name, so ``host`` means its address.
+    """
+    plain = [re.sub(r"[\W_]", "", title).lower() for title in titles]
+    found: dict[str, int] = {}
+    for ours, theirs in _TITLES.items():
+        free = (plain.index(t) for t in theirs.split() if t in plain and plain.index(t) not in found.values())
+        if not (named and ours == "name") and (index := next(free, None)) is not None:
+            found[ours] = index
+    return found

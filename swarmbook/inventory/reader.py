@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import fnmatch
+import ipaddress
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
 import yaml
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.text import many
+from swarmbook.base.inputs import BadInput, listed, read_input
+from swarmbook.base.text import many, typed
 from swarmbook.base.translate import words
 from swarmbook.inventory.ansible import read_ini, read_yaml
-from swarmbook.inventory.host import InventoryHost, Problem, Reading
+from swarmbook.inventory.host import MAX_NODES, InventoryHost, Problem, Reading, check_count
+from swarmbook.inventory.nodes import compose, entries
 from swarmbook.inventory.table import read_table
 from swarmbook.inventory.terraform import read_outputs
 from swarmbook.params import mistakes_in
@@ -26,75 +29,112 @@ __all__ = ["FORMATS", "read_hosts"]
 #: What can be read, by the name that ``--format`` takes.
 FORMATS = ("ansible-ini", "ansible-yaml", "outputs", "ssh", "csv")
 _ENDINGS = {".json": "outputs", ".csv": "csv", ".tsv": "csv", ".yaml": "ansible-yaml", ".yml": "ansible-yaml"}
-_READERS: Mapping[str, Callable[[str], Reading]] = {
-    "ansible-ini": read_ini,
-    "ansible-yaml": read_yaml,
-    "csv": read_table,
-}
+_MAX_BYTES = 4 << 20
 
 
-def read_hosts(path: Path, *, format: str = "", only: str = "") -> dict[str, Any]:
+def read_hosts(
+    path: Path, *, format: str = "", only: str = "", note: Callable[[str], object] = lambda _: None
+) -> dict[str, Any]:
     """Read hosts, and return them as parameters.
 
     Args:
         path: The list.
         format: One of :data:`FORMATS`; empty to go by the file's ending and its first lines.
         only: Take only these hosts: a name with ``*`` and ``?``, a group, or the name of an output.
+        note: Receives a message for each part of the input that is not imported.
 
     Returns:
         ``provider``, ``nodes``, ``hosts`` and what else the list says, by the parameters' names.
 
     Raises:
-        UsageError: The list cannot be read, or lines of it cannot be used; all of them are named.
+        UsageError: The list cannot be read, or lines of it cannot be used.
     """
     try:
-        text = path.read_text(encoding="utf-8-sig")
-    except (OSError, UnicodeDecodeError) as error:
-        raise UsageError("the list of hosts cannot be read", where=str(path), seen=words(error), next="specify an Ansible inventory, OpenTofu or Terraform outputs, an SSH configuration or a table") from None  # fmt: skip
-    format = format or _format_of(path, text)
-    try:
-        if format == "outputs":
-            found, problems = read_outputs(text, only)
-        else:
-            found, problems = _read_ssh(path, text) if format == "ssh" else _READERS[format](text)
-            found = [h for h in found if not only or only in h.groups or fnmatch.fnmatchcase(h.name, only)]
-    except yaml.YAMLError as error:
-        mark = getattr(error, "problem_mark", None)
-        found, problems = [], [Problem(mark.line + 1 if mark else 1, "syntax error", f"if the file's format is not {format}, specify the format with --format")]  # fmt: skip
-    if not found and not problems:
-        problems = [Problem(1, f"the file lists no host{' that matches ' + only if only else ''}", f"if the file's format is not {format}, specify the format with --format")]  # fmt: skip
+        text = read_input(path, _MAX_BYTES)
+        format, reading = _read(path, text, format or _format_of(path, text), only)
+    except OSError as error:
+        raise UsageError(
+            "the list of hosts cannot be read",
+            where=str(path),
+            seen=words(error),
+            next="specify an Ansible inventory, OpenTofu or Terraform outputs, an SSH configuration or a table",
+        ) from None
+    except BadInput as error:
+        reading = Reading(problems=[error.problem])
+    found, problems = reading.hosts, reading.problems
+    if len(found) > MAX_NODES:
+        what = f"more than {MAX_NODES} hosts are selected, which is the limit for a cluster"
+        found, problems = [], [Problem(0, what, "select the cluster's hosts with --only NAME")]
+    elif not found and not problems:
+        what = f"the file lists no host{' that matches ' + only if only else ''}"
+        problems = [Problem(0, what, f"if the file's format is not {format}, specify the format with --format")]
+    problems += [problem for host in found for problem in host.problems]
     values = _parameters(found, problems, by_name=format == "ssh")
     if problems:
         raise UsageError(
-            f"{many(len(problems), 'line')} of the host list cannot be used; nothing was written",
+            f"{many(len(set(problems)), 'problem')} in the host list; nothing was written",
             where=str(path),
-            seen="\n".join(f"line {p.line}: {p.what}\n    fix: {p.fix}" for p in sorted(set(problems))),
-            next="correct these lines, or select hosts with --only NAME",
+            seen=listed(sorted(set(problems))),
+            next="correct the file and run the command again" + ("" if only else ", or select hosts with --only NAME"),
         )
+    if ignored := list(dict.fromkeys(name for host in found for name in host.ignored)):
+        note(f"ignored: {listed(ignored, ', ')}")
+    for folder in ("group_vars", "host_vars"):
+        if format.startswith("ansible") and (path.parent / folder).is_dir():
+            note(
+                f"{path.parent / folder} was not read; to include its variables, import the output of: "
+                f"ansible-inventory -i {typed(path)} --list"
+            )
     return {**values, **({"ssh_config": str(path)} if format == "ssh" else {})}
 
 
 def _format_of(path: Path, text: str) -> str:
     if path.suffix.lower() in _ENDINGS:
         return _ENDINGS[path.suffix.lower()]
-    if text.lstrip().startswith("{"):
+    first = re.search(r"^[ \t]*(?!---)([^\s#;].*)", text, re.MULTILINE)
+    line = first[1] if first else ""
+    if line.startswith("{"):
         return "outputs"
-    if re.search(r"^\s*(Host|Match|Include)\s", text, re.MULTILINE | re.IGNORECASE):
+    if re.search(r"^[ \t]*(Host|Match|Include)[ \t=](?![ \t]*ansible_)", text, re.MULTILINE | re.IGNORECASE):
         return "ssh"
-    return "ansible-yaml" if re.match(r"(\s*(#.*|---)?\n)*\w+:\s*(#.*)?\n", text) else "ansible-ini"
+    if re.fullmatch(r"[\w.-]+:\s*([#&].*)?", line):
+        return "ansible-yaml"
+    return "csv" if re.match(r"[^=#\[]*[,;|]|sep=", line) else "ansible-ini"
 
 
-def _read_ssh(path: Path, text: str) -> Reading:
-    """Read the hosts that an SSH configuration names, without those that are only on the way to others."""
-    lines = text.splitlines()
+def _read(path: Path, text: str, format: str, only: str) -> tuple[str, Reading]:
+    """Return the format and the selected hosts. A JSON file contains either outputs or an Ansible inventory."""
+    if format == "ssh":
+        return format, _read_ssh(path.absolute(), only)
+    if format == "csv":
+        return format, read_table(text, only)
+    if format == "ansible-ini":
+        return format, read_ini(text, only)
+    root = compose(text)
+    top = entries(root, "the file")
+    if format == "outputs" and not any(
+        isinstance(node, yaml.MappingNode) and {"hosts", "hostvars", "children"} & entries(node, name).keys()
+        for name, (_, node) in top.items()
+        if name != "outputs"
+    ):
+        return format, read_outputs(root, only)
+    # The output of `ansible-inventory --list` already contains group_vars and host_vars.
+    return "list" if "_meta" in top else "ansible-yaml", read_yaml(root, only)
 
-    def line_of(name: str) -> int:
-        return next((n for n, line in enumerate(lines, 1) if name in line.split()[1:]), 1)  # 1: in an included file
 
-    names = list(dict.fromkeys(look_up(path.absolute(), "-").names))
-    ways = [look_up(path.absolute(), name).first("proxyjump") for name in names]
-    jumps = {re.sub(r"^.*@|:\d+$", "", hop) for way in ways if way for hop in way.value.split(",")}
-    return [InventoryHost(name, line_of(name), name) for name in names if name not in jumps], []
+def _read_ssh(path: Path, only: str) -> Reading:
+    """Read the hosts that an SSH configuration names, except for their jump hosts."""
+    lines = look_up(path, "-").names
+    check_count(len(lines), 0)
+    names = fnmatch.filter(lines, only or "*")
+    if len(names) > 2 * MAX_NODES:  # too many even if each host has its own jump host
+        return Reading([InventoryHost(name, lines[name]) for name in names])
+    found = [look_up(path, name) for name in names]
+    ways = [way.value for entry in found if (way := entry.first("proxyjump"))]
+    jumps = {re.sub(r"^.*@|:\d+$", "", hop) for way in ways for hop in way.split(",")}
+    return Reading(
+        [InventoryHost(e.name, lines[e.name], e.name, ignored=e.ignored) for e in found if e.name not in jumps]
+    )
 
 
 def _parameters(found: Iterable[InventoryHost], problems: list[Problem], *, by_name: bool) -> dict[str, Any]:
@@ -113,6 +153,19 @@ def _parameters(found: Iterable[InventoryHost], problems: list[Problem], *, by_n
         if not host.address:
             problems.append(Problem(host.line, f"{host.name} has no address", "add its SSH address, such as ansible_host=203.0.113.11"))  # fmt: skip
             continue
+        if re.fullmatch("[0-9.]+", host.address) and not by_name:
+            try:
+                ipaddress.IPv4Address(host.address)
+            except ValueError:
+                what = f"{host.name}: {host.address} is not an IPv4 address"
+                problems.append(
+                    Problem(host.line, what, "write four numbers without leading zeros, such as 203.0.113.11")
+                )
+        if not re.fullmatch("([1-9][0-9]*)?", host.port):
+            problems.append(
+                Problem(host.line, f"{host.name}: {host.port} is not a port", "write a number such as 2222")
+            )
+            continue
         end = (host.address, host.port or "22")
         if end in addresses and not by_name:
             problems.append(
@@ -123,7 +176,12 @@ def _parameters(found: Iterable[InventoryHost], problems: list[Problem], *, by_n
                 )
             )
         addresses.setdefault(end, host.name)
-        entry = {"nodes": [name], "hosts": [_entry(name, host)], "private_addresses": _private(name, host)}
+        entry = {
+            "nodes": [name],
+            "hosts": [_entry(name, host)],
+            "private_addresses": _private(name, host),
+            "ssh_jump": host.jump,
+        }
         wrong = mistakes_in({**entry, "provider": "generic", "ssh_key_file": "key", "swarm_managers": 1})
         problems += [Problem(host.line, f"{host.name}: {m.what}", m.fix) for m in wrong if m.key in entry]
     values: dict[str, Any] = {"provider": "generic", "nodes": list(hosts)}
@@ -143,7 +201,9 @@ def _parameters(found: Iterable[InventoryHost], problems: list[Problem], *, by_n
 
 
 def _entry(name: str, host: InventoryHost) -> str:
-    address = f"[{host.address}]" if ":" in host.address else host.address
+    address = (
+        f"[{host.address.strip('[]')}]" if host.address.count(":") > 1 and "]:" not in host.address else host.address
+    )
     return f"{name}={host.user + '@' if host.user else ''}{address}{':' + host.port if host.port not in ('', '22') else ''}"
 
 

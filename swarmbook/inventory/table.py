@@ -2,43 +2,72 @@
 
 from __future__ import annotations
 
+import contextlib
 import csv
-import io
+import fnmatch
+import re
+from collections.abc import Iterator
 from typing import Any
 
-from swarmbook.inventory.host import InventoryHost, Problem, Reading
+from swarmbook.base.inputs import BadInput, listed
+from swarmbook.inventory.host import InventoryHost, Problem, Reading, check_count, fields_of
 
 __all__ = ["read_table"]
 
-#: By each of ours, how its column may be called.
-_COLUMNS = {
-    "name": ("name", "node", "hostname", "host"),
-    "address": ("address", "ip", "ip address", "ssh"),
-    "user": ("user", "login"),
-    "port": ("port", "ssh port"),
-    "private": ("private address", "private ip", "private"),
-    "key": ("key", "ssh key", "key file"),
-}
+#: The header must be among this many lines at the top.
+_TOP = 50
 
 
-def read_table(text: str) -> Reading:
-    """Read hosts, one a line."""
-    first = text.partition("\n")[0]
-    rows = csv.reader(io.StringIO(text), delimiter=max(",;\t", key=first.count))
-    header = [title.strip().lower().replace("_", " ") for title in next(rows, [])]
-    at = {ours: next((header.index(t) for t in theirs if t in header), None) for ours, theirs in _COLUMNS.items()}
-    if at["name"] is None or at["address"] is None:
-        seen = ", ".join(header) or "nothing"
-        return [], [
-            Problem(
-                1, f"the columns name and address are required; found: {seen}", "put the column names on the first line"
-            )
-        ]
+def read_table(text: str, only: str) -> Reading:
+    """Read one host from each row below the header.
+
+    Raises:
+        BadInput: The table has no usable header, or is malformed.
+    """
+    lines = text.split("\n")
+    start, delimiter, titles = _header(lines)
+    columns = fields_of(titles)
+    for index in columns.values():
+        if [title.lower() for title in titles].count(titles[index].lower()) > 1:
+            raise BadInput(start, f"the column {titles[index]} appears twice", "remove or rename one of the two")
+    ignored = [f"column {title or at + 1}" for at, title in enumerate(titles) if at not in columns.values()]
     found = []
-    for row in rows:
-        cells: dict[str, Any] = {
-            ours: row[index].strip() for ours, index in at.items() if index is not None and index < len(row)
-        }
-        if any(cells.values()):
-            found.append(InventoryHost(line=rows.line_num, **{"name": "", **cells}))
-    return found, []
+    for line, row in _rows(lines, start, delimiter):
+        cells: dict[str, Any] = {ours: row[at].strip() for ours, at in columns.items() if at < len(row)}
+        if not any(cells.values()) or row[0].startswith("#") or [cell.strip() for cell in row] == titles:
+            continue
+        extra = Problem(line, "the row has more cells than the header", f"quote the cells that contain {delimiter!r}")
+        problems = [extra] if "".join(row[len(titles) :]).strip() else []
+        found.append(InventoryHost(line=line, problems=problems, ignored=ignored, **{"name": "", **cells}))
+        check_count(len(found), line)
+    return Reading([host for host in found if fnmatch.fnmatchcase(host.name, only or "*")])
+
+
+def _rows(lines: list[str], start: int, delimiter: str) -> Iterator[tuple[int, list[str]]]:
+    """Yield each row with its first line. Strict parsing keeps an unclosed quote from swallowing the rows below it."""
+    rows = csv.reader(
+        (f"{each.rstrip(' ')}\n" for each in lines[start:]), delimiter=delimiter, skipinitialspace=True, strict=True
+    )
+    line = start + 1
+    try:
+        for row in rows:
+            if row:
+                yield line, row
+            line = start + rows.line_num + 1
+    except csv.Error as error:
+        raise BadInput(line, f"the row is malformed: {error}", "check the quotes in this row") from None
+
+
+def _header(lines: list[str]) -> tuple[int, str, list[str]]:
+    """Find the header below any title, and return its line number, delimiter and titles."""
+    declared = re.match('"?sep=(.)', lines[0], re.IGNORECASE)  # written for Excel
+    for number, line in enumerate(lines[:_TOP], 1):
+        for delimiter in declared[1] if declared else ",;\t| ":
+            with contextlib.suppress(csv.Error, ValueError):
+                titles = [each.strip() for each in next(csv.reader([line], delimiter=delimiter, skipinitialspace=True))]
+                columns = fields_of(titles)
+                # With spaces as the delimiter, a title such as "Server IP list" must not pass for the header.
+                if {"name", "address"} <= columns.keys() and (delimiter != " " or len(columns) == len(titles)):
+                    return number, delimiter, titles
+    what = f"the columns name and address are required; found: {listed([lines[0] or 'nothing'])}"
+    raise BadInput(1, what, "add a header row such as name,address,user,port")

@@ -7,85 +7,61 @@ from typing import Any
 
 import yaml
 
-from swarmbook.inventory.host import InventoryHost, Problem, Reading
+from swarmbook.base.inputs import BadInput, listed
+from swarmbook.inventory.host import InventoryHost, Problem, Reading, check_count, fields_of
+from swarmbook.inventory.nodes import entries, line_of, text_of
 
 __all__ = ["read_outputs"]
 
-#: By each of ours, what providers and people call it; the first counts.
-_KEYS = {
-    "address": ("address", "ansible_host", "public_ip", "public_ip_address", "ipv4_address", "access_ip_v4", "ip_address", "ip", "host"),
-    "private": ("private_address", "private_ip", "private_ip_address", "ipv4_address_private", "network_ip"),
-    "user": ("user", "username", "ssh_user"),
-    "port": ("port", "ssh_port"),
-    "name": ("name", "hostname"),
-}  # fmt: skip
 
-
-def read_outputs(text: str, only: str = "") -> Reading:
-    """Read hosts from outputs; JSON is read as YAML, which knows the lines.
+def read_outputs(root: Any, only: str = "") -> Reading:
+    """Read hosts from outputs.
 
     Args:
-        text: The outputs.
-        only: Name of the one that holds the hosts; else ``hosts``, or the only one that could.
+        root: The parsed document.
+        only: The output that lists the hosts; by default ``hosts``, or the only output that contains addresses.
 
     Raises:
-        yaml.YAMLError: It is no JSON.
+        BadInput: No single output lists the hosts.
     """
-    root = yaml.compose(text, Loader=yaml.SafeLoader)
-    outputs = {key.value: {k.value: value for k, value in _pairs(node)} for key, node in _pairs(root)}
-    values = {name: output["value"] for name, output in outputs.items() if "value" in output}
+    top = entries(root, "the file").items()
+    outputs = {name: entries(node, name) for name, (_, node) in top if isinstance(node, yaml.MappingNode)}
+    values = {name: _hosts(output["value"][1]) for name, output in outputs.items() if "value" in output}
     if not values:
-        return [], [Problem(1, "the file contains no outputs", "tofu output -json > FILE")]
-    able = [name for name, node in values.items() if _could_be(node)]
+        raise BadInput(0, "the file contains no outputs", "tofu output -json > FILE")
+    able = [name for name, hosts in values.items() if hosts and all(re.search("[.:]", h.address) for h in hosts)]
     wanted = only or ("hosts" if "hosts" in values else able[0] if len(able) == 1 else "")
     if wanted not in values:
-        several = f"the candidates are {', '.join(able)}" if able else f"no addresses in {', '.join(values)}"
+        names = listed(able or list(values), ", ")
+        several = f"the candidates are {names}" if able else f"no addresses in {names}"
         what = (
             f"there is no output named {only}" if only else f"cannot determine which output lists the hosts: {several}"
         )
-        return [], [
-            Problem(
-                1, what, "select an output with --only OUTPUT; it must be a map such as { sw1 = server.sw1.public_ip }"
-            )
-        ]
-    return _hosts(values[wanted])
+        fix = "select an output with --only OUTPUT; it must be a map such as { sw1 = server.sw1.public_ip }"
+        raise BadInput(0, what, fix)
+    if not values[wanted]:
+        return Reading(
+            problems=[Problem(0, f"the output {wanted} contains no hosts", "use a map of names to addresses")]
+        )
+    return Reading(values[wanted])
 
 
-def _could_be(node: Any) -> bool:
-    """Tell whether an output holds hosts: a map of labels has values, and no addresses."""
-    found, _ = _hosts(node)
-    return bool(found) and all(re.search("[.:]", host.address) for host in found)
-
-
-def _hosts(node: Any) -> Reading:
-    """Read hosts by name, each an address or an object with one; or a list of objects that have a name."""
-    found: list[InventoryHost] = []
-    problems: list[Problem] = []
+def _hosts(node: Any) -> list[InventoryHost]:
+    """Read a map of names to addresses or objects, or a list of objects that have a name."""
     if isinstance(node, yaml.MappingNode):
-        named = [(key.value, value, key.start_mark.line + 1) for key, value in node.value]
-    elif isinstance(node, yaml.SequenceNode):
-        named = [("", value, value.start_mark.line + 1) for value in node.value]
+        named = [(name, line, value) for name, (line, value) in entries(node, "the output").items()]
     else:
-        return [], [
-            Problem(node.start_mark.line + 1, "this output contains no hosts", "use a map of names to addresses")
-        ]
-    said: dict[str, Any]
-    for name, value, line in named:
-        if isinstance(value, yaml.ScalarNode):
-            said = {"address": "" if value.tag.endswith(":null") else value.value}
-        elif isinstance(value, yaml.MappingNode):
-            inner = {key.value: item.value for key, item in value.value if isinstance(item, yaml.ScalarNode) and not item.tag.endswith(":null")}  # fmt: skip
-            said = {ours: next((inner[key] for key in theirs if key in inner), "") for ours, theirs in _KEYS.items()}
-        else:
-            said = {}
-        name = name or said.pop("name", "")
-        said.pop("name", None)
-        if name:
-            found.append(InventoryHost(name, line, **said))
-        else:
-            problems.append(Problem(line, "a host has no name", "use a map as the output: { sw1 = ADDRESS }"))
-    return found, problems
-
-
-def _pairs(node: Any) -> list[tuple[Any, Any]]:
-    return list(node.value) if isinstance(node, yaml.MappingNode) else []
+        named = [("", line_of(value), value) for value in node.value] if isinstance(node, yaml.SequenceNode) else []
+    check_count(len(named), line_of(node))
+    found = []
+    for name, line, value in named:
+        said: dict[str, Any] = {"name": name, "address": text_of(value) or ""}
+        if isinstance(value, yaml.MappingNode):
+            texts = {key: text_of(item) for key, (_, item) in entries(value, name).items()}
+            keys = [key for key, text in texts.items() if text]
+            # In an output, `key` is rarely a file on this computer, and can be the private key itself.
+            used = {ours: keys[at] for ours, at in fields_of(keys, named=bool(name)).items() if ours != "key"}
+            said |= {ours: texts[key] for ours, key in used.items()}
+            said["ignored"] = [f"key {key}" for key, text in texts.items() if text != "" and key not in used.values()]
+        found.append(InventoryHost(line=line, **said))
+    return found

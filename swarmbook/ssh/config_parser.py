@@ -18,6 +18,7 @@ from pathlib import Path
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
+from swarmbook.base.inputs import BadInput, read_input
 from swarmbook.base.text import typed
 from swarmbook.base.translate import words
 
@@ -41,6 +42,11 @@ _COUNT = frozenset(
 #: Of these two the first that is met counts.
 _PROXIES = ("proxyjump", "proxycommand")
 _DEEPEST = 16  # OpenSSH's own limit for files that include each other
+#: Limits for a configuration together with the files that it includes.
+_MAX_BYTES, _MAX_FILES = 1 << 20, 1000
+_QUOTED = r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*["]"""
+_WORD = re.compile(rf"""#.*|(?P<word>(?:{_QUOTED}|\\['"\\ ]|[^\s'"])+)|(?P<open>['"])""")
+_ESCAPED = re.compile(rf"""\\(['"\\ ])|{_QUOTED}""")
 _LINE = re.compile(r"\s*(?P<key>[A-Za-z0-9]+)(?:\s*=\s*|\s+|$)(?P<rest>.*)", re.DOTALL)
 _CRITERIA = ("host", "originalhost", "user", "localuser")
 
@@ -62,14 +68,18 @@ class Entry:
         user: Who is to log in, as far as the caller has said so.
         settings: The values that count, by setting.
         by: The line that names it, by more than ``*``; empty where none does.
-        names: The names of all hosts that are met on the way, without patterns.
+        names: The line of each host name in the configuration, without patterns; 0 for a name in an included file.
+        ignored: The keywords that apply to the host, but that swarmbook does not use.
+        sizes: The size of each file that was read.
     """
 
     name: str
     user: str = ""
     settings: dict[str, list[Setting]] = field(default_factory=dict)
     by: str = ""
-    names: list[str] = field(default_factory=list)
+    names: dict[str, int] = field(default_factory=dict)
+    ignored: list[str] = field(default_factory=list)
+    sizes: list[int] = field(default_factory=list)
 
     def first(self, key: str) -> Setting | None:
         """Return the value that counts."""
@@ -117,13 +127,20 @@ def _read(file: Path, entry: Entry, *, active: bool, never: bool, depth: int, by
             next="remove one of the Include lines",
         )
     unknown = ""  # why it cannot be known whether the lines count, in a block of which only running something tells
-    for number, line in enumerate(_lines(file, by), 1):
-        match = _LINE.fullmatch(line)
-        if not line.strip() or line.lstrip().startswith("#") or match is None:
+    for number, line in enumerate(_lines(file, entry, by), 1):
+        if not line.strip() or line.lstrip().startswith("#"):
             continue
-        key, where = match["key"].lower(), f"{file}, line {number}"
+        match, where = _LINE.fullmatch(line), f"{file}, line {number}"
+        if match is None:
+            raise unclear("the line is not an SSH option", where, next="write it as KEYWORD VALUE, or start it with #")
+        key = match["key"].lower()
+        if not (active or unknown) and key not in ("host", "match", "include"):
+            continue
         given = _split(match["rest"], where)
         if key == "host":
+            for name in given:
+                if not re.search(r"[*?!]", name):
+                    entry.names.setdefault(name, 0 if depth else number)
             active, unknown = _named(entry, given, where) and not never, ""
         elif key == "match":
             said, unknown = _matches(entry, given, where)
@@ -134,8 +151,16 @@ def _read(file: Path, entry: Entry, *, active: bool, never: bool, depth: int, by
                 raise _only_run(entry, where, unknown)
             for included in (each for pattern in given for each in _included(pattern)):
                 _read(included, entry, active=active, never=never or not active, depth=depth + 1, by=where)
-        elif key in _COUNT and given and (active or unknown):
+        elif key not in _COUNT:
+            entry.ignored.append(match["key"])
+        elif len(given) == 1 or (given and key in _PROXIES):
             _take(entry, key, given, where, unknown)
+        else:
+            raise unclear(
+                f"{match['key']} requires exactly one value",
+                where,
+                next="correct that line; put quotes around a value with spaces",
+            )
 
 
 def _take(entry: Entry, key: str, given: list[str], where: str, unknown: str) -> None:
@@ -161,7 +186,6 @@ def _only_run(entry: Entry, where: str, unknown: str) -> UsageError:
 
 
 def _named(entry: Entry, patterns: list[str], where: str) -> bool:
-    entry.names += [each for each in patterns if not re.search(r"[*?!]", each)]
     found = _like(entry.name, patterns)
     if found and not entry.by and any(each != "*" and _like(entry.name, [each]) for each in patterns):
         entry.by = where
@@ -172,6 +196,8 @@ def _like(text: str, patterns: list[str]) -> bool:
     """Tell whether a text is like one of the patterns, and like none that begins with an exclamation mark."""
 
     def like(pattern: str) -> bool:
+        if "*" not in pattern and "?" not in pattern:  # compiling a pattern for each of many hosts is slow
+            return text == pattern
         return fnmatch.fnmatchcase(text, pattern.replace("[", "[[]"))
 
     return any(like(each) for each in patterns if each[:1] != "!") and not any(
@@ -197,8 +223,8 @@ def _matches(entry: Entry, given: list[str], where: str) -> tuple[bool, str]:
             holds = True
         elif criterion in _CRITERIA and rest:
             patterns = rest.pop(0)
-            # As ssh has it: a host's pattern in small letters, the host as it is typed.
-            holds = _like(facts[criterion], (patterns.lower() if "host" in criterion else patterns).split(","))
+            fold = str.lower if "host" in criterion else str  # unlike Host, Match ignores the case of host names
+            holds = _like(fold(facts[criterion]), fold(patterns).split(","))
         elif criterion in ("final", "canonical"):
             # Without names that are made canonical there is no second reading, but the one that `final` itself asks for.
             unknown = f"Match {' '.join(given)}"
@@ -212,9 +238,11 @@ def _matches(entry: Entry, given: list[str], where: str) -> tuple[bool, str]:
     return not unknown, unknown
 
 
-def _lines(file: Path, by: str) -> list[str]:
+def _lines(file: Path, entry: Entry, by: str) -> list[str]:
     try:
-        return file.read_text(encoding="utf-8", errors="surrogateescape").splitlines()
+        text = read_input(file, _MAX_BYTES, errors="surrogateescape")
+    except BadInput as error:
+        raise unclear(error.problem.what, str(file), next=error.problem.fix) from None
     except OSError as error:
         raise unclear(
             "an SSH configuration file cannot be read",
@@ -222,6 +250,11 @@ def _lines(file: Path, by: str) -> list[str]:
             seen=words(error),
             next=f"ls -l {typed(file)}; correct {'the Include line' if by else 'ssh_config in the parameters'}",
         ) from None
+    entry.sizes.append(len(text))
+    if len(entry.sizes) > _MAX_FILES or sum(entry.sizes) > _MAX_BYTES:
+        what = f"the SSH configuration and its included files exceed {_MAX_FILES:,} files or {_MAX_BYTES >> 10:,} KiB"
+        raise unclear(what, by, next="copy the cluster's hosts to a smaller file")
+    return text.split("\n")
 
 
 def _included(pattern: str) -> Iterator[Path]:
@@ -233,22 +266,16 @@ def _included(pattern: str) -> Iterator[Path]:
 
 def _split(text: str, where: str) -> list[str]:
     """Split the arguments of a line as OpenSSH does: quotes of both kinds, a backslash before a quote, a comment at the end."""
-    found: list[str] = []
-    rest = text.strip()
-    while rest and not rest.startswith("#"):
-        word, quote = "", ""
-        while rest and (quote or not rest[0].isspace()):
-            char, rest = rest[0], rest[1:]
-            if (char == "\\" and rest[:1] in ("'", '"', "\\")) or (char == "\\" and not quote and rest[:1] == " "):
-                word, rest = word + rest[0], rest[1:]
-            elif char in ("'", '"') and quote in ("", char):
-                quote = "" if quote else char
-            else:
-                word += char
-        if quote:
-            raise unclear("a quoted string is not closed", where, next=f"add the missing {quote} to that line")
-        found.append(word)
-        rest = rest.lstrip()
+
+    def unquoted(match: re.Match[str]) -> str:
+        return match[1] or re.sub(r"""\\(['"\\])""", r"\1", match[0][1:-1])
+
+    found = []
+    for match in _WORD.finditer(text):
+        if match["open"]:
+            raise unclear("a quoted string is not closed", where, next=f"add the missing {match['open']} to that line")
+        if match["word"]:
+            found.append(_ESCAPED.sub(unquoted, match["word"]))
     return found
 
 

@@ -115,7 +115,18 @@ def test_an_ssh_configuration_stays_the_one_that_says_how(tmp_path: Path) -> Non
 
 
 REFUSED = {
-    "no address": ("i.ini", "[db]\ndb1\n", "line 2: db1 has no address"),
+    "a port with a leading zero": ("i.yaml", "db:\n  hosts:\n    a1: {ansible_port: 022}\n", "line 3: a1: 022 is not a port"),
+    "a port out of range": ("t.csv", "name,ip,port\na1,10.0.0.1,70000\n", "line 2: a1: a1=10.0.0.1:70000: the port is out of range"),
+    "an address saved as a number": ("t.csv", "name,ip\na1,192168100101\n", "line 2: a1: 192168100101 is not an IPv4 address"),
+    "an unclosed quote": ("t.csv", 'name,ip,note\na1,10.0.0.1,"old\na2,10.0.0.2,\n', "line 2: the row is malformed"),
+    "an extra cell": ("t.csv", "name,ip\na1,10.0.0.1,deploy\n", "line 2: the row has more cells"),
+    "a repeated column": ("t.csv", "name,ip,IP\na1,10.0.0.1,10.0.0.2\n", "line 1: the column ip appears twice"),
+    "a misspelled group": ("i.ini", "[db]\na1\n[bd:vars]\nansible_user=x\n", "line 3: the group bd is not defined"),
+    "a group that contains itself": ("i.ini", "[a:children]\nb\n[b:children]\na\n", "contains itself"),
+    "two jump hosts": ("i.ini", "a1 ansible_ssh_common_args='-J j1,j2'\n", "line 1: a1: not [USER@]ADDRESS[:PORT]"),
+    "an encrypted value": ("i.yaml", "db:\n  hosts:\n    a1:\n      ansible_user: !vault x\n", "line 4: a1: ansible_user is encrypted"),
+    "a dynamic inventory": ("i.yaml", "plugin: aws_ec2\n", "ansible-inventory -i FILE --list"),
+    "a workbook": ("t.csv", "PK\x03\x04\0", "the file is not text"),
     "no address in a table": ("t.csv", "name,address\nsw1,\n", "line 2: sw1 has no address"),
     "no address in an output": ("o.json", outputs(hosts={"sw1": None}), "line 6: sw1 has no address"),
     "twice": ("i.ini", "[db]\na1 ansible_host=10.0.0.1\na1 ansible_host=10.0.0.2\n", "line 3: a1 is listed twice (first on line 2)"),

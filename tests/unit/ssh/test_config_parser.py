@@ -47,6 +47,12 @@ Host db? !db3
   User someone
 Match host 10.0.0.11 user deploy
   IdentityFile ~/.ssh/id_more
+Host odd
+  HostName=10.0.0.'15'
+  IdentityFile ~/.ssh/a\\ b#c
+  IdentityFile "~/.ssh/it's \\"d\\""
+Match host shop.example.com
+  Port 2023
 Match originalhost quiet
   User quietly
 Match host elsewhere exec "touch /tmp/never"
@@ -80,7 +86,7 @@ Host nested
 Host only
   HostName 10.2.2.2
 """
-NAMES = ["db1", "db2", "alias2", "not2.example.com", "db3", "quiet", "six", "two-hops", "shop.example.com", "bastion", "Shop.EXAMPLE.com", "10.5.5.5", "only", "nested"]  # fmt: skip
+NAMES = ["odd", "db1", "db2", "alias2", "not2.example.com", "db3", "quiet", "six", "two-hops", "shop.example.com", "bastion", "Shop.EXAMPLE.com", "10.5.5.5", "only", "nested"]  # fmt: skip
 
 
 @pytest.fixture
@@ -166,6 +172,9 @@ UNCLEAR = {
     "an address that is none": ("Host db1\n HostName -oProxyCommand=x", "db1", 2, "unsupported address"),
     "a jump host that is none": ("ProxyJump a$b", "db1", 1, "invalid jump host"),
     "jumps in a circle": ("Host db1\n ProxyJump db9\nHost db9\n ProxyJump db1", "db1", 0, "form a loop"),
+    "a line that is no option": ("Host db1\n User: x", "db1", 2, "not an SSH option"),
+    "an option without a value": ("Host db1\n User", "db1", 2, "exactly one value"),
+    "a path with a space": ("IdentityFile ~/my key", "db1", 1, "exactly one value"),
     "a quotation without end": ('Host "db1\n User x', "db1", 1, "quoted string"),
     "a certificate elsewhere": ("CertificateFile ~/certs/x.pub", "db1", 1, "next to its key"),
     "another agent": ("IdentityAgent /run/other.sock", "db1", 1, "a different agent"),

@@ -1,0 +1,66 @@
+"""Read YAML and JSON as nodes, which keep their line numbers."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+import yaml
+
+from swarmbook.base.inputs import BadInput, compose_yaml
+
+__all__ = ["compose", "entries", "line_of", "text_of"]
+
+_MAX_VALUES = 250_000
+
+
+def compose(text: str) -> Any:
+    """Parse a YAML or JSON document, with libyaml if it is available, as Ansible does.
+
+    Raises:
+        BadInput: The syntax is invalid, or a limit is exceeded.
+    """
+    # JSON writes an emoji as a pair of surrogates, which libyaml rejects. No imported value can contain one.
+    text = re.sub(r"\\u[dD][89a-fA-F][0-9a-fA-F]{2}", r"\\ufffd", text)
+    try:
+        return compose_yaml(text, _MAX_VALUES, getattr(yaml, "CSafeLoader", yaml.SafeLoader))
+    except yaml.YAMLError as error:
+        mark = getattr(error, "problem_mark", None)
+        what = f"syntax error: {getattr(error, 'problem', None) or 'invalid character'}"
+        raise BadInput(mark.line + 1 if mark else 0, what, "correct the syntax, or specify another --format") from None
+
+
+def line_of(node: Any) -> int:
+    """Return the line on which a node starts."""
+    return int(node.start_mark.line) + 1
+
+
+def text_of(node: Any) -> str | None:
+    """Return a scalar as text, which is empty for null; return None for a collection or an encrypted value."""
+    if not isinstance(node, yaml.ScalarNode) or node.tag.startswith("!vault"):
+        return None
+    return "" if node.tag.endswith(":null") else str(node.value).strip()
+
+
+def entries(node: Any, of: str) -> dict[str, tuple[int, Any]]:
+    """Return the line and value of each key of a mapping, including the keys that ``<<`` merges into it.
+
+    Raises:
+        BadInput: The node is neither a mapping nor empty, or repeats a key.
+    """
+    if node is None or text_of(node) == "":
+        return {}
+    if not isinstance(node, yaml.MappingNode):
+        raise BadInput(line_of(node), f"{of}: not a mapping", "write one 'NAME:' per line")
+    merged: dict[str, tuple[int, Any]] = {}
+    own: dict[str, tuple[int, Any]] = {}
+    for key, value in node.value:
+        name, line = text_of(key) or "", line_of(key)
+        if key.tag.endswith(":merge"):
+            for source in reversed(value.value) if isinstance(value, yaml.SequenceNode) else [value]:
+                merged |= entries(source, of)
+        elif name in own:
+            raise BadInput(line, f"{name} is listed twice (first on line {own[name][0]})", "remove the duplicate")
+        else:
+            own[name] = line, value
+    return merged | own
