@@ -17,6 +17,7 @@ __all__ = ["MAX_BYTES", "MAX_DEPTH", "BadInput", "Problem", "compose_yaml", "lis
 MAX_BYTES = 256 << 10
 MAX_DEPTH = 100
 _MAX_VALUES = 5_000
+_MAX_ENTRIES = 10_000
 _MAX_LISTED = 30
 #: UTF-32 comes first, because its little-endian mark starts with that of UTF-16.
 _ENCODINGS = {
@@ -86,13 +87,15 @@ def compose_yaml(text: str, max_values: int = _MAX_VALUES, loader: Any = yaml.Sa
         BadInput: A limit is exceeded; ``key`` is the top-level key at which that happens.
     """
     anchors: dict[str, tuple[int, int]] = {}  # the number of values and levels that an alias adds
-    stack: list[tuple[str, int, int]] = []  # of each open collection: its anchor, and the counters at its start
-    values = deepest = entries = 0
+    stack: list[tuple[str, int, int, float]] = []  # the open collections: anchor, counters at the start, entry weight
+    entries: list[float] = []  # of each open collection; a key and its value count as one half each
+    values = deepest = 0
     key = ""
     for event in yaml.parse(text, Loader=loader):
-        if len(stack) == 1 and isinstance(event, yaml.NodeEvent):
-            key = key if entries % 2 else getattr(event, "value", "")
-            entries += 1
+        if stack and isinstance(event, yaml.NodeEvent):
+            if len(stack) == 1 and entries[0] % 1 == 0:
+                key = getattr(event, "value", "")
+            entries[-1] += stack[-1][3]
         if isinstance(event, yaml.ScalarEvent):
             size = 1 + len(event.value) // 100
             values += size
@@ -102,18 +105,25 @@ def compose_yaml(text: str, max_values: int = _MAX_VALUES, loader: Any = yaml.Sa
             size, levels = anchors.get(str(event.anchor), (1, 0))
             values, deepest = values + size, max(deepest, len(stack) + levels)
         elif isinstance(event, yaml.CollectionStartEvent):
-            stack.append((event.anchor or "", values, deepest))
+            stack.append((event.anchor or "", values, deepest, 0.5 if isinstance(event, yaml.MappingStartEvent) else 1))
+            entries.append(0)
             anchors[event.anchor or ""] = 1, MAX_DEPTH  # an alias inside its own anchor nests without end
             values, deepest = values + 1, len(stack)
         elif isinstance(event, yaml.CollectionEndEvent):
-            anchor, before, outer = stack.pop()
+            anchor, before, outer, _ = stack.pop()
+            entries.pop()
             anchors[anchor] = values - before, deepest - len(stack)
             deepest = max(deepest, outer)
         if deepest > MAX_DEPTH:
             what, fix = f"nested more than {MAX_DEPTH} levels deep", "remove the extra levels"
         elif values > max_values:
             what, fix = f"more than {max_values:,} values, with aliases expanded", "remove values or aliases"
+        elif entries and entries[-1] > _MAX_ENTRIES:
+            what, fix = (
+                f"more than {_MAX_ENTRIES:,} entries in one list or mapping",
+                "keep only the entries that you need",
+            )
         else:
             continue
-        raise BadInput(event.start_mark.line + 1, what, fix, key)
+        raise BadInput(event.start_mark.line + 1 if event.start_mark else 0, what, fix, key)
     return yaml.compose(text, Loader=loader)

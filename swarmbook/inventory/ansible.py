@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import fnmatch
 import re
-import shlex
 from collections import ChainMap, defaultdict
 from dataclasses import dataclass, field
 from string import ascii_letters
@@ -16,7 +15,7 @@ from typing import Any
 import yaml
 
 from swarmbook.base.inputs import MAX_DEPTH, BadInput
-from swarmbook.inventory.host import MAX_HOSTS, MAX_NODES, InventoryHost, Problem, Reading, check_count
+from swarmbook.inventory.host import MAX_HOSTS, MAX_NODES, InventoryHost, Problem, Reading, check_count, lines_of
 from swarmbook.inventory.nodes import entries, line_of, text_of
 
 __all__ = ["read_ini", "read_yaml"]
@@ -37,7 +36,9 @@ _ARGUMENTS = ("ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_
 _USED = {*sum(_VARIABLES.values(), _ARGUMENTS), "ansible_connection", "ansible_group_priority"}
 _JUMP = re.compile(r"""(?<!\S)(?:-J\s*|-o\s*['"]?(?i:ProxyJump)[= ]+)['"]?(?P<jump>[^\s'"]+)['"]?""")
 _SSH = ("ssh", "smart", "paramiko", "paramiko_ssh")
-_MAX_LINE = 10_000
+#: Shell-style words; shlex takes seconds for a large inventory.
+_QUOTED = re.compile(r"""'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)""")
+_WORD = re.compile(rf"""#.*|(?P<word>(?:{_QUOTED.pattern}|[^\s'"\\#]+)+)|(?P<open>\S)""")
 #: The value and line of each variable. The value is None if it is encrypted or a collection.
 Variables = dict[str, tuple[str | None, int]]
 
@@ -193,7 +194,7 @@ def read_ini(text: str, only: str) -> Reading:
     inventory = _Inventory()
     group, kind = "ungrouped", ""
     declared, mentioned = {"all", "ungrouped"}, dict[str, int]()
-    for line, raw in enumerate(text.split("\n"), 1):
+    for line, raw in enumerate(lines_of(text), 1):
         written = raw.strip()
         if not written or written[0] in "#;":
             continue
@@ -233,12 +234,13 @@ def read_ini(text: str, only: str) -> Reading:
 
 
 def _words(written: str, line: int) -> list[str]:
-    if len(written) > _MAX_LINE:
-        raise BadInput(line, f"the line is longer than {_MAX_LINE:,} characters", "move variables to a :vars section")
-    try:  # shlex is slow, and most lines do not need it
-        return shlex.split(written, comments=True) if re.search(r"""['"\\#]""", written) else written.split()
-    except ValueError as error:
-        raise BadInput(line, f"syntax error: {error}", "add the closing quote") from None
+    def unquoted(match: re.Match[str]) -> str:
+        return match[1] or match[3] or re.sub(r'\\(["\\])', r"\1", match[2] or "")
+
+    found = list(_WORD.finditer(written))
+    if any(match["open"] for match in found):
+        raise BadInput(line, "syntax error: unclosed quote or trailing backslash", "complete the line")
+    return [_QUOTED.sub(unquoted, match["word"]) for match in found if match["word"]]
 
 
 def _literal(value: str) -> str:

@@ -8,10 +8,11 @@ from dataclasses import dataclass, field
 
 from swarmbook.base.inputs import BadInput, Problem
 
-__all__ = ["MAX_HOSTS", "MAX_NODES", "InventoryHost", "Problem", "Reading", "check_count", "fields_of"]
+__all__ = ["MAX_HOSTS", "MAX_NODES", "InventoryHost", "Problem", "Reading", "check_count", "fields_of", "lines_of"]
 
 #: The limits for a file, and for the hosts that are selected from it.
 MAX_HOSTS, MAX_NODES = 10_000, 100
+_MAX_LINES, _MAX_LINE = 200_000, 10_000
 #: The titles of each field in tables and outputs, without separators, in order of preference.
 _TITLES = {
     "name": "name node nodename hostname host server servername",
@@ -68,6 +69,21 @@ def check_count(count: int, line: int, what: str = "hosts", limit: int = MAX_HOS
     """
     if count > limit:
         raise BadInput(line, f"the file lists more than {limit:,} {what}", "copy the cluster's hosts to a smaller file")
+
+
+def lines_of(text: str) -> list[str]:
+    """Split a table or an INI file into lines.
+
+    Raises:
+        BadInput: There are too many lines, or a line is too long.
+    """
+    lines = text.split("\n")
+    if len(lines) > _MAX_LINES:
+        raise BadInput(0, f"the file has more than {_MAX_LINES:,} lines", "copy the cluster's hosts to a smaller file")
+    for number, line in enumerate(lines, 1):
+        if len(line) > _MAX_LINE:
+            raise BadInput(number, f"the line is longer than {_MAX_LINE:,} characters", "shorten the line")
+    return lines
 
 
 def fields_of(titles: Sequence[str], *, named: bool = False) -> dict[str, int]:

@@ -151,7 +151,7 @@ def _parameters(found: Iterable[InventoryHost], problems: list[Problem], *, by_n
             continue
         hosts[name] = host
         if not host.address:
-            problems.append(Problem(host.line, f"{host.name} has no address", "add its SSH address, such as ansible_host=203.0.113.11"))  # fmt: skip
+            problems.append(Problem(host.line, f"{host.name} has no address", "add its SSH address, such as 203.0.113.11"))  # fmt: skip
             continue
         if re.fullmatch("[0-9.]+", host.address) and not by_name:
             try:

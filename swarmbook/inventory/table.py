@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from swarmbook.base.inputs import BadInput, listed
-from swarmbook.inventory.host import InventoryHost, Problem, Reading, check_count, fields_of
+from swarmbook.inventory.host import InventoryHost, Problem, Reading, check_count, fields_of, lines_of
 
 __all__ = ["read_table"]
 
@@ -24,7 +24,7 @@ def read_table(text: str, only: str) -> Reading:
     Raises:
         BadInput: The table has no usable header, or is malformed.
     """
-    lines = text.split("\n")
+    lines = lines_of(text)
     start, delimiter, titles = _header(lines)
     columns = fields_of(titles)
     for index in columns.values():

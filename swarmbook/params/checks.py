@@ -421,7 +421,7 @@ def _check_hosts(p: Params, bad: set[str]) -> Iterator[Mistake]:
             what = f"{entry}: other nodes cannot connect to a loopback, multicast or unspecified address"
             yield Mistake(0, "private_addresses", what, "use the address of one of the host's network interfaces")
     for key, login in [*(("hosts", entry) for entry in p.hosts), ("ssh_jump", p.ssh_jump)]:
-        if (port := re.search(r":([0-9]+)$", login)) and not 0 < int(port[1]) < 65536:
+        if (port := re.search(r":([0-9]+)\Z", login)) and not 0 < int(port[1]) < 65536:
             yield Mistake(0, key, f"{login}: the port is out of range", "use a port from 1 to 65535")
     if not (p.ssh_key_file or p.ssh_config or p.ssh_agent) and "ssh_key_file" not in bad:
         yield Mistake(

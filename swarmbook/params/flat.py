@@ -54,15 +54,14 @@ class _Loader(yaml.SafeLoader):
     """Refuses the numbers that YAML 1.1 does not read as decimal, such as 0600 (384) and +10:00 (600)."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
-        value = super().construct_object(node, deep)
-        if type(value) in (int, float):
+        if node.tag.endswith((":int", ":float")):
             line, written = node.start_mark.line + 1, node.value.replace("_", "")
             if ":" in written:
                 raise BadInput(line, "YAML reads digits with a colon as a base-60 number", "put the value in quotes")
-            if re.fullmatch("[-+]?0[0-9]+", written) and int(written) != value:
+            if re.fullmatch("[-+]?0+[1-7][0-7]+", written):  # 07 has the same value in both bases
                 fix = "remove the leading zero, or put the value in quotes if it is text"
                 raise BadInput(line, "YAML reads a number with a leading zero as octal", fix)
-        return value
+        return super().construct_object(node, deep)
 
 
 def value_of(node: yaml.Node | None) -> Any:

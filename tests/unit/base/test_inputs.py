@@ -36,6 +36,8 @@ OVERSIZED = {
     "nested JSON": ("o.json", '{"a":' * 5000, "nested more than 100 levels"),
     "nested groups": ("i.ini", "".join(f"[g{n}:children]\ng{n + 1}\n" for n in range(2000)), "more than 100 levels"),
     "rows": ("t.csv", "name,ip\n" + "a1,10.0.0.1\n" * 100_000, "line 10002: the file lists more than 10,000 hosts"),
+    "empty rows": ("t.csv", "name,ip" + "\n" * 200_000, "more than 200,000 lines"),
+    "hosts in YAML": ("i.yaml", "db:\n  hosts:\n" + "".join(f"    a{n}:\n" for n in range(20_000)), "line 10003: more than 10,000 entries"),
     "ranges": ("i.ini", "a[0:999][0:999][0:999]\n", "line 1: the file lists more than 10,000 hosts"),
     "memberships": ("i.ini", "a[1:9000]\n" * 20, "more than 100,000 group memberships"),
     "a long host line": ("i.ini", f"a1 x='{'x' * 20_000}'\n", "line 1: the line is longer"),

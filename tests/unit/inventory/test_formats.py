@@ -23,6 +23,7 @@ ANSIBLE = {
     "ports": ("i.ini", "a[1:2]:2200\n[2001:db8::1]:23\n", "ungrouped", ["a1=a1:2200", "a2=a2:2200", "n2001-db8-1=[2001:db8::1]:23"]),
     "ranges": ("i.ini", "a[:2:2]\nb[09:10]\nc[y:z]\n", "", ["a0=a0", "a2=a2", "b09=b09", "b10=b10", "cy=cy", "cz=cz"]),
     "literals": ("i.ini", "a1\n[all:vars]\nansible_user = 'ops' # us\nansible_port=23 # odd\n", "", ["a1=ops@a1:23"]),
+    "quotes": ("i.ini", r"""a1 x="it's \"#\"" ansible_user='o'"p"\s ansible_port=23#c ansible_host=b""", "", ["a1=ops@a1:23"]),
     "priority": ("i.ini", "[a]\na1\n[b]\na1\n[a:vars]\nansible_group_priority=5\nansible_user=x\n[b:vars]\nansible_user=y\n", "b", ["a1=x@a1"]),
     "depth": ("i.ini", "[a]\na1\n[z:children]\na # db\n[a:vars]\nansible_user=x\n[z:vars]\nansible_user=y\nansible_port=23\n", "z", ["a1=x@a1:23"]),
     "merge keys": (
