@@ -1,8 +1,9 @@
 r"""The pattern and description of each kind of string parameter.
 
-No pattern lets in what a shell, SQL, YAML or a terminal would take for more than a text, and none lets in a second line. Texts
-are quoted wherever they go all the same; this is the first of two walls. The patterns are pydantic's, of Rust's regular
-expressions: there ``$`` is the end of the text, and not, as in Python, also the place before a newline at its end.
+No pattern lets in what a shell, SQL, YAML or a terminal would take for more than a text, and none lets in a second
+line. Texts are quoted wherever they go all the same; this is the first of two walls. The patterns are pydantic's, of
+Rust's regular expressions: there ``$`` is the end of the text, and not, as in Python, also the place before a newline
+at its end.
 """
 
 from __future__ import annotations
@@ -37,7 +38,8 @@ def kind(pattern: str, words: str, most: int = 255) -> Any:
 
 def near_name(text: str) -> str:
     """Return the name that a node may have in the parameters, for one that its owner gave it: DB_1.example.com is db-1."""
-    label = re.sub("[^a-z0-9-]+", "-", text.partition(".")[0].lower()).strip("-")
+    short = text if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else text.partition(".")[0]  # an address stays whole
+    label = re.sub("[^a-z0-9-]+", "-", short.lower()).strip("-")
     if not label[:1].isalpha():
         label = f"n{label}"
     return (label if len(label) > 1 else f"{label}1")[:32].rstrip("-")

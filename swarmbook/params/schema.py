@@ -1,8 +1,8 @@
 """Each parameter's name, type, default, help and phases.
 
 Parameters live in flat YAML (so that ``papermill -f`` takes the same file) and are strict: an unknown key, a wrong
-type, a key given twice and two values that contradict each other are all reported at once, each with file, line and fix.
-A parameter never holds a secret, only a reference to one (see :mod:`swarmbook.base.secrets`).
+type, a key given twice and two values that contradict each other are all reported at once, each with file, line and
+fix. A parameter never holds a secret, only a reference to one (see :mod:`swarmbook.base.secrets`).
 """
 
 from __future__ import annotations
@@ -218,7 +218,7 @@ class Params(BaseModel):
     )
     mariadb_version: Series = _p(
         "11.8",
-        "01 03 07 26 27",
+        "01 03 07 25 26 27 28",
         "MariaDB release series; a later series starts a rolling upgrade; downgrades are refused",
     )
     mariadb_port: int = _p(

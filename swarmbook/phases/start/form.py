@@ -11,6 +11,7 @@ from typing import Any
 import yaml
 
 from swarmbook.base.files import write_atomic
+from swarmbook.base.inputs import read_input
 from swarmbook.base.markup import escape, tag
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
@@ -45,7 +46,8 @@ def rewrite(text: str, values: Mapping[str, Any]) -> str:
         values: All parameters that should not have their default.
 
     Returns:
-        The file as it should be. A key that was there and is to have its default again keeps its line, with the default.
+        The file as it should be. A key that was there and is to have its default again keeps its line, with the
+        default.
     """
     root = yaml.compose(text, Loader=yaml.SafeLoader)
     loader = yaml.SafeLoader("")
@@ -56,7 +58,8 @@ def rewrite(text: str, values: Mapping[str, Any]) -> str:
         there.add(name)
         wanted = values[name] if name in values else Params.model_fields[name].default
         if loader.construct_object(value_node, deep=True) != wanted:
-            # To YAML, a list in several lines ends where the next thing begins, comments and all: here, with its last entry.
+            # To YAML, a list in several lines ends where the next thing begins, comments and all: here, with its last
+            # entry.
             in_lines = isinstance(value_node, yaml.SequenceNode) and not value_node.flow_style
             end = value_node.value[-1].end_mark.index if in_lines else value_node.end_mark.index
             start = value_node.start_mark.index
@@ -132,7 +135,7 @@ class Form:
             chosen = {
                 name: value for name, value in self.values().items() if value != defaults[name] or name == "cluster"
             }
-            text = self.path.read_text(encoding="utf-8") if self.path.exists() else ""
+            text = read_input(self.path) if self.path.exists() else ""
             self.path, self.cluster = self.file(), chosen["cluster"]
             write_atomic(self.path, rewrite(text, chosen))
             self.status.value = f"✔ saved: {escape(self.path)}; {escape(follow(self.root, self.path))}"

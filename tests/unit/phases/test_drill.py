@@ -146,5 +146,4 @@ def test_the_page_is_what_its_figures_make() -> None:
     assert {one.fault for one in results} <= set(FAULTS) and all(one.kept for one in results)
     late = {fault.what for name, fault in FAULTS.items() if name not in {one.fault for one in results}}
     assert all(f"- {what}. Not yet" in page(results, data["machine"], data["date"]) for what in late)
-    # These drills were done before one looked at the swarm and Consul.
-    assert asdict(results[0]) == {"unhealed": "", **data["drills"][0], "wrong": tuple(data["drills"][0]["wrong"])}
+    assert asdict(results[0]) == {**data["drills"][0], "wrong": tuple(data["drills"][0]["wrong"])}
