@@ -95,7 +95,7 @@ def test_one_function_writes_to_the_terminal(root: Path) -> None:
     """The command line prints by way of ``say``, which makes plain what it prints."""
     wrong = []
     for file in sorted((root / "swarmbook").rglob("*.py")):
-        if file in (root / "swarmbook" / "cli" / "terminal.py", root / "swarmbook" / "__main__.py"):
+        if file in (root / "swarmbook" / "base" / "terminal.py", root / "swarmbook" / "__main__.py"):
             continue  # the latter says why nothing can be imported, `say` neither
         if file.parent.name == "agent":  # it runs in a member's container, where there is no command line
             continue

@@ -18,7 +18,8 @@ from swarmbook.params.schema import Params
 ROOT = Path(__file__).parents[3]
 FILES = {
     ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__"): path
-    for path in (ROOT / "swarmbook" / "phases").rglob("*.py")
+    for folder in ("phases", "components")
+    for path in (ROOT / "swarmbook" / folder).rglob("*.py")
 }
 #: The first two read another cluster's parameters, the last reads the port only where its caller asks for that.
 EXCUSED = {
