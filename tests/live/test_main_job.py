@@ -97,7 +97,7 @@ def test_sql_writes_only_on_the_writer(lab: Lab) -> None:
     code = f"""
 import pytest, swarmbook
 with swarmbook.open_book({lab.file()!r}) as book:
-    roles = book.sql("SELECT @@read_only IN ('1', 'ON') AS fenced", member="all")
+    roles = book.sql("SELECT @@read_only NOT IN ('0', 'OFF') AS fenced", member="all")
     for member in ["all", *roles.query("fenced == 1").member]:
         with pytest.raises(AssertionError, match="read-only"):
             book.sql("CREATE DATABASE refused", member=member)

@@ -80,7 +80,7 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
             # Root ignores read_only, so the session is restricted on a member that must not accept writes.
             cursor.execute("SHOW STATUS LIKE 'wsrep_ready'")
             cursor.execute("SET SESSION wsrep_sync_wait = %s", (int(cursor.fetchall()[0][1] == "ON"),))
-            cursor.execute("SELECT @@read_only IN ('1', 'ON')")
+            cursor.execute("SELECT @@read_only NOT IN ('0', 'OFF')")
             if cursor.fetchall()[0][0] or read_only:
                 cursor.execute("SET SESSION TRANSACTION READ ONLY")
             try:
