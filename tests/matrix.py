@@ -85,6 +85,7 @@ ELSEWHERE = {
     "ssh_config",
     "ssh_agent",
     "without",
+    "with_notebooks",
     "rotate",
     "replace",
     "roll",

@@ -210,7 +210,7 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
             )
         if down:
             ahead.unknown = (
-                f"Docker on {', '.join(down)} is unreachable until phase 03 has run (swarmbook run PARAMS --only 03)"
+                f"Docker is unreachable on {', '.join(down)} until phase 03 has run (swarmbook run PARAMS --only 03)"
             )
 
 

@@ -39,7 +39,7 @@ def test_what_has_nothing_in_it() -> None:
 
 @pytest.mark.parametrize(
     ("found", "age"),
-    [(2, ""), (3, ""), (None, ""), (4, "newer"), (1, "older"), (True, "no format"), ("2", "no format")],
+    [(2, ""), (3, ""), (None, ""), (4, "newer"), (1, "older"), (True, "invalid format"), ("2", "invalid format")],
 )
 def test_one_rule_for_formats(found: object, age: str) -> None:
     form = Format("the thing", 3, oldest=2, next="do that")

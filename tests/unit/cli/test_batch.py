@@ -109,6 +109,6 @@ def test_the_runs_options_are_understood_by_run(started: list[dict[str, Any]], m
 
     monkeypatch.setattr(runner, "run_jobs", run)
     assert cli("shop.yaml", "free.yaml", "--yes")[0] == 0
-    (shop, (_, _, plan, approvals)), (free, (_, _, none, no_one)) = reached
+    (shop, (_, _, plan, approvals, _)), (free, (_, _, none, no_one, _)) = reached
     assert shop.params.cluster == "shop" and plan.partial and approvals[0].how.startswith("--approve sha256:")
     assert free.params.cluster == "free" and none is None and no_one == []

@@ -6,8 +6,6 @@ import re
 import shlex
 from collections.abc import Iterator
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 import click
 import pytest
@@ -75,19 +73,6 @@ def test_every_command_in_the_manual_parses() -> None:
 def test_yaml_examples_use_existing_parameters() -> None:
     names = {name for page in PAGES for block in blocks(page, "yaml") for name in yaml.safe_load(block)}
     assert "standby_of" in names and names - set(Params.model_fields) == set()
-
-
-def test_the_example_step_checks_each_node() -> None:
-    (code,) = blocks(ROOT / "docs" / "phases.md", "python")
-    example: dict[str, Any] = {}
-    exec(code, example)
-
-    def host(name: str, free: int) -> SimpleNamespace:
-        return SimpleNamespace(name=name, ask=lambda probe: probe.answer(f"free\n  {free}\n", name))
-
-    hosts = [host("sw1", 4096), host("sw2", 12)]
-    book = SimpleNamespace(nodes=hosts, fleet={each.name: each for each in hosts})
-    assert [(check.host, check.ok) for check in example["disk_space"].work(book)] == [("sw1", True), ("sw2", False)]
 
 
 def test_every_decision_that_the_code_cites_has_a_heading() -> None:

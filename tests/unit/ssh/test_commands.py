@@ -75,7 +75,7 @@ def test_a_template_is_a_literal() -> None:
         }
         literal = isinstance(template, ast.Constant) or (isinstance(template, ast.Name) and template.id in constants)
         # A family of systems has its templates as data, beside the commands that need none.
-        known = file.name == "systems.py" and ast.unparse(template) in (
+        known = file.name == "distros.py" and ast.unparse(template) in (
             "self.installed",
             "self.install",
             "self.versions",
