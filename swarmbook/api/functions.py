@@ -94,7 +94,8 @@ def run(
         SwarmbookError: The run could not start, for example because it was not approved.
     """
     given = None if params is None else _loaded(params, only)
-    if (plan or resume) and (first or last or only or without or (plan and resume)):
+    some = any(option is not None for option in (first, last, only))
+    if (plan or resume) and (some or without or (plan and resume)):
         raise UsageError(
             "--plan and --resume cannot be combined with other options that select what runs",
             wanted="one of --plan, --resume, or --from, --to, --only, --without",
@@ -119,7 +120,7 @@ def run(
         given = left_out(given, without)
         numbers = selection.with_03(selection.selected(given, first, last, only), given)
     else:
-        numbers = selection.selected(given, first, last, only) if first or last or only else selection.whole_run(given)
+        numbers = selection.selected(given, first, last, only) if some else selection.whole_run(given)
     return Session(given, numbers, "run", **options).run()
 
 

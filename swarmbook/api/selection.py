@@ -91,13 +91,13 @@ def selected(
     """
     if only is not None:
         return [_alone(only, _ALONE)]
-    start, end = reference(first or "01"), reference(last or "08")
+    start, end = reference("01" if first is None else first), reference("08" if last is None else last)
     numbers = [number for number in BUILD if start <= number <= end]
     if not numbers or not {start, end} <= set(BUILD):
         raise UsageError(
             "these options select no notebooks", wanted=f"numbers among {' '.join(BUILD)}", next="swarmbook run --help"
         )
-    return numbers if last else [*with_services(numbers, params), *_own(params)]
+    return numbers if last is not None else [*with_services(numbers, params), *_own(params)]
 
 
 def verifying(params: Params, only: str | int | Path | None) -> list[str]:

@@ -100,7 +100,7 @@ def batch(
         options = [word for one in given for word in (OPTION, one)]
         options += ["--reason", reason] if reason and what != "plan" else []
         started = [
-            Job(name, (what, path, *options, "--json", *held.get(name, ("--only", only) if only else ())))
+            Job(name, (what, path, *options, "--json", *held.get(name, () if only is None else ("--only", only))))
             for name, (path, _) in wanted.items()
             if name not in refused
         ]
@@ -138,7 +138,7 @@ def _read(files: Sequence[str], given: Sequence[str], only: str | None) -> dict[
 
 def _to_approve(params: Params, only: str | None) -> dict[str, Plan]:
     """Plan what has to be approved of a cluster, if anything has to."""
-    numbers = selected(params, None, None, only) if only else whole_run(params)
+    numbers = selected(params, None, None, only) if only is not None else whole_run(params)
     if not wants_approval(params, numbers):
         return {}
     known_secrets(params)

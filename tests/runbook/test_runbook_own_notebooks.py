@@ -254,6 +254,7 @@ def test_a_mistake_gets_one_message(home, parameters, cells, message):
         ("--only 40 -p token=env:NOT_SET", "the secret token was not found"),
         ("--only 41", "there is no notebook with the number 41"),
         ("--only missing.ipynb", "a notebook was not found"),
+        ("--only=", "a notebook was not found"),
         ("--only 90", "cannot run notebook 90"),
     ],
 )

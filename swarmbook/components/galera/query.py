@@ -66,9 +66,8 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
             code=Code.MEMBER_DOWN
         )  # fmt: skip
     timeout_s, began, failure = book.params.wait_timeout, time.monotonic(), "interrupted"
-    converters: dict[Any, Any] = {**pymysql.converters.conversions, Secret: _escape_secret}
     connection = pymysql.connect(
-        user="root", autocommit=True, ssl_disabled=True, conv=converters, defer_connect=True,
+        user="root", autocommit=True, ssl_disabled=True, defer_connect=True,
         read_timeout=timeout_s, write_timeout=timeout_s,
     )  # fmt: skip
     with (
@@ -84,7 +83,7 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
             if cursor.fetchall()[0][0] or read_only:
                 cursor.execute("SET SESSION TRANSACTION READ ONLY")
             try:
-                text = cursor.mogrify(statement, args)
+                text = cursor.mogrify(statement, _revealed(args))
             except (TypeError, ValueError, LookupError, pymysql.ProgrammingError) as error:
                 raise UsageError(
                     "the arguments do not match the statement's placeholders",
@@ -110,5 +109,10 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
             return pandas.DataFrame(list(cursor.fetchall()), columns=[column[0] for column in cursor.description])
 
 
-def _escape_secret(secret: Secret, mapping: object = None) -> str:
-    return str(pymysql.converters.escape_str(secret.reveal()))
+def _revealed(args: Any) -> Any:
+    """Replace each secret among a statement's arguments with its value."""
+    if isinstance(args, Mapping):
+        return {name: _revealed(value) for name, value in args.items()}
+    if isinstance(args, (list, tuple)):
+        return [_revealed(value) for value in args]
+    return args.reveal() if isinstance(args, Secret) else args
