@@ -193,6 +193,7 @@ def history(lab: Lab) -> tuple[Model, list[int]]:
 
 
 @pytest.mark.long
+@pytest.mark.timeout(3600)  # the first case also builds the lab and its history
 @pytest.mark.parametrize("number", range(RESTORES))
 def test_a_restore_to_a_random_second_is_exact(lab: Lab, history: tuple[Model, list[int]], number: int) -> None:
     model, seconds = history
