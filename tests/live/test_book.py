@@ -308,7 +308,7 @@ def test_drift_is_seen_stops_a_plan_and_is_mended_by_resuming(lab: Lab) -> None:
         3,
         "PlanMismatch",
         "02, second disk",
-        "not planned: sw2: entered in fstab",
+        "not planned: sw2: added to fstab",
         "swarmbook plan PARAMS",
         "swarmbook explain plan-no-longer-holds",
     )
