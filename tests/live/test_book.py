@@ -405,9 +405,7 @@ def test_ls_ssh_scp(lab: Lab, tmp_path: Path) -> None:
     lab.swarmbook("ls").expect(0, *NODES, "port 3306")
     assert lab.ssh("sw1", "hostname").expect(0).out.strip() == "sw1"
     lab.ssh("sw2", "exit 7").expect(7)
-    lab.swarmbook("ssh", "sw9", "hostname").refused(
-        2, "no node sw9", "sw1, sw2, sw3", "swarmbook explain node-unknown"
-    )
+    lab.swarmbook("ssh", "sw9", "hostname").refused(2, "no node sw9", "sw1, sw2, sw3", "swarmbook explain node-unknown")
     there, back = tmp_path / "there", tmp_path / "back"
     there.write_text("there and back\n")
     lab.swarmbook("scp", str(there), "sw3:/root/there").expect(0)

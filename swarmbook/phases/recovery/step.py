@@ -146,7 +146,7 @@ class Recover(Step[Outage, Verdict]):
         serving = {name: member for name, member in seen.members.items() if member.serves}
         uuids = {member.position.uuid for member in serving.values() if member.position}
         rows = [
-            equal(name, "its member", "serves", in_words(member).partition(",")[0])
+            equal(name, "its member", "serves", "serves" if member.serves else in_words(member))
             if member.reached
             else Check(name, "its member", "joins when its node is back", in_words(member), True)
             for name, member in seen.members.items()

@@ -34,7 +34,7 @@ REFUSED = {
     "a space before the group name": ("[ mysqld]\nwait_timeout=1\n", ["line 1: MariaDB does not recognize this group"]),
     "no server group": ("[mysql]\nwait_timeout=1\n", ["the server reads no group", "[mysql]"]),
     "a colon": ("[mysqld]\nwait_timeout: 1\n", ["line 2: not an option"]),
-    "a legacy encoding": ("[mysqld]\n# caf\xe9\ninit_connect=caf\xe9\n", ["line 3: init_connect: the value is not UTF-8"]),
+    "a legacy encoding": ("[mysqld]\n# \xe9t\xe9\ninit_connect=\xe9t\xe9\n", ["line 3: init_connect: the value is not UTF-8"]),
     "a long line": (f"[mysqld]\ninit_connect={'x' * 5000}\n", ["line 2: init_connect: the line is longer"]),
     "too many settings": ("[mysqld]\n" + "plugin_load_add=abcd\n" * 4000, ["larger than 64 KiB"]),
 }  # fmt: skip

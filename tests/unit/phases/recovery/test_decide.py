@@ -253,3 +253,10 @@ def test_a_refusal_says_what_a_person_needs() -> None:
     assert caught.value.code is Code.RECOVERY_UNDECIDED
     for words in (f"{A}:40", f"{A}:57", "sw3: its node is unreachable", "sw1 would lose", "--member NODE"):
         assert words in said, said
+
+
+def test_the_checks_pass_once_every_member_serves() -> None:
+    members = {"sw1": replace(crashed(9), serves=True), "sw2": replace(crashed(9), serves=True)}
+    assert [check.ok for check in Recover().verify(Verdict(), Outage(members))] == [True, True, True]
+    members["sw2"] = crashed(7)
+    assert [check.ok for check in Recover().verify(Verdict(), Outage(members))] == [True, False, True]
