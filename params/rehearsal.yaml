@@ -1,5 +1,5 @@
-# REHEARSAL of softlayer.yaml: the same run on lab machines on this computer. It rents nothing, and nothing is charged.
-# Written by: swarmbook rehearse softlayer.yaml. What follows is that file, except for these two lines.
+# REHEARSAL of softlayer.yaml: simulates the cloud with lab machines on this computer. Nothing is ordered or charged.
+# Written by: swarmbook rehearse softlayer.yaml. Only the next two lines differ from that file.
 cluster: cloud-rehearsal
 sl_endpoint: rehearsal
 

@@ -51,7 +51,7 @@ def test_the_committed_parameters_are_those_that_rehearse_writes(lab: Lab) -> No
 
 def test_a_price_and_no_order(lab: Lab) -> None:
     done = lab.book("plan", "--only", "01").expect(0, "REHEARSAL: instance ordered", "requires ORDER", "an hour")
-    assert "new   2 machines" in done.out, done
+    assert re.search(r"^new +2 machines", done.out, re.MULTILINE), done
     lab.book("run").expect(2, "will be ordered", "ORDER")
     assert not lab.leftovers()
 
