@@ -29,6 +29,12 @@ settings.load_profile("swarmbook")
 NO_SKIPS = os.environ.get("SWARMBOOK_NO_SKIPS") == "1"
 
 
+@pytest.fixture(autouse=True)
+def _same_working_directory(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Restore the working directory after each test, so that no result depends on the order of the tests."""
+    monkeypatch.chdir(os.getcwd())
+
+
 def pytest_collection_finish() -> None:
     # The collected tests and their modules live until the end, so the garbage collector need not scan them again and again.
     gc.freeze()

@@ -24,8 +24,9 @@ def root(home: Path) -> Path:
 
 
 @pytest.fixture
-def cell(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
+def cell(root: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
     """The variables of 08's parameters cell, in a kernel that a notebook server has started."""
+    monkeypatch.chdir(root / "notebooks")
     monkeypatch.setenv("JPY_SESSION_NAME", "notebooks/08_verify_galera.ipynb")
     monkeypatch.setattr("swarmbook.diagnosis.board.watch", lambda *_: None)
     shipped = Params()
