@@ -29,6 +29,7 @@ _FILES = (
     "examples/*.ipynb",
     "examples/*.py",
     "notebooks/*.ipynb",
+    "notebooks/exercises/*.ipynb",
     "params/*.yaml",
     "docs/*.md",
     "docs/*.svg",
