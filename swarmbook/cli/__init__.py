@@ -41,6 +41,7 @@ _MODULES = {
     "inventory": ("export", "hosts"),
     "monitoring": ("alerts", "dashboard", "metrics", "prometheus"),
     "simulators": ("lab-hosts", "rehearse"),
+    "exercises": ("challenge", "grades"),
     "new": ("new",),
     "init": ("completion", "init"),
 }

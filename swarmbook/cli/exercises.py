@@ -1,0 +1,105 @@
+"""The commands `challenge` and `grades`."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+
+import click
+
+from swarmbook.base.errors import UsageError
+from swarmbook.cli.common import example, finish, open_book, require_machines, say, screen, with_json, with_parameters
+from swarmbook.cli.run import signing_key_option
+from swarmbook.exercises.incidents import Attempt, incidents
+from swarmbook.model.rundir import home
+from swarmbook.params import Params
+
+__all__ = ["challenge", "grades"]
+
+_RESULT = "notebooks/exercises/challenge_result.ipynb"
+_NEXT = """
+Diagnose and repair the lab in notebooks/exercises/challenge.ipynb, or in a terminal.
+  swarmbook challenge PARAMS --hint
+  swarmbook challenge PARAMS --check"""
+
+
+@click.command(epilog=example("swarmbook challenge params/lab.yaml --seed 1"))
+@with_parameters
+@click.option(
+    "--name", type=click.Choice(list(incidents())), metavar="NAME", help=f"Start one of: {', '.join(incidents())}."
+)
+@click.option("--seed", type=click.IntRange(0), metavar="N", help="Start the challenge that this number selects.")
+@click.option("--hint", is_flag=True, help="Show the next hint.")
+@click.option("--check", is_flag=True, help="Check your repair, and write the result to a signed run record.")
+@click.option("--wait", is_flag=True, help="With --check: first wait up to wait_timeout for the service to return.")
+@click.option("--debrief", is_flag=True, help="Show the cause and the best fix. Reading it early is recorded.")
+@click.option("--reset", is_flag=True, help="End the challenge and repair the lab, by rebuilding it if necessary.")
+@click.option("--yes", is_flag=True, help="With --reset: do not ask before the lab's data is discarded.")
+@signing_key_option
+def challenge(
+    params: Params, name: str | None, seed: int | None, wait: bool, yes: bool, signing_key: str | None, **actions: bool
+) -> None:
+    """Break a lab cluster so that you can practise repairing it.
+
+    Injects a fault that does not heal by itself, and shows only the symptom. Without options, the command repeats the
+    current symptom, or starts a random challenge. It requires a lab with three members.
+
+    A challenge is solved when all members serve the application again, and no acknowledged commit is lost.
+    """
+    from swarmbook.api.functions import run
+    from swarmbook.api.session import known_secrets
+    from swarmbook.exercises import challenge as current
+    from swarmbook.exercises.challenge_lab import require_lab
+
+    chosen = sum(actions.values()) + (name is not None) + (seed is not None)
+    if chosen > 1 or (wait and not actions["check"]) or (yes and not actions["reset"]):
+        raise UsageError(
+            "these options cannot be combined",
+            wanted="one of --name, --seed, --hint, --check [--wait], --debrief or --reset [--yes]",
+            next="swarmbook challenge --help",
+        )
+    require_lab(params)
+    require_machines(params, "challenge")
+    known_secrets(params)
+    if actions["reset"]:
+        if code := current.reset(params, say, yes=yes):
+            sys.exit(code)
+        say("The lab is healthy. To start a challenge: swarmbook challenge PARAMS")
+        return
+    with open_book(params) as book:
+        if actions["check"]:
+            say(current.symptom(book) + "\n")
+            if wait:
+                current.wait_for_service(book)
+            finish(run(params, only=home() / _RESULT, signing_key=signing_key))
+        elif actions["hint"]:
+            say(current.hint(book))
+        elif actions["debrief"]:
+            say(current.debrief(book))
+        elif not chosen and (attempt := Attempt.load(book.cluster.folder)) and not attempt.solved:
+            say(f"{current.symptom(book)}\n{_NEXT}")
+        else:
+            say("Preparing the challenge. This can take a minute or two.", err=True)
+            say(f"{current.start(book, name, seed)}\n{_NEXT}")
+
+
+@click.command(epilog=example("swarmbook grades submissions"))
+@click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
+@click.option("--allowed-signers", metavar="FILE", help="File that lists the learners' keys. Other keys are rejected.")
+@with_json
+def grades(folder: Path, allowed_signers: str | None, as_json: bool) -> None:
+    """Show which learner solved which exercise.
+
+    FOLDER has one subfolder per learner, with a copy of that learner's runs directory. Each row shows the first
+    solution, or else the latest attempt.
+
+    Every record is audited. A record that fails the audit is not counted, and the command then exits with code 1.
+    """
+    from swarmbook.exercises.grades import grades as summarize
+
+    table, rejected = summarize(folder, allowed_signers)
+    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+    for line in rejected:
+        say(line, err=True)
+    sys.exit(1 if rejected else 0)

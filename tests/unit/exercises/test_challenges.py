@@ -1,0 +1,186 @@
+"""The challenges' data, selection and scoring, and the commands that need no lab."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from click.testing import CliRunner
+
+from swarmbook.base.errors import OutOfOrder, UsageError, WorldError
+from swarmbook.book.book import Book
+from swarmbook.cli import main
+from swarmbook.docker.containers import ExecResult
+from swarmbook.exercises import challenge, challenge_lab
+from swarmbook.exercises.challenge_lab import Lab, problems
+from swarmbook.exercises.incidents import Attempt, choose, incidents, node_checks, reset_steps, result_checks
+from swarmbook.model.checks import Check
+from swarmbook.params import Params
+from swarmbook.state.cluster import Cluster
+
+NODES = ["sw1", "sw2", "sw3"]
+PARAMS = Params(nodes=NODES)
+CLOUD = "provider: softlayer\nnodes: [sw1, sw2, sw3]\nsl_domain: example.com"
+UP, DOWN = [Check("sw1", "x", "", "", True)], [Check("sw1", "x", "", "", False)]
+
+
+def started(name: str = "full-disk", seed: int | None = None) -> Attempt:
+    return Attempt(name, seed, NODES, 1500, 90.0, started=100.0, orders=["a", "b", "c"])
+
+
+@pytest.fixture
+def book(node) -> Book:
+    cluster = Cluster("lab")
+    cluster.save_nodes([node(name, id=f"id-{name}") for name in NODES], "lab")
+    return Book("", PARAMS, cluster=cluster)
+
+
+def test_seeds_reach_all_ten_challenges_and_select_the_same_nodes_each_time() -> None:
+    assert len(incidents()) == 10
+    assert {choose(seed) for seed in range(100)} == set(incidents())
+    assert Attempt.new(None, 0, NODES, 1500, 1.0) == Attempt.new(None, 0, NODES, 1500, 1.0)
+    unnamed = Attempt.new(None, None, NODES, 1500, 1.0)
+    assert unnamed.seed is not None and unnamed.name == choose(unnamed.seed) and sorted(unnamed.nodes) == NODES
+
+
+@pytest.mark.parametrize(("name", "seed"), [("fire", None), ("full-disk", 1)])
+def test_an_invalid_selection_lists_the_names(name: str, seed: int | None) -> None:
+    with pytest.raises(UsageError, match="lost-quorum"):
+        Attempt.new(name, seed, NODES, 1500, 1.0)
+
+
+@pytest.mark.parametrize("name", incidents())
+def test_every_text_and_script_is_well_formed(name: str) -> None:
+    attempt = started(name)
+    incident = attempt.incident
+    assert name not in incident.symptom and len(incident.hints) == 3
+    for text in (incident.symptom, incident.debrief, *incident.hints):
+        assert "@{" not in attempt.fill(text, PARAMS)
+    for step in (*incident.inject, *incident.solution, *reset_steps("machines"), *reset_steps("members")):
+        if "do" in step:
+            assert callable(getattr(Lab, step["do"]))
+            continue
+        (kind,) = step.keys() - {"at"}
+        assert kind in ("run", "until")
+        script = attempt.fill(step[kind], PARAMS, attempt.hosts(step["at"], PARAMS)[0])
+        subprocess.run(["sh", "-n", "-c", script], check=True)
+
+
+def seen(checks: list[Check]) -> dict[str, tuple[str, bool]]:
+    return {check.name: (check.seen, check.ok) for check in checks}
+
+
+@pytest.mark.parametrize(
+    ("service", "found", "lost", "solved"),
+    [
+        (UP, ["abc", "abcz"], "0 of 3", True),
+        (UP, ["abc", "ab", "b"], "2 of 3", False),
+        (UP, [""], "3 of 3", False),
+        (UP, [], "unknown", False),
+        (DOWN, ["abc"], "0 of 3", False),
+        ([], ["abc"], "0 of 3", False),
+    ],
+)
+def test_a_solution_needs_the_service_and_every_commit_on_every_member(
+    service: list[Check], found: list[str], lost: str, solved: bool
+) -> None:
+    attempt = started()
+    checks = result_checks(attempt, service, [set(ids) for ids in found], 225.0)
+    assert seen(checks)["acknowledged commits lost"] == (lost, lost == "0 of 3")
+    assert all(check.ok for check in checks) == solved == bool(attempt.solved)
+
+
+def test_the_first_solution_stops_the_clock_and_reveals_the_name() -> None:
+    attempt = started(choose(4), 4)
+    assert seen(result_checks(attempt, DOWN, [], 110.0))["challenge"][0] == "seed 4"
+    result_checks(attempt, UP, [set("abc")], 225.0)
+    later = seen(result_checks(attempt, UP, [set("abc")], 999.0))
+    assert (later["challenge"][0], later["time taken"][0]) == (choose(4), "2 min 5 s")
+
+
+def test_hints_come_one_at_a_time_and_an_early_debrief_is_recorded(book: Book) -> None:
+    started("drained-node", 7).save(book.cluster.folder)
+    assert "seed 7" in challenge.symptom(book) and "drain" not in challenge.symptom(book)
+    assert [challenge.hint(book).count("Hint ") for _ in range(4)] == [1, 2, 3, 3]
+    assert "On sw1:\n  docker node update --availability active sw1" in challenge.debrief(book)
+    attempt = Attempt.load(book.cluster.folder)
+    assert attempt is not None and (attempt.hints, attempt.spoiled) == (3, True)
+
+
+def test_hints_and_the_debrief_are_free_after_the_solution(book: Book) -> None:
+    attempt = started()
+    attempt.solved = 200.0
+    attempt.save(book.cluster.folder)
+    assert "Hint 3 of 3" in challenge.hint(book) and "full-disk" in challenge.debrief(book)
+    assert Attempt.load(book.cluster.folder) == attempt
+
+
+def test_a_missing_unfinished_or_damaged_attempt_names_the_next_command(book: Book) -> None:
+    with pytest.raises(UsageError, match="no challenge has been started"):
+        challenge.hint(book)
+    Attempt.new("full-disk", None, NODES, 1500, 1.0).save(book.cluster.folder)
+    with pytest.raises(UsageError, match="--reset"):
+        challenge.hint(book)
+    with pytest.raises(UsageError, match="not solved yet"):
+        challenge.start(book, "held-lock")
+    (book.cluster.folder / "challenge.json").write_text("[]")
+    with pytest.raises(WorldError, match="--reset"):
+        challenge.hint(book)
+
+
+def test_nodes_that_are_not_lab_machines_are_refused(book: Book, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(challenge_lab, "machines_of", lambda _: SimpleNamespace(all=lambda: []))
+    with pytest.raises(OutOfOrder, match="lab machines"):
+        challenge.start(book, "full-disk")
+
+
+def test_the_probe_reports_state_disk_and_packet_loss(
+    book: Book, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    programs = {
+        "docker": r"printf 'wsrep_cluster_size\t2\nwsrep_cluster_status\tPrimary\nwsrep_local_state_comment\tSynced\n'",
+        "df": r"printf 'Avail\n   47\n'",
+        "ping": 'case "$*" in *"-s 1472 "*) exit 1 ;; esac',
+    }
+    for name, script in programs.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / name).chmod(0o755)
+
+    def run(_: str, command: list[str]) -> ExecResult:
+        done = subprocess.run(command, env={"PATH": f"{tmp_path}:{os.defpath}"}, capture_output=True, text=True)
+        return ExecResult(done.returncode, done.stdout + done.stderr)
+
+    monkeypatch.setattr(challenge_lab, "machines_of", lambda _: SimpleNamespace(all=lambda: book.nodes, run=run))
+    assert seen(Lab(book, started()).node_checks()) == {
+        "Galera member": ("Synced, Primary, cluster size 2", False),
+        "free disk space": ("47 MiB", False),
+        "packets of 1500 bytes": ("lost on the way to sw1 sw2 sw3", False),
+    }
+
+
+def test_a_node_passes_only_with_a_complete_answer() -> None:
+    status = "wsrep_cluster_size\t3\nwsrep_cluster_status\tPrimary\nwsrep_local_state_comment\tSynced\n"
+    assert problems(node_checks("sw1", f"{status}free_mb 9000\ndropped\n", 3, 1500)) == ""
+    assert "not running" in problems(node_checks("sw1", "free_mb 9000\ndropped\n", 3, 1500))
+    assert "does not respond" in problems(node_checks("sw1", status, 3, 1500))
+
+
+@pytest.mark.parametrize(
+    ("params", "options", "message"),
+    [
+        (CLOUD, "--seed 1", "only on a lab"),
+        (CLOUD, "--reset --yes", "only on a lab"),
+        ("nodes: [sw1]\nswarm_managers: 1", "", "three members"),
+        ("nodes: [sw1, sw2, sw3]", "--hint --check", "cannot be combined"),
+        ("nodes: [sw1, sw2, sw3]", "--wait", "cannot be combined"),
+        ("nodes: [sw1, sw2, sw3]", "--seed 0", "has no machines"),
+    ],
+)
+def test_the_command_refuses_before_it_changes_anything(home: Path, params: str, options: str, message: str) -> None:
+    home.mkdir(exist_ok=True)
+    (home / "p.yaml").write_text(f"cluster: lab\n{params}\n")
+    done = CliRunner().invoke(main, ["challenge", str(home / "p.yaml"), *options.split()])
+    assert done.exit_code == 2 and message in done.output and "next:" in done.output
