@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import sys
 from pathlib import Path
@@ -37,8 +38,16 @@ Diagnose and repair the lab in notebooks/exercises/challenge.ipynb, or in a term
 @click.option("--reset", is_flag=True, help="End the challenge and repair the lab, by rebuilding it if necessary.")
 @click.option("--yes", is_flag=True, help="With --reset: do not ask before the lab's data is discarded.")
 @signing_key_option
+@with_json
 def challenge(
-    params: Params, name: str | None, seed: int | None, wait: bool, yes: bool, signing_key: str | None, **actions: bool
+    params: Params,
+    name: str | None,
+    seed: int | None,
+    wait: bool,
+    yes: bool,
+    signing_key: str | None,
+    as_json: bool,
+    **actions: bool,
 ) -> None:
     """Break a lab cluster so that you can practise repairing it.
 
@@ -62,26 +71,28 @@ def challenge(
     require_lab(params)
     require_machines(params, "challenge")
     known_secrets(params)
-    if actions["reset"]:
-        if code := current.reset(params, say, yes=yes):
-            sys.exit(code)
-        say("The lab is healthy. To start a challenge: swarmbook challenge PARAMS")
-        return
     with open_book(params) as book:
         if actions["check"]:
-            say(current.symptom(book) + "\n")
+            say(current.symptom(book) + "\n", err=as_json)
             if wait:
                 current.wait_for_service(book)
-            finish(run(params, only=home() / _RESULT, signing_key=signing_key))
+            finish(run(params, only=home() / _RESULT, signing_key=signing_key, as_json=as_json))
+        elif actions["reset"]:
+            with contextlib.redirect_stdout(sys.stderr if as_json else sys.stdout):
+                if code := current.reset(params, say, yes=yes):
+                    sys.exit(code)
+            text = "The lab is healthy. To start a challenge: swarmbook challenge PARAMS"
         elif actions["hint"]:
-            say(current.hint(book))
+            text = current.hint(book)
         elif actions["debrief"]:
-            say(current.debrief(book))
+            text = current.debrief(book)
         elif not chosen and (attempt := Attempt.load(book.cluster.folder)) and not attempt.solved:
-            say(f"{current.symptom(book)}\n{_NEXT}")
+            text = f"{current.symptom(book)}\n{_NEXT}"
         else:
             say("Preparing the challenge. This can take a minute or two.", err=True)
-            say(f"{current.start(book, name, seed)}\n{_NEXT}")
+            text = f"{current.start(book, name, seed)}\n{_NEXT}"
+        attempt = Attempt.load(book.cluster.folder)
+    say(json.dumps({"challenge": attempt and attempt.label, "text": text}, indent=2) if as_json else text)
 
 
 @click.command(epilog=example("swarmbook grades submissions"))

@@ -256,8 +256,8 @@ def test_the_wheel_carries_the_book(root: Path, tmp_path: Path) -> None:
         return done.stdout
 
     assert "files written" in swarmbook("init", "mine")
-    assert sorted(p.name for p in (tmp_path / "mine" / "notebooks").iterdir()) == sorted(
-        p.name for p in (root / "notebooks").glob("*.ipynb")
+    assert sorted(p.name for p in (tmp_path / "mine" / "notebooks").rglob("*.ipynb")) == sorted(
+        p.name for pattern in ("*.ipynb", "exercises/*.ipynb") for p in (root / "notebooks").glob(pattern)
     )
     assert list((tmp_path / "env" / "share").rglob("*.pyc")) and not list((tmp_path / "mine").rglob("__pycache__"))
     assert "no differences" in swarmbook("init", "mine", "--diff")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 from pathlib import Path
@@ -108,6 +109,15 @@ def test_hints_come_one_at_a_time_and_an_early_debrief_is_recorded(book: Book) -
     assert "On sw1:\n  docker node update --availability active sw1" in challenge.debrief(book)
     attempt = Attempt.load(book.cluster.folder)
     assert attempt is not None and (attempt.hints, attempt.spoiled) == (3, True)
+
+
+def test_the_command_repeats_the_symptom_and_prints_hints_as_json(book: Book, home: Path) -> None:
+    started("drained-node", 7).save(book.cluster.folder)
+    (home / "p.yaml").write_text("cluster: lab\nnodes: [sw1, sw2, sw3]\n")
+    command = ["challenge", str(home / "p.yaml")]
+    assert "only two members" in CliRunner().invoke(main, command).stdout
+    printed = json.loads(CliRunner().invoke(main, [*command, "--hint", "--json"]).stdout)
+    assert printed["challenge"] == "seed 7" and printed["text"].startswith("Hint 1 of 3")
 
 
 def test_hints_and_the_debrief_are_free_after_the_solution(book: Book) -> None:
