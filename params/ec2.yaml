@@ -29,3 +29,9 @@ instance_type: t3-medium
 
 mariadb_cluster_name: galera
 mariadb_password: generate
+
+# The production profile. To list what else production requires: swarmbook verify PARAMS --production
+with_endpoint: true
+mariadb_binlog_days: 7
+with_watch: true
+mariadb_sizing: auto

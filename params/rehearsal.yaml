@@ -32,3 +32,9 @@ instance_type: vs
 
 mariadb_cluster_name: galera
 mariadb_password: generate
+
+# The production profile. To list what else production requires: swarmbook verify PARAMS --production
+with_endpoint: true
+mariadb_binlog_days: 7
+with_watch: true
+mariadb_sizing: auto

@@ -71,6 +71,9 @@ EXAMPLES: dict[str, list[Any]] = {
     "mariadb_buffer_pool": ["128M", "64M"],
     "mariadb_password": ["generate"],
     "mariadb_admin": ["", "dba"],
+    "mariadb_databases": [[], ["shop"]],
+    "mariadb_users": [[], ["report"]],
+    "mariadb_grants": [[]],  # a grant requires its user and its database
     "backup_repository": ["", "sftp:me@nas.example:/srv/galera"],
     "backup_password": ["generate"],
     "backup_keep": ["3 last, 7 daily, 4 weekly, 6 monthly", "", "3 last"],
@@ -87,6 +90,7 @@ ELSEWHERE = {
     "without",
     "with_notebooks",
     "rotate",
+    "rotate_users",
     "replace",
     "roll",
     "recover_member",

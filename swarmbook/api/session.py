@@ -29,6 +29,7 @@ from swarmbook.model.phases import PHASES, Kind, phase_of
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.model.rundir import RunFolder, home
 from swarmbook.params import Params
+from swarmbook.params.accounts import parse_user, password_name
 from swarmbook.params.own import own_notebook
 from swarmbook.render.changes import summary
 from swarmbook.state.cluster import Cluster
@@ -290,6 +291,10 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
     """Check what can be checked before anything runs, beyond the parameters themselves."""
     allow_open_files()
     known_secrets(params)
+    if {"07", "08"} & set(numbers):
+        for user, reference in map(parse_user, params.mariadb_users):
+            if reference != "generate":  # fails now if it is missing, and is masked from now on
+                cluster.secret(password_name(params, user), reference)
     if "07" in numbers and params.mariadb_init_scripts:
         from swarmbook.components.galera.scripts import initial_scripts
 

@@ -111,7 +111,7 @@ def foresee(book: PlannedBook, step: Step[Any, Any]) -> None:
     found: Any = None
     observed = False
     assumed: tuple[str, ...] = ()
-    if not step.asks_nodes or book.ready():
+    if (not step.asks_nodes or book.ready()) and not (step.reads_data and ahead.restored):
         try:
             with book.asking():
                 found, observed = step.observe(book), True

@@ -129,6 +129,8 @@ class Step(ABC, Generic[Seen, Wanted]):
 
     #: Whether :meth:`observe` asks nodes; one that does not can look before there are any.
     asks_nodes: ClassVar[bool] = True
+    #: Whether :meth:`observe` reads the database's contents, which a plan cannot know if a restore comes first.
+    reads_data: ClassVar[bool] = False
 
     def hosts(self, book: Book) -> int:
         """Count the hosts that the step is about."""

@@ -8,6 +8,7 @@ import click
 
 from swarmbook.api.selection import with_03
 from swarmbook.api.session import Session
+from swarmbook.base.errors import UsageError
 from swarmbook.cli.common import (
     can_leave_out,
     example,
@@ -29,16 +30,23 @@ __all__ = ["rotate"]
 @with_parameters
 @can_leave_out
 @click.argument("what", nargs=-1, type=click.Choice(["all", *ROTATIONS]), metavar="WHAT...", required=True)
+@click.option(
+    "--user",
+    "users",
+    multiple=True,
+    metavar="NAME",
+    help="With `password`, rotate this user's password instead of mariadb_user's. Repeatable.",
+)
 @approvals
 @record_options
 @with_json
-def rotate(params: Params, what: tuple[str, ...], **options: Any) -> None:
+def rotate(params: Params, what: tuple[str, ...], users: tuple[str, ...], **options: Any) -> None:
     """Rotate secrets and certificate authorities (CAs).
 
     Creates new credentials (notebook 29) and deploys them without interrupting clients.
 
     WHAT is `all`, or one or more CAs and secrets. The CAs are engine, consul, replication, database and swarm. The
-    secrets are gossip-key, consul-tokens, password (for mariadb_user), watch-password (for the exporters), join-tokens
+    secrets are gossip-key, consul-tokens, password (for mariadb_user or --user), watch-password (for the exporters), join-tokens
     and unlock-key.
 
     Rotating `database` or `password` takes two runs. After the first run, both the old and the new credential are
@@ -46,11 +54,20 @@ def rotate(params: Params, what: tuple[str, ...], **options: Any) -> None:
 
     To finish an interrupted rotation, use `swarmbook run PARAMS`.
     """
+    from swarmbook.components.galera.declared import users_of
     from swarmbook.phases.rotation import two_stages
 
+    if users and ("password" not in what or "all" in what):
+        raise UsageError("--user applies only to `password`", next="swarmbook rotate PARAMS password --user NAME")
+    if unknown := [user for user in users if user not in users_of(params)]:
+        raise UsageError(
+            f"no such user is declared: {', '.join(unknown)}",
+            wanted=", ".join(users_of(params)) or "a user in mariadb_users",
+            next="swarmbook rotate PARAMS password --user NAME",
+        )
     require_machines(params, "rotate")
     names = list(ROTATIONS) if "all" in what else [name for name in ROTATIONS if name in what]
-    given = params.model_copy(update={"rotate": ["all"] if "all" in what else names})
+    given = params.model_copy(update={"rotate": ["all"] if "all" in what else names, "rotate_users": list(users)})
     try:
         finish(
             Session(

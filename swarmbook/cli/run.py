@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import sys
 from collections.abc import Callable
+from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -24,6 +26,7 @@ from swarmbook.cli.common import (
     example,
     finish,
     given_option,
+    open_book,
     read_params,
     require_machines,
     say,
@@ -236,6 +239,7 @@ def approve(file: Path, signing_key: str | None, yes: bool, as_json: bool) -> No
 @with_parameters
 @can_leave_out
 @click.option("--deep", is_flag=True, help="Also compare the contents of all tables between the members.")
+@click.option("--production", is_flag=True, help="Also list the unmet requirements for production, with their fixes.")
 @click.option("-q", "--quiet", is_flag=True, help="Print only a one-line summary.")
 @click.option(
     "--on-change",
@@ -245,13 +249,20 @@ def approve(file: Path, signing_key: str | None, yes: bool, as_json: bool) -> No
 @only_option
 @record_options
 @with_json
-def verify(params: Params, quiet: bool, on_change: bool, as_json: bool, **options: Any) -> None:
+def verify(params: Params, production: bool, quiet: bool, on_change: bool, as_json: bool, **options: Any) -> None:
     """Check the swarm and the database (notebooks 05 and 08).
 
     Compares the schemas of all members. With --deep, every member also reads all of its InnoDB tables, while the
     cluster continues to accept writes. Your notebooks in with_notebooks run last; their steps report pending changes
     as failed checks instead of applying them.
     """
+    if production:
+        if on_change or options["only"] or params.without:
+            raise UsageError(
+                "--production checks the whole cluster, so it cannot be combined with --on-change, --only or --without",
+                next="swarmbook verify PARAMS --production",
+            )
+        sys.exit(_verify_production(params, quiet, as_json, options))
     quiet = quiet or (on_change and not as_json)
     try:
         finish(api.verify(params, as_json=as_json, quiet=quiet, on_change=on_change, **options))
@@ -260,6 +271,23 @@ def verify(params: Params, quiet: bool, on_change: bool, as_json: bool, **option
             raise
         say(f"{params.cluster}: not verified: {error.what}" + (f" ({error.where})" if error.where else ""))
         sys.exit(error.exit_code)
+
+
+def _verify_production(params: Params, quiet: bool, as_json: bool, options: dict[str, Any]) -> int:
+    """Verify the cluster, print the unmet requirements, and return the exit code."""
+    from swarmbook.diagnosis.production import Facts, assess, report
+
+    require_machines(params, "verify")
+    with contextlib.redirect_stdout(sys.stderr):
+        verified = api.verify(params, quiet=quiet or as_json, **options)
+    if verified.exit_code >= 128:  # interrupted
+        return verified.exit_code
+    with open_book(params.model_copy(update={"backup_timeout": params.wait_timeout})) as book, book.cluster.untouched():
+        findings = assess(Facts(book, verified.ok))
+    ready = all(finding.ok for finding in findings)
+    data = {"cluster": params.cluster, "ready": ready, "requirements": [asdict(finding) for finding in findings]}
+    say(json.dumps(data, indent=2) if as_json else report(params.cluster, findings, brief=quiet))
+    return 0 if ready else 1
 
 
 def _takes_away(command: Callable[..., Any]) -> Callable[..., Any]:

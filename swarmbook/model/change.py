@@ -109,6 +109,13 @@ class Action(str, Enum):
     UPDATE_MEMBER = "update-member"
     LOGIN = "login"  # user, what lets it in
     REMOVE_LOGIN = "remove-login"  # user
+    CREATE_DATABASE = "create-database"  # its name
+    MARK_LOGIN = "mark-login"  # user
+    GRANT = "grant"  # user, database, then the privileges
+    REVOKE = "revoke"  # user, database, then the privileges
+    RESET_GRANTS = "reset-grants"  # user, then the kinds of undeclared privileges
+    LOCK_LOGIN = "lock-login"  # user
+    DROP_USER = "drop-user"  # user
     CONVERT_TABLE = "convert-table"  # DATABASE.TABLE
     # 20: the endpoint
     ELECT = "elect"  # the first writer

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from swarmbook.base.text import many
 from swarmbook.model.pitr import read_moment
+from swarmbook.params.accounts import ALL, PRIVILEGES, databases_of, parse_grant, parse_user
 from swarmbook.params.server_settings import refusals
 
 if TYPE_CHECKING:
@@ -48,6 +49,7 @@ _RESERVED_SCHEMAS = (
     "performance_schema",
     "test",
     "swarmbook",
+    "swarmbook_declared",
     "swarmbook_verify",
 )
 
@@ -246,6 +248,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
     yield from _check_moment(p, bad)
     yield from _check_standby(p, bad)
     yield from _check_names(p, bad)
+    yield from _check_declared(p, bad)
     for key in ("mariadb_user", "mariadb_admin"):
         if getattr(p, key) in _RESERVED_USERS:
             yield Mistake(
@@ -272,6 +275,32 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0, "mariadb_user", "mariadb_user and mariadb_database must be set together", "set both, or leave both empty"
         )
+
+
+def _check_declared(p: Params, bad: set[str]) -> Iterator[Mistake]:
+    """Refuse reserved names, and grants that name an unknown privilege, user or database."""
+    for name in p.mariadb_databases:
+        if name.lower() in _RESERVED_SCHEMAS:
+            what = f"{name} is a database name that MariaDB or swarmbook reserves"
+            yield Mistake(0, "mariadb_databases", what, "choose another name")
+    users = [parse_user(entry)[0] for entry in p.mariadb_users]
+    for name in dict.fromkeys(users):
+        if name in _RESERVED_USERS or re.fullmatch(r"swarmbook_.*|standby_\d+", name):
+            what = f"{name} is an account name that MariaDB or swarmbook reserves"
+            yield Mistake(0, "mariadb_users", what, "choose another name")
+        elif users.count(name) > 1 or name == p.mariadb_admin or (name == p.mariadb_user and "mariadb_user" not in bad):
+            fix = "list each user once in mariadb_user, mariadb_admin and mariadb_users"
+            yield Mistake(0, "mariadb_users", f"{name} is declared twice", fix)
+    for user, database, privileges in map(parse_grant, p.mariadb_grants):
+        for name in sorted(privileges - PRIVILEGES - {ALL}):
+            fix = f"use ALL, or some of {', '.join(sorted(PRIVILEGES))}"
+            yield Mistake(0, "mariadb_grants", f"{name!r} is not a privilege on a database", fix)
+        if user not in (p.mariadb_user, *users) and not bad & {"mariadb_user", "mariadb_users"}:
+            fix = "add the user to mariadb_users, or remove the grant"
+            yield Mistake(0, "mariadb_grants", f"the user {user} is not declared", fix)
+        if database not in databases_of(p) and not bad & {"mariadb_database", "mariadb_databases"}:
+            fix = "add the database to mariadb_databases, or remove the grant"
+            yield Mistake(0, "mariadb_grants", f"the database {database} is not declared", fix)
 
 
 def _check_ec2(p: Params, bad: set[str]) -> Iterator[Mistake]:

@@ -17,7 +17,50 @@ from swarmbook.base.secrets import REFERENCE
 from swarmbook.model.pitr import PATTERN as MOMENT
 
 __all__ = [
-    "WORDS", "Address", "AddressEntry", "ConsulVersion", "Database", "DiskDevice", "Domain", "Endpoint", "HookTarget", "HostEntry", "HostFolder", "HostLogin", "Image", "Kept", "Label", "LocalPath", "MachineImage", "MachineType", "Moment", "Name", "Network", "Package", "Port", "RentedDomain", "Repository", "Rotates", "SecretReference", "SecurityGroup", "Series", "ServiceUrl", "Size", "SnapshotId", "Subnet", "SubnetId", "SystemCode", "SystemUser", "User", "Word", "kind", "near_name",
+    "WORDS",
+    "Address",
+    "AddressEntry",
+    "ConsulVersion",
+    "Database",
+    "DatabaseName",
+    "DeclaredUser",
+    "DiskDevice",
+    "Domain",
+    "Endpoint",
+    "Grant",
+    "HookTarget",
+    "HostEntry",
+    "HostFolder",
+    "HostLogin",
+    "Image",
+    "Kept",
+    "Label",
+    "LocalPath",
+    "MachineImage",
+    "MachineType",
+    "Moment",
+    "Name",
+    "Network",
+    "Package",
+    "Port",
+    "RentedDomain",
+    "Repository",
+    "Rotates",
+    "SecretReference",
+    "SecurityGroup",
+    "Series",
+    "ServiceUrl",
+    "Size",
+    "SnapshotId",
+    "Subnet",
+    "SubnetId",
+    "SystemCode",
+    "SystemUser",
+    "User",
+    "UserName",
+    "Word",
+    "kind",
+    "near_name",
 ]  # fmt: skip
 
 #: What is wanted, by the pattern that says so to a program.
@@ -195,6 +238,22 @@ Setting = Annotated[
 ]
 User = Annotated[
     str, kind("^([a-z][a-z0-9_]{0,31})?$", "a user name of lowercase letters, digits and underscores, or empty", 32)
+]
+DatabaseName = Annotated[
+    str, kind("^[A-Za-z][A-Za-z0-9_]{0,63}$", "a database name of letters, digits and underscores", 64)
+]
+_USER = "[a-z][a-z0-9_]{0,31}"
+UserName = Annotated[str, kind(f"^{_USER}$", "a user name of lowercase letters, digits and underscores", 32)]
+DeclaredUser = Annotated[
+    str, kind(f"^{_USER}(={REFERENCE[1:-1]})?$", "a lowercase user name, NAME=env:VARIABLE or NAME=file:PATH", 4096)
+]
+Grant = Annotated[
+    str,
+    kind(
+        f"^[A-Za-z][A-Za-z, ]* (on|ON) [A-Za-z][A-Za-z0-9_]{{0,63}} (to|TO) {_USER}$",
+        "a grant such as SELECT, INSERT on shop to report (in quotes if the list is in brackets)",
+        400,
+    ),
 ]
 #: What can be replaced; see :data:`swarmbook.model.phases.ROTATIONS`.
 #: YAML takes what is not quoted for a number.

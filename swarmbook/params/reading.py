@@ -38,7 +38,7 @@ __all__ = [
     "with_own_values",
 ]
 
-_OF_ONE_RUN = {"confirm", "recover_member", "rotate", "without"}
+_OF_ONE_RUN = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
 
 
 def load_params(
@@ -262,7 +262,7 @@ def _mistake(key: str, item: Any) -> Mistake:
         )
     field = Params.model_fields[key]
     at = "".join(f"[{part}]" for part in item["loc"][1:])
-    secret = any(getattr(limit, "pattern", "") == REFERENCE for limit in field.metadata)
+    secret = key == "mariadb_users" or any(getattr(limit, "pattern", "") == REFERENCE for limit in field.metadata)
     # A value that should have been a reference may well be the secret itself: it is not repeated.
     seen = "" if secret else f" (seen: {cut(repr(item['input']), 200)})"
     fix = f"{field.description}; default {field.default!r}"

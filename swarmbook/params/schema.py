@@ -16,9 +16,9 @@ from swarmbook.params.guarded import Guarded
 
 # isort: off
 from swarmbook.params.kinds import (
-    Address, AddressEntry, ConsulVersion, Database, DiskDevice, Domain, Endpoint, HookTarget, HostEntry, HostFolder, HostLogin, Image, Kept, Label, LocalPath, MachineImage, MachineType,
+    Address, AddressEntry, ConsulVersion, Database, DatabaseName, DeclaredUser, DiskDevice, Domain, Endpoint, Grant, HookTarget, HostEntry, HostFolder, HostLogin, Image, Kept, Label, LocalPath, MachineImage, MachineType,
     Moment, Name, NameOrNone, Network, Package, Port, RentedDomain, Repository, Rotates, SecretReference, SecurityGroup, Series, ServiceUrl, Setting, Size, SnapshotId,
-    StoreAddress, Subnet, SubnetId, SystemCode, SystemUser, Table, User, Word,
+    StoreAddress, Subnet, SubnetId, SystemCode, SystemUser, Table, User, UserName, Word,
 )  # fmt: skip
 # isort: on
 
@@ -253,6 +253,11 @@ class Params(BaseModel):
         ge=60,
         le=604800,
     )
+    mariadb_sizing: Literal["manual", "auto"] = _p(
+        "manual",
+        "07",
+        "auto: derive the buffer pool, redo log, gcache and applier threads from each node; explicit settings take precedence",
+    )
     mariadb_buffer_pool: Size = _p("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _p(
         [],
@@ -266,19 +271,30 @@ class Params(BaseModel):
         ge=0,
         le=99,
     )
-    mariadb_database: Database = _p("app", "07 08 09 30", "database to create at bootstrap")
+    mariadb_database: Database = _p("app", "07 08 09 30", "database of the application; created if it is missing")
     mariadb_user: User = _p("app", "07 08 09 29 30", "user with access to mariadb_database")
     mariadb_password: SecretReference = _p(
-        "generate", "07 09 29 30", "password of mariadb_user: generate, env:NAME or file:PATH"
+        "generate", "07 08 09 29 30", "password of mariadb_user: generate, env:NAME or file:PATH"
     )
     mariadb_password_plugin: Literal["ed25519", "mysql_native_password"] = _p(
         "ed25519",
-        "07",
-        "authentication plugin of mariadb_user; PHP's mysqlnd and MySQL's clients need mysql_native_password",
+        "07 08",
+        "authentication plugin of mariadb_user and mariadb_users; PHP's mysqlnd and MySQL's clients need mysql_native_password",
+    )
+    mariadb_databases: list[DatabaseName] = _p(
+        [], "07 08", "additional databases to create; removing a name keeps the database and its data"
+    )
+    mariadb_users: list[DeclaredUser] = _p(
+        [],
+        "07 08 29",
+        "additional users, each as NAME (generated password), NAME=env:VARIABLE or NAME=file:PATH; removing an entry removes the account",
+    )
+    mariadb_grants: list[Grant] = _p(
+        [], "07 08", "privileges of the users, each as PRIVILEGES on DATABASE to USER, such as SELECT on app to report"
     )
     mariadb_admin: User = _p(
         "",
-        "07",
+        "07 08",
         "remote administrator account, authenticated by the certificate pki/database/MARIADB_CLUSTER_NAME.NAME; empty: none",
     )
     roll: Literal["", "members", "engines", "system"] = _p(
@@ -324,7 +340,7 @@ class Params(BaseModel):
         "", "27", "name of another cluster whose snapshots may be restored here; empty: only this cluster's snapshots"
     )
     standby_of: LocalPath = _p(
-        "", "07 28", "parameter file of the primary cluster that this standby replicates from; empty: not a standby"
+        "", "07 08 28", "parameter file of the primary cluster that this standby replicates from; empty: not a standby"
     )
     takeover: Literal["no", "switch", "lost"] = _p(
         "no", "28", "promote this standby: no, switch (planned switchover), or lost (the primary is gone)"
@@ -333,6 +349,9 @@ class Params(BaseModel):
         [],
         "29",
         "what to rotate: a CA (engine, consul, replication, database, swarm), gossip-key, consul-tokens, password, watch-password, join-tokens, unlock-key, or all",
+    )
+    rotate_users: list[UserName] = _p(
+        [], "29", "users whose passwords are rotated if rotate lists password; empty: mariadb_user"
     )
     galera_network: Literal["lan", "fast", "wan"] = _p(
         "lan",
@@ -420,6 +439,8 @@ class Params(BaseModel):
         return [
             *self.nodes,
             *self.without,
+            *self.mariadb_databases,
+            *(entry.partition("=")[0] for entry in self.mariadb_users),
             *(getattr(self, key) for key in ("cluster", "overlay_network", "mariadb_cluster_name", "mariadb_database", "mariadb_user", "mariadb_admin")),
             *fields,
         ]  # fmt: skip

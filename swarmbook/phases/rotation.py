@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from weakref import WeakKeyDictionary
 
@@ -11,6 +11,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
+from swarmbook.components.galera.declared import users_of
 from swarmbook.components.galera.members import watch_stack
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.autolock import keep_new_key
@@ -18,11 +19,13 @@ from swarmbook.components.swarm.state import NEW_JOIN_TOKENS
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.phases import ROTATIONS
+from swarmbook.params.accounts import password_name
 from swarmbook.ssh.commands import sh
 from swarmbook.state.pki import CertificateAuthority, Purpose, Stage
 
 __all__ = ["begin", "two_stages"]
 
+_PASSWORD_OF = "password of "  # noqa: S105 - the start of a name
 #: What has been replaced through a book: when the step looks again, it does not replace it again.
 _DONE: WeakKeyDictionary[Book, set[str]] = WeakKeyDictionary()
 
@@ -32,7 +35,7 @@ class PendingRotation:
     """One thing that is to be replaced.
 
     Args:
-        name: One of :data:`swarmbook.model.phases.ROTATIONS`.
+        name: One of :data:`swarmbook.model.phases.ROTATIONS`, or ``password of USER`` for one of ``mariadb_users``.
         ends: It was replaced before, and what it replaced still lets in beside it: that ends now.
     """
 
@@ -55,7 +58,7 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
         return frozenset(_DONE.get(book, ()))
 
     def want(self, book: Book, seen: frozenset[str]) -> Sequence[PendingRotation]:
-        return [PendingRotation(name, name not in seen and _MAKES[name](book, name)) for name in _chosen(book)]
+        return [PendingRotation(name, name not in seen and _MAKES[_kind(name)](book, name)) for name in _chosen(book)]
 
     def plan(self, wanted: Sequence[PendingRotation], seen: frozenset[str]) -> list[Change]:
         return [
@@ -79,8 +82,9 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
         for purpose in Purpose:
             if purpose.value in (*names, *ended):
                 book.authority(purpose).tidy()
-        if "password" in ended:
-            book.cluster.forget_earlier(_password_of(book))
+        for name in ended:
+            if _kind(name) == "password":
+                book.cluster.forget_earlier(_password_of(book, name))
         _DONE.setdefault(book, set()).update(names, ended)
 
     def verify(self, wanted: Sequence[PendingRotation], seen: frozenset[str]) -> list[Check]:
@@ -103,21 +107,33 @@ def two_stages(book: Book) -> list[str]:
         authority = CertificateAuthority(folder, "")
         if authority.stage is Stage.INTRODUCED:
             said.append(f"database: give the database clients the CA bundle in {authority.file}")
-    name = _password_of(book)
-    if book.cluster.earlier(name):
-        said.append(f"password: give the application the new password in {book.cluster.secrets_folder / name}")
+    for user in users_of(book.params):
+        name = password_name(book.params, user)
+        if book.cluster.earlier(name):
+            what = "password" if user == book.params.mariadb_user else f"password --user {user}"
+            said.append(f"{what}: give the application the new password in {book.cluster.secrets_folder / name}")
     return said
 
 
 def _chosen(book: Book) -> Sequence[str]:
     """List what is to be replaced: what was named, or all that can be."""
-    if "all" in book.params.rotate:
-        return [name for name in ROTATIONS if not _why_not(book, name)]
-    chosen: list[str] = [name for name in ROTATIONS if name in book.params.rotate]
+    params = book.params
+
+    def passwords(users: Iterable[str]) -> list[str]:
+        return ["password" if user == params.mariadb_user else _PASSWORD_OF + user for user in users]
+
+    if "all" in params.rotate:
+        return [name for name in dict.fromkeys([*ROTATIONS, *passwords(users_of(params))]) if not _why_not(book, name)]
+    chosen: list[str] = []
+    for name in ROTATIONS:
+        if name in params.rotate:
+            chosen += passwords(dict.fromkeys(params.rotate_users)) or [name] if name == "password" else [name]
     for name in chosen:
         if why := _why_not(book, name):
             raise UsageError(
-                f"{name} cannot be rotated: {why}", where=f"cluster {book.cluster.name}", next=_INSTEAD[name]
+                f"{name} cannot be rotated: {why}",
+                where=f"cluster {book.cluster.name}",
+                next=_INSTEAD[name if name in _INSTEAD else _PASSWORD_OF],
             )
     return chosen
 
@@ -132,6 +148,10 @@ def _why_not(book: Book, name: str) -> str:
     if name == "unlock-key" and not params.swarm_autolock:
         return "swarm_autolock is off"
     yours = {"password": params.mariadb_password, "gossip-key": params.consul_gossip_key}.get(name, "generate")
+    if name.startswith(_PASSWORD_OF):
+        if (user := name.removeprefix(_PASSWORD_OF)) not in users_of(params):
+            return f"{user} is not in mariadb_users"
+        yours = users_of(params)[user]
     if yours != "generate":
         return f"you supply its value ({yours})"
     if name == "gossip-key" and params.without:
@@ -140,6 +160,10 @@ def _why_not(book: Book, name: str) -> str:
 
 
 _INSTEAD = {
+    _PASSWORD_OF: (
+        "name a user in mariadb_users, or put a new password in the variable or file that the user's entry names; "
+        "then: swarmbook run PARAMS"
+    ),
     "password": (
         "set mariadb_user if it is empty, or put a new password in the variable or file that mariadb_password names; "
         "then: swarmbook run PARAMS"
@@ -191,7 +215,7 @@ def _tokens(book: Book, name: str) -> bool:
 
 
 def _password(book: Book, name: str) -> bool:
-    kept = _password_of(book)
+    kept = _password_of(book, name)
     if book.cluster.earlier(kept):
         book.cluster.forget_earlier(kept)
         return True
@@ -221,5 +245,9 @@ _MAKES: Mapping[str, Callable[[Book, str], bool]] = {
 }
 
 
-def _password_of(book: Book) -> str:
-    return f"{book.params.mariadb_cluster_name}-password"
+def _kind(name: str) -> str:
+    return "password" if name.startswith(_PASSWORD_OF) else name
+
+
+def _password_of(book: Book, name: str) -> str:
+    return password_name(book.params, name.partition(_PASSWORD_OF)[2] or book.params.mariadb_user)

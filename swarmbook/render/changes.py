@@ -126,6 +126,10 @@ def _taken_over(change: Change) -> str:
     return f"promoted to replace {source}, {first}"
 
 
+def _granted(words: str) -> Callable[[Change], str]:
+    return lambda change: words.format(", ".join(change.things[2:]), change.things[1], change.things[0])
+
+
 _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.TAKE_KEY: _with("SSH key read from {}"),
     Action.GENERATE_KEY: _with("SSH key generated"),
@@ -221,6 +225,15 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.CONVERT_TABLE: _with("table {} converted to InnoDB with this member's rows, and unavailable meanwhile"),
     Action.LOGIN: lambda change: "account {}, authenticated by {}".format(*change.things),
     Action.REMOVE_LOGIN: _with("remote account {} removed"),
+    Action.CREATE_DATABASE: _with("database {} created"),
+    Action.MARK_LOGIN: _with("account {} marked as managed by swarmbook"),
+    Action.GRANT: _granted("{} on {} granted to {}"),
+    Action.REVOKE: _granted("{} on {} revoked from {}"),
+    Action.RESET_GRANTS: lambda change: (
+        f"all privileges of {change.things[0]} revoked, to remove its undeclared {', '.join(change.things[1:])}"
+    ),
+    Action.LOCK_LOGIN: _with("account {} locked instead of dropped, because it is the definer of stored objects"),
+    Action.DROP_USER: _with("account {} dropped"),
     Action.DEMOTE: _with("demoted to worker"),
     Action.REMOVE_MEMBER: _with("member removed (service {})"),
     Action.LEAVE_CONSUL: _with("Consul {} removed"),

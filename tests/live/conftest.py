@@ -261,6 +261,9 @@ def environment(home: Path) -> dict[str, str]:
     return {**kept, "SWARMBOOK_HOME": str(home)}
 
 
+#: Turns off the production profile of a shipped parameter file, for tests that do not examine it.
+NO_PROFILE = {"with_endpoint": False, "mariadb_binlog_days": 0, "with_watch": False, "mariadb_sizing": "manual"}
+
 #: Who may do everything in a lab's database, by a certificate: as whom tests look at it.
 ADMIN = "dba"
 

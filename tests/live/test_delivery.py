@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import yaml
 
-from .conftest import Lab, free_ports
+from .conftest import NO_PROFILE, Lab, free_ports
 
 pytestmark = pytest.mark.long
 
@@ -33,7 +33,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     hosts = [f"{name}=deploy@127.0.0.1:{port}" for name, port in zip(NODES, free_ports(len(NODES)))]
     lab = make_lab(NODES)
     own = {"hosts": hosts, "swarm_managers": 1, "consul_source": "debian", "wait_timeout": 240}
-    lab.params = {**shipped, **lab.params, **own}
+    lab.params = {**shipped, **NO_PROFILE, **lab.params, **own}
     lab.swarmbook("lab-hosts", lab.file()).expect(0)
     return lab
 

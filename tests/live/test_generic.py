@@ -17,7 +17,7 @@ from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
 from swarmbook.record.reader import read_record
 
-from .conftest import Lab, Running, free_ports, program
+from .conftest import NO_PROFILE, Lab, Running, free_ports, program
 from .strangers import gets_into
 
 ROOT = Path(__file__).parents[2]
@@ -29,7 +29,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     shipped = yaml.safe_load((ROOT / "params" / "generic.yaml").read_text())
     hosts = [f"{name}=deploy@127.0.0.1:{port}" for name, port in zip(("h1", "h2"), free_ports(2))]
     lab = make_lab(["h1", "h2"])
-    lab.params = {**shipped, **lab.params, "hosts": hosts, "swarm_managers": 1, "wait_timeout": 120}
+    lab.params = {**shipped, **NO_PROFILE, **lab.params, "hosts": hosts, "swarm_managers": 1, "wait_timeout": 120}
     lab.swarmbook("lab-hosts", lab.file()).expect(0, "h1 at deploy@127.0.0.1", "h2 at deploy@127.0.0.1")
     lab.swarmbook("lab-hosts", lab.file()).expect(0, "already exist")
     return lab

@@ -80,7 +80,7 @@ def test_the_examples_of_the_api_page_run(lab: Lab) -> None:
 
 def test_the_example_notebooks_run(lab: Lab) -> None:
     built(lab)
-    disk, application = (str(path) for path in sorted((ROOT / "examples").glob("*.ipynb")))
+    disk, application = (str(path) for path in sorted((ROOT / "examples").glob("4*.ipynb")))
     lab.book("verify", "--only", disk, "-p", "disk_limit=0").expect(1, "3 of 3 checks failed")
     lab.book("run", "--only", application, with_endpoint=True).expect(0, "recent heartbeats")
     assert lab.summary()["changes"] == 1

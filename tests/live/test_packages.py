@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from .conftest import Lab, free_ports
+from .conftest import NO_PROFILE, Lab, free_ports
 
 #: Three labs of hosts, each built and taken away again.
 pytestmark = pytest.mark.long
@@ -23,7 +23,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     shipped = yaml.safe_load((ROOT / "params" / "generic.yaml").read_text())
     lab = make_lab(["h1", "h2"])
     hosts = [f"{name}=deploy@127.0.0.1:{port}" for name, port in zip(("h1", "h2"), free_ports(2))]
-    lab.params = {**shipped, **lab.params, "hosts": hosts, "swarm_managers": 1, "wait_timeout": 120}
+    lab.params = {**shipped, **NO_PROFILE, **lab.params, "hosts": hosts, "swarm_managers": 1, "wait_timeout": 120}
     lab.swarmbook("lab-hosts", lab.file()).expect(0)
     lab.host("h1").sh(
         f"{_PURGE} docker.io docker-cli containerd runc btrfs-progs fdisk nftables iptables ca-certificates"

@@ -99,4 +99,6 @@
 07 accounts:
 - 'cluster: login: account swarmbook, authenticated by a certificate of /CN=operator'
 - 'cluster: login: account app, authenticated by ed25519, over TLS'
+- 'cluster: create-database: database app created'
+- 'cluster: grant: ALL on app granted to app'
 07 table conversion: []

@@ -16,6 +16,7 @@ from swarmbook.components.firewall.ports import holder
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import of_service, service_name
 from swarmbook.components.galera.scripts import Progress
+from swarmbook.components.galera.sizing import Machine
 from swarmbook.model.health import Component, GaleraState
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
@@ -132,6 +133,7 @@ class Galera:
         strays: Nodes with a member that the parameters do not name.
         left_out: Nodes with a member that the run goes on without.
         served: An earlier run saw this database serving.
+        machines: The nodes' resources; empty without automatic sizing.
     """
 
     members: Mapping[str, Member]
@@ -141,6 +143,7 @@ class Galera:
     strays: tuple[str, ...] = field(default=())
     left_out: tuple[str, ...] = field(default=())
     served: bool = False
+    machines: Mapping[str, Machine] = field(default_factory=dict)
 
     @property
     def founder(self) -> str:

@@ -7,6 +7,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.components.galera.exit_log import LAST_WORDS
 from swarmbook.components.galera.option_files import own_settings, server
 from swarmbook.components.galera.replication_source import gtid_number
+from swarmbook.components.galera.sizing import Sizes
 from swarmbook.components.galera.sql import VERIFY_SCHEMA
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
@@ -58,18 +59,23 @@ def try_settings(host: Host, image: str, params: Params) -> None:
         )
 
 
-def settings_of(params: Params, *, utf8mb4: bool = False) -> str:
+def settings_of(params: Params, *, utf8mb4: bool = False, sizes: Sizes | None = None) -> str:
     """Return the option file that each server reads beside its own.
 
     Args:
         params: The parameters.
         utf8mb4: Whether to default to utf8mb4, which MariaDB 10.11 does not do by itself.
+        sizes: The member's automatic sizes. Explicit settings take precedence.
 
     Raises:
         UsageError: A file that is named cannot be read, or a setting in it may not be given; names it with its line.
     """
     lines = [f"innodb_buffer_pool_size={params.mariadb_buffer_pool}", *binlog_settings(params)]
     own = own_settings(params)
+    if sizes is not None:  # the operator's settings follow, and the server uses the last value
+        if params.mariadb_buffer_pool == Params.model_fields["mariadb_buffer_pool"].default:
+            lines[0] = f"innodb_buffer_pool_size={sizes.buffer_pool_mb}M"
+        lines += [f"innodb_log_file_size={sizes.redo_log_mb}M", f"wsrep_slave_threads={sizes.applier_threads}"]
     if utf8mb4 and not own.keys() & {"character_set_server", "collation_server"}:
         lines.append("character_set_server=utf8mb4")
     lines += own.values()

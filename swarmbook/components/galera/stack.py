@@ -17,6 +17,7 @@ from swarmbook.components.galera.members import ROLES, endpoint_name, member_nam
 from swarmbook.components.galera.replication_source import source_secrets
 from swarmbook.components.galera.scripts import Scripts
 from swarmbook.components.galera.settings import settings_of
+from swarmbook.components.galera.sizing import Machine, Sizes, sizes_for
 from swarmbook.components.images.delivery import image_of
 from swarmbook.components.swarm import stack
 from swarmbook.model.node import Node
@@ -39,7 +40,7 @@ class GaleraStack:
         cluster: Name of the book's cluster.
         services: A service per node, with labels.
         secrets: Content by full name; never shown.
-        settings: Name and content of the swarm config with server settings.
+        settings: The swarm configs with server settings, by name. Members of the same size share a config.
         externals: Names of secrets that each service uses, by node.
         founding: What the bootstrap mark holds; the founder's service alone is given it.
         replacing: Whose authorities are being replaced, and go on by themselves.
@@ -50,7 +51,7 @@ class GaleraStack:
     cluster: str
     services: Mapping[str, Mapping[str, Any]]
     secrets: Mapping[str, bytes] = field(repr=False)
-    settings: tuple[str, str]
+    settings: Mapping[str, str]
     externals: Mapping[str, tuple[str, ...]]
     founding: str = ""
     replacing: tuple[Purpose, ...] = ()
@@ -100,7 +101,9 @@ def own_secrets(params: Params, node: str) -> frozenset[str]:
     return frozenset(_base(member_name(params, node), target) for target in _OWN)
 
 
-def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -> GaleraStack:
+def parts(
+    book: Book, founder: str | None = None, configs: Iterable[str] = (), machines: Mapping[str, Machine] | None = None
+) -> GaleraStack:
     """Build everything that members need, for every member of the parameters.
 
     Args:
@@ -108,6 +111,7 @@ def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -
         founder: The node of the member that founded the cluster, or is to; the first by default; nothing
             where no one is.
         configs: The names of the swarm's configs.
+        machines: The resources of the nodes that exist, for automatic sizing.
     """
     params, cluster = book.params, book.params.mariadb_cluster_name
     image = image_of(book, "galera")
@@ -120,8 +124,7 @@ def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -
     }
     # A database that version 0.1.0 created keeps its default character set. Its configs have shorter names.
     old = any(re.fullmatch(f"{cluster}-settings-[0-9a-f]{{10}}", name) for name in configs)
-    settings = settings_of(params, utf8mb4=not old)
-    settings_name = f"{cluster}-settings-{hashlib.sha256(settings.encode()).hexdigest()[: 10 if old else 12]}"
+    all_settings: dict[str, str] = {}
     contents: dict[str, bytes] = {}
     services, externals = {}, {}
     nodes = {node.name: node for node in book.nodes}
@@ -132,6 +135,12 @@ def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -
     founding = stack.secret_name(salt, f"{cluster}-founding", founder)
     for name in params.members():
         member = member_name(params, name)
+        sizes = None
+        if params.mariadb_sizing == "auto":
+            sizes = sizes_for((machines or {}).get(name, Machine()), len({*params.nodes, *params.without}))
+        settings = settings_of(params, utf8mb4=not old, sizes=sizes)
+        settings_name = f"{cluster}-settings-{hashlib.sha256(settings.encode()).hexdigest()[: 10 if old else 12]}"
+        all_settings[settings_name] = settings
         # A donor checks the joiner by this name, so a member has no other.
         peer = book.leaf(Purpose.REPLICATION, member, [member], KeyUsage.PEER)
         server = book.leaf(
@@ -151,19 +160,21 @@ def parts(book: Book, founder: str | None = None, configs: Iterable[str] = ()) -
             contents[names[target]] = content
         services[name] = stack.stamp(
             book.cluster.name,
-            _service(params, nodes[name], image, names, settings_name, founding if name == founder else ""),
+            _service(params, nodes[name], image, names, settings_name, founding if name == founder else "", sizes),
         )
         externals[name] = tuple(names.values())
     going_on = replacing(book, Purpose.REPLICATION, Purpose.DATABASE)
-    named = (settings_name, settings)
-    return GaleraStack(params, book.cluster.name, services, contents, named, externals, founding, going_on)
+    return GaleraStack(params, book.cluster.name, services, contents, all_settings, externals, founding, going_on)
 
 
 def _service(
-    params: Params, node: Node, image: str, names: Mapping[str, str], settings: str, founding: str
+    params: Params, node: Node, image: str, names: Mapping[str, str], settings: str, founding: str, sizes: Sizes | None
 ) -> dict[str, Any]:
     cluster = params.mariadb_cluster_name
     member = member_name(params, node.name)
+    gcache_mb = params.galera_gcache_mb
+    if sizes is not None and gcache_mb == Params.model_fields["galera_gcache_mb"].default:
+        gcache_mb = sizes.gcache_mb
     environment = {
         "GALERA_CLUSTER": cluster,
         "GALERA_MEMBER": member,
@@ -174,7 +185,7 @@ def _service(
         "GALERA_USER": params.mariadb_user,
         "GALERA_UNREPLICATED": f",{','.join(params.mariadb_unreplicated)}," if params.mariadb_unreplicated else "",
         "GALERA_NETWORK": params.galera_network,
-        "GALERA_GCACHE_MB": str(params.galera_gcache_mb),
+        "GALERA_GCACHE_MB": str(gcache_mb),
         "GALERA_FOUNDING": founding,
         "GALERA_JOIN_TIMEOUT": str(params.wait_timeout),
         "CONSUL_ADDR": f"{node.private_address}:{params.consul_https_port}",
@@ -246,7 +257,7 @@ def document(made: GaleraStack, names: Iterable[str] | None = None) -> dict[str,
         "services": {name: dict(made.services[name]) for name in names},
         "networks": {"overlay": {"external": True, "name": params.overlay_network}},
         "secrets": {name: {"external": True} for name in used},
-        "configs": {made.settings[0]: {"external": True}},
+        "configs": {each["source"]: {"external": True} for name in names for each in made.services[name]["configs"]},
     }
     if not params.mariadb_data_path:
         whole["volumes"] = {"data": {"external": True, "name": volume_name(params)}}

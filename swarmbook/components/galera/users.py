@@ -16,6 +16,7 @@ from typing import Any
 from nacl.bindings import crypto_scalarmult_ed25519_base
 
 from swarmbook.base.secrets import Secret, register
+from swarmbook.components.galera.catalog import Catalog
 from swarmbook.components.galera.members import of_service
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line
@@ -40,7 +41,8 @@ class Login:
         subject: Of the certificate that it has to show; empty where TLS is enough.
         tls: Whether it is let in over TLS alone.
         locked: Whether nothing lets it in.
-        schema: The schema in which it may do everything; empty: everywhere. Not read back.
+        schema: The schema in which it may do everything; empty: everywhere; None: its grants are left unchanged.
+            Not read back.
     """
 
     hashes: frozenset[str] = field(default=frozenset(), repr=False)
@@ -48,7 +50,7 @@ class Login:
     subject: str = ""
     tls: bool = True
     locked: bool = False
-    schema: str = field(default="", compare=False)
+    schema: str | None = field(default="", compare=False)
     last: str = field(default="", compare=False, repr=False)
 
     @property
@@ -89,11 +91,13 @@ class Logins:
         container: The member's.
         there: The logins that were asked for, as far as there are any.
         node: Where the member runs.
+        catalog: Its databases, accounts and grants.
     """
 
     container: str
     there: Mapping[str, Login]
     node: str = ""
+    catalog: Catalog = field(default_factory=Catalog)
 
 
 # -- what is there -----------------------------------------------------------------------------------------------------
@@ -179,12 +183,15 @@ def statements(logins: Mapping[str, Login], gone: Sequence[str]) -> str:
             f"{login.plugin} USING '{each}'" for each in sorted(login.hashes, key=lambda h: (h == login.last, h))
         )
         by = f"IDENTIFIED VIA {ways} REQUIRE SSL" if ways else f"IDENTIFIED BY '' REQUIRE SUBJECT '{login.subject}'"
-        where = "`" + login.schema.replace("_", "\\_") + "`.*" if login.schema else "*.*"  # a wildcard in a grant
         made += [
             f"CREATE USER IF NOT EXISTS '{name}'@'%' {by};",
             f"ALTER USER '{name}'@'%' {by} ACCOUNT UNLOCK;",
-            f"GRANT ALL PRIVILEGES ON {where} TO '{name}'@'%'{'' if login.schema else ' WITH GRANT OPTION'};",
         ]
+        if login.schema is not None:
+            where = "`" + login.schema.replace("_", "\\_") + "`.*" if login.schema else "*.*"  # a wildcard in a grant
+            made.append(
+                f"GRANT ALL PRIVILEGES ON {where} TO '{name}'@'%'{'' if login.schema else ' WITH GRANT OPTION'};"
+            )
     return "\n".join([*made, ""])
 
 

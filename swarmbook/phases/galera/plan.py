@@ -83,8 +83,7 @@ def plan_galera(made: GaleraStack, seen: Galera) -> list[Change]:
         for name in made.secrets
         if name not in seen.secrets
     ]
-    if made.settings[0] not in seen.configs:
-        changes.append(Change("cluster", Action.CONFIG, (made.settings[0],)))
+    changes += [Change("cluster", Action.CONFIG, (name,)) for name in made.settings if name not in seen.configs]
     if not seen.token:
         changes.append(Change("cluster", Action.TOKEN, (token_name(params.mariadb_cluster_name),)))
     folder = (data_folder(params),)

@@ -17,6 +17,7 @@ from swarmbook.components.galera.positions import kept_positions
 from swarmbook.components.galera.probe import Galera, Member, Wsrep, found_on
 from swarmbook.components.galera.scripts import initial_scripts
 from swarmbook.components.galera.settings import try_settings
+from swarmbook.components.galera.sizing import machine_of
 from swarmbook.components.galera.stack import GaleraStack, document, parts
 from swarmbook.components.galera.states import states_shown
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
@@ -80,10 +81,13 @@ class Bootstrap(Step[Galera, GaleraStack]):
             tuple(sorted(set(specs) - {*params.members(), *params.without})),
             tuple(sorted(set(specs) & set(params.without))),
             bool(kept_positions(book.cluster, params.mariadb_cluster_name)),
+            book.fleet.each(lambda host: host.ask(machine_of(params)), probes)
+            if params.mariadb_sizing == "auto"
+            else {},
         )
 
     def want(self, book: Book, seen: Galera) -> GaleraStack:
-        made = parts(book, seen.founder, seen.configs)
+        made = parts(book, seen.founder, seen.configs, seen.machines)
         if all(change.action is not Action.BOOTSTRAP for change in plan_galera(made, seen)):
             return made
         return replace(made, scripts=initial_scripts(book.params.mariadb_init_scripts))
@@ -144,8 +148,8 @@ class Bootstrap(Step[Galera, GaleraStack]):
         contents = {name: content for name, content in wanted.secrets.items() if stack.secret_base(name) in bases}
         stack.ensure_secrets(book, client, contents, labels)
         for change in todo.take(Action.CONFIG):
-            name, content = wanted.settings
-            assert change.things == (name,)
+            (name,) = change.things
+            content = wanted.settings[name]
             client.create_config(name, content.encode(), labels={stack.CLUSTER_LABEL: book.cluster.name, **labels})
             book.transcript.record(manager, f"docker config create {name} - <<'END'\n{content}END", 0, 0.0)
         for change in todo.take(Action.TOKEN):

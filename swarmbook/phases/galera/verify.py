@@ -25,6 +25,7 @@ from swarmbook.components.galera.sql import VERIFY_SCHEMA, address_of, connect
 from swarmbook.components.galera.tables import replicated, tables_of
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.deployed import Kind, found
+from swarmbook.phases.galera.accounts import drift
 from swarmbook.render.drawing import Card, Part, topology
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.hosts import Host
@@ -64,9 +65,9 @@ def _members(book: Book) -> int:
 
 @look(hosts=_members)
 def state(book: Book) -> CheckTable:
-    """Check every member's Galera state and TLS settings, and compare the members' schemas.
+    """Check every member's Galera state and TLS settings, compare the members' schemas, and report account drift.
 
-    With ``verify_deep``, also compare their rows.
+    With ``verify_deep``, also compare the members' rows.
     """
     members = book.params.members()
 
@@ -126,6 +127,8 @@ def state(book: Book) -> CheckTable:
     writers = [name for name, answer in seen.items() if answer.writable]
     rows.append(replicated(tables, book.params.mariadb_unreplicated, one_writer=len(writers) <= 1))
     rows += run_once(book.fleet.each(lambda host: host.ask(events_of(service_name(book.params, host.name))), writers))
+    if any(answer.status["wsrep_ready"] == "ON" for answer in seen.values()):
+        rows += drift(book)
     folder = data_folder(book.params)
     rows += forked_rows(folder, book.fleet.each(lambda host: host.ask(forked_in(folder)), members))
     show_picture(

@@ -373,7 +373,7 @@ def test_galera(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = case["observed"]
         services = {name: stack.stamp("lab", {"image": name}) for name in observed["members"]}
-        made = GaleraStack(params, "lab", services, {"galera-consul-token-1": b"-"}, ("galera-settings-1", ""), {})
+        made = GaleraStack(params, "lab", services, {"galera-consul-token-1": b"-"}, {"galera-settings-1": ""}, {})
         members = {}
         for name, raw in observed["members"].items():
             listed = sorted(f"galera-{each}" for each in (*observed["members"], *observed.get("left_out", ())))
@@ -402,7 +402,7 @@ def test_galera(file: Path) -> None:
         seen = Galera(
             members,
             frozenset(have),
-            frozenset([made.settings[0]] if there else ()),
+            frozenset(made.settings if there else ()),
             there,
             left_out=tuple(observed.get("left_out", ())),
             served=observed.get("served", False),

@@ -208,3 +208,28 @@ def test_no_member_would_be_left() -> None:
 def test_the_swarm_is_told_before_anything_is_replaced(numbers: list[str], run: list[str], tmp_path: Path) -> None:
     assert with_03(numbers, FIVE) == numbers
     assert with_03(numbers, left_out(FIVE, ["sw5"])) == run
+
+
+def test_a_declared_users_password_rotates_alone_in_two_stages(there: Callable[..., Book]) -> None:
+    book = there("password", mariadb_users=["report", "etl"], rotate_users=["report"])
+    for user in ("report", "etl"):
+        book.cluster.secret(f"galera.{user}-password")
+    before = secrets_of(book)
+    assert planned(book) == [(Action.ROTATE, "password of report")]
+    after = secrets_of(book)
+    assert after.pop("galera.report-password.earlier") == before["galera.report-password"]
+    assert [name for name in after if after[name] != before[name]] == ["galera.report-password"]
+    assert [line.partition(":")[0] for line in two_stages(book)] == ["password --user report"]
+    assert planned(book) == [(Action.END_OVERLAP, "password of report")]
+    assert secrets_of(book) == after
+
+
+def test_all_includes_the_generated_passwords_of_declared_users(there: Callable[..., Book]) -> None:
+    book = there("all", mariadb_users=["report", "etl=env:ETL"])
+    assert {name for _, name in planned(book)} - ROTATIONS.keys() == {"password of report"}
+
+
+@pytest.mark.parametrize(("user", "why"), [("etl", "you supply its value"), ("nobody", "not in mariadb_users")])
+def test_a_supplied_or_unknown_password_is_not_rotated(there: Callable[..., Book], user: str, why: str) -> None:
+    with pytest.raises(UsageError, match=why):
+        planned(there("password", mariadb_users=["etl=env:ETL"], rotate_users=[user]))

@@ -66,6 +66,8 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.endpoint.step:_containers": [(Params(),), (Params(endpoint_writer_port=3307),)],
     "swarmbook.components.galera.diverged:forked_in": [("/srv/mariadb/galera",)],
     "swarmbook.components.galera.users:logins_of": [("galera_sw1", ("swarmbook", "app"), "/CN=galera.")],
+    "swarmbook.components.galera.catalog:catalog_of": [("galera_sw1", ("app",))],
+    "swarmbook.components.galera.sizing:machine_of": [(Params(),)],
     "swarmbook.components.galera.probe:found_on": [(Params(), "sw1"), (Params(mariadb_port=3306), "sw1")],
     "swarmbook.components.galera.states:_shifts": [("galera_sw1", 60.0)],
     "swarmbook.phases.galera.step:_there": [("backend",)],

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from datetime import timedelta
 
 import pytest
@@ -11,10 +11,12 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.book.book import Book
+from swarmbook.components.galera.catalog import Catalog
 from swarmbook.components.galera.sql import VERIFIER
 from swarmbook.components.galera.users import ED25519, NATIVE, Login, Logins, logins_of, password_hash, statements
 from swarmbook.model.change import Action
 from swarmbook.params import Params, load_params, params_from_record
+from swarmbook.params.accounts import PRIVILEGES
 from swarmbook.phases.galera.accounts import accounts
 from swarmbook.state.pki import KeyUsage, Purpose
 from swarmbook.testing.errors import raises
@@ -76,6 +78,11 @@ def test_a_name_that_a_member_made_up_reaches_no_statement(name: str) -> None:
         logins_of("galera_sw1", ["app"], "/CN=galera.").answer(answer(row), "sw1")
 
 
+def serving(logins: Mapping[str, Login]) -> Logins:
+    """Return a server that has these accounts, and the application's database and grant."""
+    return Logins(CONTAINER, logins, catalog=Catalog(frozenset({"app"}), grants={"app": {"app": PRIVILEGES}}))
+
+
 def wanted_by(book: Book) -> dict[str, Login]:
     return dict(accounts.want(book, Logins("", {})).logins)
 
@@ -87,7 +94,7 @@ def test_the_statements_make_what_is_wanted_and_read_the_same_again(open_book: C
     assert sql.splitlines()[0] == "DROP USER IF EXISTS 'root'@'%';"
     assert f"CREATE USER IF NOT EXISTS '{VERIFIER}'@'%' IDENTIFIED BY '' REQUIRE SUBJECT '/CN=operator';" in sql
     assert "GRANT ALL PRIVILEGES ON `swarmbook\\_verify`.* TO 'swarmbook'@'%';" in sql, "and on nothing else"
-    assert "GRANT ALL PRIVILEGES ON `my\\_app`.* TO 'my_app'@'%';" in sql
+    assert "TO 'my_app'" not in sql, "setting a password leaves the grants unchanged"
     assert "ALTER USER 'dba'@'%' IDENTIFIED BY '' REQUIRE SUBJECT '/CN=galera.dba' ACCOUNT UNLOCK;" in sql
     assert "GRANT ALL PRIVILEGES ON *.* TO 'dba'@'%' WITH GRANT OPTION;" in sql and sql.count("*.*") == 1
     password = book.cluster.secret("galera-password").reveal()
@@ -97,8 +104,8 @@ def test_the_statements_make_what_is_wanted_and_read_the_same_again(open_book: C
 def test_what_is_as_wanted_is_left_alone(open_book: Callable[..., Book]) -> None:
     book = open_book("07")
     wanted = accounts.want(book, Logins("", {}))
-    assert [change.action for change in accounts.plan(wanted, Logins(CONTAINER, {}))] == [Action.LOGIN] * 2
-    as_wanted = Logins(CONTAINER, wanted.logins)
+    assert [change.action for change in accounts.plan(wanted, serving({}))] == [Action.LOGIN] * 2
+    as_wanted = serving(wanted.logins)
     assert accounts.plan(wanted, as_wanted) == [] and all(check.ok for check in accounts.verify(wanted, as_wanted))
 
 
@@ -116,9 +123,7 @@ def test_what_is_not_as_wanted_is_mended_and_said(
 ) -> None:
     book = open_book("07")
     wanted = accounts.want(book, Logins("", {}))
-    now = Logins(
-        CONTAINER, {**wanted.logins, **{"app": there.get("app")}} if there else {VERIFIER: wanted.logins[VERIFIER]}
-    )  # type: ignore[dict-item]
+    now = serving({**wanted.logins, **{"app": there.get("app")}} if there else {VERIFIER: wanted.logins[VERIFIER]})  # type: ignore[dict-item]
     assert [change.things for change in accounts.plan(wanted, now)] == [("app", "ed25519, over TLS")]
     assert [check.seen for check in accounts.verify(wanted, now) if not check.ok] == [seen]
 
@@ -126,7 +131,7 @@ def test_what_is_not_as_wanted_is_mended_and_said(
 def test_root_is_taken_off_the_network(open_book: Callable[..., Book]) -> None:
     book = open_book("07")
     wanted = accounts.want(book, Logins("", {}))
-    before = Logins(CONTAINER, {**wanted.logins, "root": Login(frozenset({"*A"}), NATIVE)})
+    before = serving({**wanted.logins, "root": Login(frozenset({"*A"}), NATIVE)})
     assert [(c.action, c.things) for c in accounts.plan(wanted, before)] == [(Action.REMOVE_LOGIN, ("root",))]
     assert [check.seen for check in accounts.verify(wanted, before) if not check.ok] == ["root"]
 
@@ -138,7 +143,7 @@ def test_an_administrator_who_is_wanted_no_more_is_removed_and_another_clusters_
     accounts.want(book, Logins("", {}))
     wanted = accounts.want(book, Logins("", {}))
     old, theirs = Login(subject="/CN=galera.old"), Login(subject="/CN=shop.dba")
-    before = Logins(CONTAINER, {**wanted.logins, "old": old, "dba": theirs})
+    before = serving({**wanted.logins, "old": old, "dba": theirs})
     assert [(c.action, c.things) for c in accounts.plan(wanted, before)] == [(Action.REMOVE_LOGIN, ("old",))]
     assert [check.seen for check in accounts.verify(wanted, before) if not check.ok] == ["old"]
 
@@ -148,7 +153,7 @@ def test_an_administrators_certificate_is_renewed_though_nothing_else_is_to_be_d
 ) -> None:
     book = open_book("07", mariadb_admin="dba")
     wanted = accounts.want(book, Logins("", {}))
-    as_wanted = Logins(CONTAINER, wanted.logins)
+    as_wanted = serving(wanted.logins)
     assert accounts.plan(accounts.want(book, as_wanted), as_wanted) == []
     left, never = timedelta(days=9), timedelta(days=-99)
     (book.cluster.pki_folder / "database" / "galera.dba.pem").unlink()

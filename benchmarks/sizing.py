@@ -1,0 +1,178 @@
+"""Compare the production profile with the same cluster tuned by hand, using sysbench oltp_read_write.
+
+Usage: python -m benchmarks.sizing [--nodes 1] [--repeat 2] [--gb 1] [--seconds 30] [--out bench-results/]
+
+Builds a temporary lab with the production profile of params/generic.yaml, and measures both configurations on the same
+data through the endpoint. The order alternates (A B, B A), which cancels a steady drift in the computer's speed and
+saves restarts. Writes OUT/sizing.json. A missed target is reported, but is not a failure.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import math
+import os
+import signal
+import statistics
+import subprocess
+import sys
+from collections.abc import Mapping, Sequence
+from datetime import datetime, timezone
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from benchmarks.operate import per_second
+from swarmbook.base.errors import SwarmbookError
+from swarmbook.base.files import write_atomic, write_private
+from swarmbook.book.book import Book
+from swarmbook.components.workload.connections import login_of
+from swarmbook.params import load_params
+from swarmbook.state.pki import Purpose, operator
+from tools.lab import ROOT, Failed, Lab, a_lab, columns, interrupt, machine
+
+PROFILE, TUNED = "production profile", "tuned by hand"
+_PROFILE_KEYS = ("with_endpoint", "mariadb_binlog_days", "with_watch", "mariadb_sizing")
+_TARGET = 0.95
+_PORT, _THREADS, _TABLES, _WARM_UP_S = 3307, 8, 4, 10
+#: The size of a sysbench row in InnoDB, with its secondary index.
+_ROW_BYTES = 240
+_VARIABLES = "@@innodb_buffer_pool_size >> 20 buffer_pool_mb, @@innodb_log_file_size >> 20 redo_log_mb"
+
+
+def tuned(gb: float) -> dict[str, Any]:
+    """Return what an administrator would set who knows the size of the data. Durability stays the same."""
+    size = math.ceil(gb)
+    settings = [f"innodb_log_file_size={size}G", "innodb_io_capacity=2000", "wsrep_slave_threads=4"]
+    return {
+        "mariadb_sizing": "manual",
+        "mariadb_buffer_pool": f"{2 * size}G",
+        "galera_gcache_mb": 1024,
+        "mariadb_settings": settings,
+    }
+
+
+def order(repeat: int) -> list[str]:
+    """List the configurations in the order in which they are measured.
+
+    Example:
+        >>> order(2)
+        ['production profile', 'tuned by hand', 'tuned by hand', 'production profile']
+    """
+    return [name for turn in range(repeat) for name in (PROFILE, TUNED)[:: -1 if turn % 2 else 1]]
+
+
+def _write_client(lab: Lab) -> None:
+    """Write sysbench's options and TLS files. sysbench requires a client certificate, under these file names."""
+    with Book("", load_params(lab.params)) as book:
+        login, authority = login_of(book), book.authority(Purpose.DATABASE)
+        client = operator(authority)
+        options = {
+            "mysql-host": book.nodes[0].private_address, "mysql-port": _PORT, "mysql-ssl": "on",
+            "mysql-user": login.user, "mysql-password": login.password.reveal(), "mysql-db": login.database,
+        }  # fmt: skip
+        write_private(lab.home / "cacert.pem", authority.bundle)
+    write_private(lab.home / "client-cert.pem", client.certificate)
+    write_private(lab.home / "client-key.pem", client.key)
+    write_private(lab.home / "sysbench.cnf", "".join(f"{key}={value}\n" for key, value in options.items()))
+
+
+def sysbench(folder: Path, rows: int, verb: str, *options: str) -> str:
+    """Run a command of oltp_read_write with the options in ``folder``, and return its output."""
+    # Uniform access reads all of the data. The default distribution would fit into a small buffer pool.
+    command = [
+        "sysbench", "--config-file=sysbench.cnf", f"--tables={_TABLES}", f"--table-size={rows}", "--rand-type=uniform",
+        *options, "oltp_read_write", verb,
+    ]  # fmt: skip
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=3600, check=False)
+    if done.returncode:
+        raise Failed(f"sysbench oltp_read_write {verb}", done.returncode, done.stdout + done.stderr)
+    return done.stdout
+
+
+def _configure(lab: Lab, params: Mapping[str, Any], *options: str) -> None:
+    lab.params.write_text(yaml.safe_dump(dict(params), sort_keys=False), "utf-8")
+    lab.command("run", *options)
+
+
+def _warm(lab: Lab, rows: int) -> dict[str, int]:
+    """Load the tables into the buffer pool, run the workload briefly, and return the writer's sizes."""
+    with Book("", load_params(lab.params)) as book:
+        for table in range(1, _TABLES + 1):
+            name = f"{book.params.mariadb_database}.sbtest{table}"
+            book.sql(f"SELECT SUM(LENGTH(pad)), (SELECT SUM(k) FROM {name}) FROM {name}")  # noqa: S608 - our own names
+        sizes = {str(name): int(value) for name, value in book.sql(f"SELECT {_VARIABLES}").iloc[0].items()}
+    sysbench(lab.home, rows, "run", f"--threads={_THREADS}", f"--time={_WARM_UP_S}")
+    return sizes
+
+
+def measure(lab: Lab, gb: float, repeat: int, seconds: int) -> dict[str, dict[str, Any]]:
+    """Build the cluster, load the data, and return each configuration's sizes and transactions per second."""
+    shipped = yaml.safe_load((ROOT / "params" / "generic.yaml").read_text("utf-8"))
+    profile = yaml.safe_load(lab.params.read_text("utf-8")) | {key: shipped[key] for key in _PROFILE_KEYS}
+    # sysbench's threads fail when they load the ed25519 plugin at the same time.
+    profile |= {"endpoint_writer_port": _PORT, "mariadb_password_plugin": "mysql_native_password"}
+    profile["lab_disk_gb"] = 20 + math.ceil(5 * gb)
+    configurations = {PROFILE: profile, TUNED: profile | tuned(gb)}
+    _configure(lab, profile)
+    _write_client(lab)
+    rows = round(gb * 1e9 / _ROW_BYTES / _TABLES)
+    sysbench(lab.home, rows, "prepare", f"--threads={_TABLES}")
+    found: dict[str, dict[str, Any]] = {name: {"transactions": []} for name in configurations}
+    current = None
+    for name in order(repeat):
+        if name != current:
+            if current is not None:
+                _configure(lab, configurations[name], "--only", "07")
+                lab.command("run", "--only", "20")  # waits until the endpoint reaches the writer again
+            found[name] |= _warm(lab, rows)
+        current = name
+        rate = per_second(sysbench(lab.home, rows, "run", f"--threads={_THREADS}", f"--time={seconds}"))
+        found[name]["transactions"].append(rate)
+        print(f"{name}: {rate:.1f} transactions per second", flush=True)
+    return found
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Measure, and print the result.
+
+    Returns:
+        0, or the exit code of a command that failed.
+    """
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.sizing", description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--nodes", type=int, default=1, metavar="N", help="size of the lab (default: 1)")
+    parser.add_argument("--repeat", type=int, default=2, metavar="N", help="measurements of each (default: 2)")
+    parser.add_argument("--gb", type=float, default=1.0, metavar="GB", help="size of the data (default: 1)")
+    parser.add_argument("--seconds", type=int, default=30, metavar="N", help="length of a measurement (default: 30)")
+    parser.add_argument("--out", type=Path, default=Path("bench-results"), metavar="FOLDER")
+    options = parser.parse_args(arguments)
+    if min(options.nodes, options.repeat, options.gb, options.seconds) <= 0:
+        parser.error("--nodes, --repeat, --gb and --seconds must be positive")
+    signal.signal(signal.SIGTERM, interrupt)
+    try:
+        with a_lab(options.nodes) as lab:
+            os.environ["SWARMBOOK_HOME"] = str(lab.home)
+            found = measure(lab, options.gb, options.repeat, options.seconds)
+    except (SwarmbookError, Failed) as error:
+        print(error, file=sys.stderr)
+        return getattr(error, "exit_code", 1)
+    except KeyboardInterrupt:
+        return 130
+    median = {name: statistics.median(each["transactions"]) for name, each in found.items()}
+    ratio = median[PROFILE] / median[TUNED]
+    about = {"date": f"{datetime.now(timezone.utc):%Y-%m-%d}", "machine": machine(), "nodes": options.nodes}
+    result = about | {"gb": options.gb, "configurations": found, "ratio": ratio}
+    write_atomic(options.out / "sizing.json", json.dumps(result, indent=1) + "\n")
+    rows = [
+        [name, str(each["buffer_pool_mb"]), str(each["redo_log_mb"]), f"{median[name]:.1f}"]
+        for name, each in found.items()
+    ]
+    print(columns([["", "buffer pool (MiB)", "redo log (MiB)", "transactions per second"], *rows]))
+    print(f"ratio: {ratio:.2f} (target: at least {_TARGET}; {'met' if ratio >= _TARGET else 'missed'})")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,133 @@
+"""Read a server's databases, accounts and grants."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from swarmbook.components.galera.members import rows_of
+from swarmbook.ssh.probe import Probe, line
+
+__all__ = ["MARKER", "Account", "Catalog", "catalog_of"]
+
+#: A privilege on this database, which does not exist, marks the accounts of ``mariadb_users``. Unlike a list in the
+#: cluster's folder, the mark stays with its account through restores and replication.
+MARKER = "swarmbook_declared"
+
+_FOLLOWING = "SELECT JSON_ARRAY('following', source, wanted) FROM swarmbook.following WHERE id = 1"
+_QUERY = f"""SELECT JSON_ARRAY('lowercase', @@lower_case_table_names = 1);
+SELECT JSON_ARRAY('database', SCHEMA_NAME) FROM information_schema.SCHEMATA;
+SELECT JSON_ARRAY('account', User, Host, JSON_EXTRACT(Priv, '$.account_locked'),
+  EXISTS (SELECT 1 FROM mysql.db d WHERE d.User = p.User AND d.Host = p.Host AND REPLACE(d.Db, CHAR(92), '') = '{MARKER}'))
+  FROM mysql.global_priv p WHERE JSON_EXTRACT(Priv, '$.is_role') IS NULL ORDER BY User, Host;
+SELECT JSON_ARRAY('definer', DEFINER) FROM information_schema.VIEWS WHERE TABLE_SCHEMA <> 'sys'
+  UNION SELECT JSON_ARRAY('definer', DEFINER) FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA <> 'sys';
+SELECT JSON_ARRAY('definer', definer) FROM mysql.proc UNION SELECT JSON_ARRAY('definer', definer) FROM mysql.event;
+SELECT JSON_ARRAY('grant', SUBSTRING_INDEX(SUBSTRING(GRANTEE, 2), '''', 1), TABLE_SCHEMA, GROUP_CONCAT(PRIVILEGE_TYPE))
+  FROM information_schema.SCHEMA_PRIVILEGES WHERE GRANTEE IN ({{grantees}}) GROUP BY GRANTEE, BINARY TABLE_SCHEMA;
+SELECT JSON_ARRAY('other', User, what) FROM (
+  SELECT User, Host, 'global privileges' what FROM mysql.global_priv WHERE JSON_VALUE(Priv, '$.access') <> '0'
+  UNION SELECT User, Host, 'GRANT OPTION' FROM mysql.db WHERE Grant_priv = 'Y'
+  UNION SELECT User, Host, 'table privileges' FROM mysql.tables_priv
+  UNION SELECT User, Host, 'routine privileges' FROM mysql.procs_priv
+  UNION SELECT User, Host, 'roles' FROM mysql.roles_mapping
+) o WHERE Host = '%' AND User IN ({{users}});
+SET @q = IF(EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'swarmbook' AND TABLE_NAME = 'following'),
+  "{_FOLLOWING}", 'DO 0');
+EXECUTE IMMEDIATE @q"""  # noqa: S608 - constants
+
+#: In a grant, ``%`` and an unescaped ``_`` are wildcards.
+_ONE_DATABASE = re.compile(r"([A-Za-z0-9]|\\_)+")
+_USER, _PRIVILEGE = re.compile("[a-z][a-z0-9_]{0,31}"), re.compile("[A-Z]+( [A-Z]+)*")
+
+
+@dataclass(frozen=True)
+class Account:
+    """An account on the server.
+
+    Args:
+        user: Its user name.
+        host: Its host pattern.
+        managed: It was created for ``mariadb_users``.
+        locked: It cannot log in.
+        definer: A view, trigger, routine or event runs with its privileges.
+    """
+
+    user: str
+    host: str = "%"
+    managed: bool = False
+    locked: bool = False
+    definer: bool = False
+
+
+@dataclass(frozen=True)
+class Catalog:
+    """What a server has.
+
+    Args:
+        databases: All databases.
+        accounts: All accounts.
+        grants: The privileges of the requested users, by user and database.
+        other: The other kinds of privileges that these users have, such as ``roles``.
+        lowercase: The server stores database names in lowercase.
+        source: The cluster that this cluster replicates from, or did until a takeover.
+        following: It still does.
+    """
+
+    databases: frozenset[str] = frozenset()
+    accounts: tuple[Account, ...] = ()
+    grants: Mapping[str, Mapping[str, frozenset[str]]] = field(default_factory=dict)
+    other: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    lowercase: bool = False
+    source: str = ""
+    following: bool = False
+
+
+def catalog_of(service: str, users: Sequence[str]) -> Probe[Catalog | None]:
+    """Ask a member for its catalog. The answer is None if the member does not serve.
+
+    Args:
+        service: The member's service.
+        users: The users whose grants are read.
+    """
+    query = _QUERY.format(
+        users=", ".join(f"'{user}'" for user in users) or "NULL",
+        grantees=", ".join(f"'''{user}''@''%'''" for user in users) or "NULL",
+    )
+    rows = rows_of(service, f"SET SESSION sql_mode = ''; {query}", lambda *row: row)
+    return Probe(rows.script, lambda facts: None if (found := rows.read(facts)) is None else _catalog(found))
+
+
+def _catalog(rows: Iterable[Sequence[Any]]) -> Catalog:
+    """Parse the rows. Names that can be inserted into statements are validated."""
+    kinds: dict[str, list[Sequence[Any]]] = {}
+    for kind, *row in rows:
+        kinds.setdefault(kind, []).append(row)
+    definers = {name for (name,) in kinds.get("definer", ())}
+    accounts = []
+    for user, host, locked, marked in kinds["account"]:
+        managed = _true(marked) and host == "%" and bool(_USER.fullmatch(user))
+        accounts.append(Account(line(user), line(host), managed, _true(locked), f"{user}@{host}" in definers))
+    grants: dict[str, dict[str, frozenset[str]]] = {}
+    other: dict[str, frozenset[str]] = {}
+    others = list(kinds.get("other", ()))
+    for user, pattern, listed in kinds.get("grant", ()):
+        privileges = frozenset(listed.split(",")) - {"USAGE"}
+        if not all(map(_PRIVILEGE.fullmatch, privileges)):
+            raise ValueError(f"invalid privileges: {listed[:80]!r}")
+        if not _ONE_DATABASE.fullmatch(pattern):
+            others.append((user, f"privileges on the pattern {pattern}"))
+        elif (database := pattern.replace("\\", "")) != MARKER:
+            grants.setdefault(line(user), {})[database] = privileges
+    for user, what in others:
+        other[line(user)] = other.get(line(user), frozenset()) | {line(what)}
+    ((lowercase,),), ((source, following),) = kinds["lowercase"], kinds.get("following", [("", 0)])
+    databases = frozenset(line(name) for (name,) in kinds["database"])
+    return Catalog(databases, tuple(accounts), grants, other, _true(lowercase), line(source), _true(following))
+
+
+def _true(value: object) -> bool:
+    """Parse a condition. Depending on the query plan, JSON_ARRAY writes it as a boolean, a number or a string."""
+    return str(value).lower() in ("1", "true")

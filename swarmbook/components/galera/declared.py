@@ -1,0 +1,224 @@
+"""Compare the declared databases, users and grants with a server's. No database is ever dropped."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from swarmbook.base.errors import UsageError
+from swarmbook.book.book import Book
+from swarmbook.components.galera.catalog import MARKER, Account, Catalog
+from swarmbook.components.galera.users import Login, password_hash
+from swarmbook.model.change import Action, Change
+from swarmbook.model.checks import Check, equal
+from swarmbook.params import Params
+from swarmbook.params.accounts import ALL, PRIVILEGES, databases_of, parse_grant, parse_user, password_name
+
+__all__ = ["ACTIONS", "Declared", "declared_by", "declared_checks", "plan_declared", "sql_of", "users_of"]
+
+#: The actions that :func:`plan_declared` plans, in the order in which they are applied.
+ACTIONS = (
+    Action.CREATE_DATABASE,
+    Action.RESET_GRANTS,
+    Action.MARK_LOGIN,
+    Action.GRANT,
+    Action.REVOKE,
+    Action.LOCK_LOGIN,
+    Action.DROP_USER,
+)
+_SYSTEM_DATABASES = {"information_schema", "mysql", "performance_schema", "swarmbook", "sys"}
+#: The accounts that MariaDB and swarmbook's other steps create.
+_SYSTEM_ACCOUNTS = re.compile(r"(root|mysql|mariadb\.sys)@localhost|(swarmbook(_\w+)?|standby_\d+)@%")
+_LISTED = 20
+
+
+@dataclass(frozen=True)
+class Declared:
+    """What the parameters declare.
+
+    Args:
+        databases: The databases.
+        logins: The accounts that have a password, by user.
+        grants: Their privileges, by user and database.
+        application: ``mariadb_user``. Only its privileges on declared databases are managed.
+        admin: ``mariadb_admin``.
+        standby: The cluster receives its databases and accounts from a source. A local change could stop replication.
+    """
+
+    databases: tuple[str, ...] = ()
+    logins: Mapping[str, Login] = field(default_factory=dict, repr=False)
+    grants: Mapping[str, Mapping[str, frozenset[str]]] = field(default_factory=dict)
+    application: str = ""
+    admin: str = ""
+    standby: bool = False
+
+
+def users_of(params: Params) -> dict[str, str]:
+    """Return the reference to each declared user's password, starting with ``mariadb_user``."""
+    application = {params.mariadb_user: params.mariadb_password} if params.mariadb_user else {}
+    return application | dict(map(parse_user, params.mariadb_users))
+
+
+def declared_by(book: Book, catalog: Catalog) -> Declared:
+    """Read the declarations, and hash the passwords."""
+    params, plugin = book.params, book.params.mariadb_password_plugin
+    # The parameter stays set after a takeover. A standby that was just restored has its source's record of a takeover.
+    promoted = catalog.source not in ("", f"{params.cluster}/{params.mariadb_cluster_name}")
+    standby = catalog.following or (bool(params.standby_of) and not promoted)
+    logins = {}
+    for user, reference in users_of(params).items():
+        if standby and user != params.mariadb_user:
+            continue
+        name = password_name(params, user)
+        now = password_hash(plugin, book.cluster.secret(name, reference))
+        hashes = frozenset({now, *(password_hash(plugin, earlier) for earlier in book.cluster.earlier(name))})
+        # Clients still have the earlier password, and some try only the first hash.
+        logins[user] = Login(hashes, plugin, schema=None, last=now)
+
+    def stored(database: str) -> str:
+        return database.lower() if catalog.lowercase else database
+
+    grants: dict[str, dict[str, frozenset[str]]] = {user: {} for user in users_of(params)}
+    for user, database, privileges in map(parse_grant, params.mariadb_grants):
+        privileges |= grants[user].get(stored(database), frozenset())
+        grants[user][stored(database)] = frozenset({ALL}) if ALL in privileges else privileges
+    if params.mariadb_user:
+        grants[params.mariadb_user].setdefault(stored(params.mariadb_database), frozenset({ALL}))
+    databases = tuple(dict.fromkeys(map(stored, databases_of(params))))
+    return Declared(databases, logins, grants, params.mariadb_user, params.mariadb_admin, standby)
+
+
+def plan_declared(wanted: Declared, catalog: Catalog, logins: Mapping[str, Login]) -> list[Change]:
+    """Plan everything except passwords.
+
+    Args:
+        wanted: The declarations.
+        catalog: What the server has.
+        logins: The declared accounts that exist.
+
+    Raises:
+        UsageError: A declared user exists, with another password, and swarmbook did not create it.
+    """
+    if wanted.standby:
+        return []
+    changes = [_change(Action.CREATE_DATABASE, name) for name in wanted.databases if name not in catalog.databases]
+    managed = {account.user for account in catalog.accounts if account.managed}
+    for user in wanted.grants:
+        own = _plan_grants(user, wanted, catalog)
+        if user != wanted.application and user not in managed:
+            if user in logins and not logins[user].hashes & wanted.logins[user].hashes:
+                raise UsageError(
+                    f"the account {user}@% already exists, and swarmbook did not create it; no account was changed",
+                    where="mariadb_users",
+                    wanted="a new user, or the account's current password and authentication plugin",
+                    seen=logins[user].words,
+                    next=f"choose another name, or declare the current password as {user}=env:NAME, or drop the "
+                    "account; then: swarmbook run PARAMS --from 07",
+                )
+            own.insert(0, _change(Action.MARK_LOGIN, user))
+        changes += own
+    # Dropping a definer would break its views, and fail every write that fires one of its triggers.
+    return changes + [
+        _change(Action.LOCK_LOGIN if account.definer else Action.DROP_USER, account.user)
+        for account in _removed(wanted, catalog)
+    ]
+
+
+def _change(action: Action, *things: str) -> Change:
+    return Change("cluster", action, things)
+
+
+def _actual(user: str, wanted: Declared, catalog: Catalog) -> tuple[dict[str, frozenset[str]], list[str]]:
+    """Return a user's managed privileges by database, and the other kinds of privileges that it must not have."""
+    grants = dict(catalog.grants.get(user, {}))
+    if user == wanted.application:
+        return {database: grants[database] for database in wanted.databases if database in grants}, []
+    return grants, sorted(catalog.other.get(user, ()))
+
+
+def _plan_grants(user: str, wanted: Declared, catalog: Catalog) -> list[Change]:
+    actual, other = _actual(user, wanted, catalog)
+    changes = [_change(Action.RESET_GRANTS, user, *other)] if other else []
+    actual = {} if other else actual
+    for database in sorted({*wanted.grants[user], *actual}):
+        expected, has = wanted.grants[user].get(database, frozenset()), actual.get(database, frozenset())
+        if ALL in expected:  # later series have more privileges than PRIVILEGES lists
+            has = expected if has >= PRIVILEGES else frozenset()
+        for action, privileges in ((Action.GRANT, expected - has), (Action.REVOKE, has - expected)):
+            if privileges:
+                changes.append(_change(action, user, database, *sorted(privileges)))
+    return changes
+
+
+def _removed(wanted: Declared, catalog: Catalog) -> list[Account]:
+    """List the accounts that are no longer declared, and still have to be dropped or locked."""
+    return [
+        account
+        for account in catalog.accounts
+        if account.managed
+        and account.user not in (*wanted.grants, wanted.admin)
+        and not (account.definer and account.locked)
+    ]
+
+
+def sql_of(change: Change) -> str:
+    """Return the statements for a change that :func:`plan_declared` planned."""
+    name, *rest = change.things
+    account = f"'{name}'@'%'"
+    if change.action in (Action.GRANT, Action.REVOKE):
+        verb, to = ("GRANT", "TO") if change.action is Action.GRANT else ("REVOKE", "FROM")
+        return f"{verb} {', '.join(rest[1:])} ON {_pattern(rest[0])} {to} {account};\n"
+    mark = f"GRANT SHOW VIEW ON {_pattern(MARKER)} TO {account};\n"
+    return {
+        Action.CREATE_DATABASE: f"CREATE DATABASE IF NOT EXISTS `{name}`;\n",
+        Action.MARK_LOGIN: mark,
+        Action.RESET_GRANTS: f"REVOKE ALL PRIVILEGES, GRANT OPTION FROM {account};\n{mark}",
+        Action.LOCK_LOGIN: f"ALTER USER {account} ACCOUNT LOCK;\n",
+        Action.DROP_USER: f"DROP USER IF EXISTS {account};\n",
+    }[change.action]
+
+
+def _pattern(database: str) -> str:
+    return "`" + database.replace("_", "\\_") + "`.*"
+
+
+def declared_checks(wanted: Declared, catalog: Catalog) -> list[Check]:
+    """Report drift in everything except passwords, and list the accounts and databases that are not declared."""
+    if wanted.standby:
+        return [Check("cluster", "declared databases, users and grants", "-", "managed by the standby's source", True)]
+    rows = [
+        equal("cluster", f"database {name}", "exists", "exists" if name in catalog.databases else "missing")
+        for name in wanted.databases
+    ]
+    for user, expected in wanted.grants.items():
+        actual = _described(*_actual(user, wanted, catalog))
+        ok = not _plan_grants(user, wanted, catalog)
+        rows.append(Check("cluster", f"grants of {user}", _described(expected), actual, ok))
+    if removed := _removed(wanted, catalog):
+        rows.append(equal("cluster", "accounts removed from mariadb_users", "none", _listed(a.user for a in removed)))
+    known = {f"{user}@%" for user in (*wanted.grants, wanted.admin, *(account.user for account in removed))}
+    accounts = [
+        name + " (locked)" * account.locked
+        for account in catalog.accounts
+        if (name := f"{account.user}@{account.host}") not in known and not _SYSTEM_ACCOUNTS.fullmatch(name)
+    ]
+    databases = sorted(catalog.databases - _SYSTEM_DATABASES - set(wanted.databases))
+    for what, names in (("accounts", accounts), ("databases", databases)):
+        if names:
+            rows.append(Check("cluster", f"undeclared {what}, left unchanged", "-", _listed(names), True))
+    return rows
+
+
+def _described(grants: Mapping[str, frozenset[str]], other: Sequence[str] = ()) -> str:
+    parts = [
+        f"{ALL if privileges >= PRIVILEGES else ', '.join(sorted(privileges))} on {database}"
+        for database, privileges in sorted(grants.items())
+        if privileges
+    ]
+    return "; ".join([*parts, *other]) or "none"
+
+
+def _listed(names: Iterable[str]) -> str:
+    found = list(names)
+    return ", ".join(found[:_LISTED]) + (f" and {len(found) - _LISTED} more" if len(found) > _LISTED else "")

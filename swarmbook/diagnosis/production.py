@@ -1,0 +1,253 @@
+"""The requirements of `swarmbook verify --production`. To add a requirement, add an entry to ``REQUIREMENTS``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta, timezone
+from functools import cached_property
+
+from swarmbook.base.errors import SwarmbookError, WorldError
+from swarmbook.base.secrets import mask
+from swarmbook.base.text import many
+from swarmbook.book.book import Book
+from swarmbook.components.backup.repository import contents_of, owner_of
+from swarmbook.components.backup.restic import Contents
+from swarmbook.components.consul.api import api
+from swarmbook.components.consul.version import MODERN
+from swarmbook.components.galera.members import endpoint_stack, rows_of, service_name, watch_stack
+from swarmbook.components.galera.sizing import machine_of, sizes_for
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import number, understood
+
+__all__ = ["REQUIREMENTS", "Facts", "Finding", "Requirement", "Server", "assess", "report"]
+
+_DEFAULT_POOL_MB = 128
+
+
+@dataclass(frozen=True)
+class Server:
+    """A running member.
+
+    Args:
+        binlog: It writes binary logs.
+        pool_mb: The size of its buffer pool.
+        auto_pool_mb: The size that automatic sizing would choose.
+        shared: Its node is a lab container.
+    """
+
+    binlog: bool
+    pool_mb: int
+    auto_pool_mb: int
+    shared: bool = False
+
+
+class Facts:
+    """What the requirements examine. Each fact is read when it is first needed.
+
+    Args:
+        book: The open book.
+        verified: Whether the ordinary verification passed.
+    """
+
+    def __init__(self, book: Book, verified: bool) -> None:
+        self.book, self.params, self.verified = book, book.params, verified
+        self.now = datetime.now(timezone.utc)
+
+    @cached_property
+    def servers(self) -> Mapping[str, Server]:
+        """The members, by node."""
+
+        def ask(host: Host) -> Server:
+            query = "SELECT JSON_ARRAY(@@log_bin + 0, @@innodb_buffer_pool_size >> 20)"
+            rows = host.ask(rows_of(service_name(self.params, host.name), query, lambda *row: [*map(number, row)]))
+            if not rows:
+                raise WorldError(f"the member on {host.name} does not respond", next="swarmbook status PARAMS")
+            with understood(host.name):
+                ((binlog, pool_mb),) = rows
+            machine = host.ask(machine_of(self.params))
+            auto = sizes_for(machine, len(self.book.cluster.nodes))
+            return Server(bool(binlog), pool_mb, auto.buffer_pool_mb, machine.shared)
+
+        return self.book.fleet.each(ask, self.params.members())
+
+    @cached_property
+    def backups(self) -> Contents:
+        """This database's complete backups and archive segments."""
+        found, owner = contents_of(self.book) or Contents(), owner_of(self.book)
+        return Contents(
+            [each for each in found.snapshots if each.complete and each.owner == owner],
+            [each for each in found.pieces if each.owner == owner],
+        )
+
+    @cached_property
+    def consul(self) -> tuple[int, ...]:
+        """The release series of the running Consul."""
+        node = self.params.nodes[0]
+        agent = api(self.book, node).get("agent/self")
+        with understood(node):
+            return tuple(number(part) for part in agent["Config"]["Version"].split(".")[:2])
+
+    def services(self, stack: str) -> list[str]:
+        """List the deployed services of a stack."""
+        return list(self.book.engine(require_swarm(self.book)).stack_services(stack))
+
+
+#: Whether a requirement is met, and what was found.
+Result = tuple[bool, str]
+
+
+@dataclass(frozen=True)
+class Requirement:
+    """One requirement for production: an ID, its description, its fix, and the function that checks it."""
+
+    name: str
+    expected: str
+    fix: str
+    check: Callable[[Facts], Result]
+
+
+@dataclass(frozen=True)
+class Finding:
+    """The result for one requirement. The fix is empty if the requirement is met."""
+
+    name: str
+    expected: str
+    actual: str
+    ok: bool
+    fix: str
+
+
+def _no_server(facts: Facts, what: str, wrong: Callable[[Server], bool]) -> Result:
+    nodes = [node for node, server in facts.servers.items() if wrong(server)]
+    return not nodes, f"{', '.join(nodes)}: {what}" if nodes else "all members"
+
+
+def _three(names: Sequence[str], noun: str) -> Result:
+    return len(names) >= 3, many(len(names), noun)
+
+
+def _deployed(facts: Facts, stack: str, enabled: bool) -> Result:
+    if not facts.services(stack):
+        return False, "not deployed"
+    return enabled, "deployed" if enabled else "deployed, but not enabled in the parameters"
+
+
+def _recent(facts: Facts, times: Sequence[datetime], limit: timedelta) -> Result:
+    if not times:
+        return False, "none"
+    return facts.now - max(times) <= limit, f"newest from {max(times).astimezone(timezone.utc):%Y-%m-%d %H:%M} UTC"
+
+
+_RUN = "then: swarmbook run PARAMS"
+_SCHEDULE = "to repeat it automatically, see: swarmbook schedule --help"
+
+REQUIREMENTS = (
+    Requirement(
+        "verification",
+        "all checks of swarmbook verify pass",
+        "swarmbook verify PARAMS, and correct the failed checks",
+        lambda facts: (facts.verified, "passed" if facts.verified else "failed"),
+    ),
+    Requirement(
+        "machines",
+        "members run on separate machines",
+        "build a cluster from params/generic.yaml, params/ec2.yaml or params/softlayer.yaml",
+        lambda facts: _no_server(facts, "lab container", lambda server: server.shared),
+    ),
+    Requirement(
+        "members",
+        "at least 3 members, so that one can fail",
+        f"list at least 3 names in nodes, and in galera_nodes if it is set; {_RUN}",
+        lambda facts: _three(facts.params.members(), "member"),
+    ),
+    Requirement(
+        "managers",
+        "at least 3 swarm managers, so that one can fail",
+        f"set swarm_managers: 3; {_RUN}",
+        lambda facts: _three(facts.params.managers(), "manager"),
+    ),
+    Requirement(
+        "firewall",
+        "a firewall protects the cluster's ports",
+        f"set firewall: always; {_RUN}",
+        lambda facts: (facts.params.walled(), "enabled" if facts.params.walled() else "disabled"),
+    ),
+    Requirement(
+        "consul",
+        "a Consul release that receives security updates",
+        "build the cluster with consul_source: hashicorp; Debian's Consul cannot be upgraded in place",
+        lambda facts: (facts.consul >= MODERN, ".".join(map(str, facts.consul))),
+    ),
+    Requirement(
+        "endpoint",
+        "the endpoint sends all writes to one member",
+        f"set with_endpoint: true; {_RUN}",
+        lambda facts: _deployed(facts, endpoint_stack(facts.params), facts.params.with_endpoint),
+    ),
+    Requirement(
+        "sizing",
+        "the buffer pool is sized for the machine",
+        f"set mariadb_sizing: auto, or raise mariadb_buffer_pool; {_RUN}",
+        lambda facts: _no_server(
+            facts,
+            f"at most {_DEFAULT_POOL_MB} MiB",
+            lambda server: server.pool_mb <= _DEFAULT_POOL_MB and server.pool_mb < server.auto_pool_mb,
+        ),
+    ),
+    Requirement(
+        "binary-logs",
+        "binary logs are written, for point-in-time restore",
+        f"set mariadb_binlog_days: 7; {_RUN}",
+        lambda facts: _no_server(facts, "off", lambda server: not server.binlog),
+    ),
+    Requirement(
+        "monitoring",
+        "Prometheus monitors the cluster",
+        f"set with_watch: true; {_RUN}",
+        lambda facts: _deployed(facts, watch_stack(facts.params), facts.params.with_watch),
+    ),
+    Requirement(
+        "repository",
+        "backups are stored outside this computer",
+        "set backup_repository to an s3:, rest: or sftp: address; then: swarmbook backup PARAMS",
+        lambda facts: (":" in facts.params.backup_repository, facts.params.backup_repository or "the project folder"),
+    ),
+    Requirement(
+        "backup",
+        "a complete backup from the last 26 hours",
+        f"swarmbook backup PARAMS --verify; {_SCHEDULE}",
+        lambda facts: _recent(facts, [each.time for each in facts.backups.snapshots], timedelta(hours=26)),
+    ),
+    Requirement(
+        "archive",
+        "binary logs archived in the last hour",
+        f"swarmbook archive PARAMS; {_SCHEDULE}",
+        lambda facts: _recent(facts, [each.time for each in facts.backups.pieces], timedelta(hours=1)),
+    ),
+)
+
+
+def assess(facts: Facts) -> list[Finding]:
+    """Check every requirement. A requirement that cannot be checked is not met."""
+    findings = []
+    for each in REQUIREMENTS:
+        try:
+            (ok, actual), fix = each.check(facts), each.fix
+        except SwarmbookError as error:
+            ok, actual, fix = False, f"could not check: {error.what}", error.next or "swarmbook status PARAMS"
+        findings.append(Finding(each.name, each.expected, mask(actual), ok, "" if ok else mask(fix)))
+    return findings
+
+
+def report(cluster: str, findings: Sequence[Finding], *, brief: bool = False) -> str:
+    """List the unmet requirements with their fixes, followed by a one-line summary. With ``brief``, only that line."""
+    unmet = [each for each in findings if not each.ok]
+    summary = f"{cluster}: {len(findings) - len(unmet)} of {len(findings)} production requirements met"
+    if brief:
+        return summary + (f"; unmet: {', '.join(each.name for each in unmet)}" if unmet else "")
+    items = (
+        f"{each.name}\n  expected  {each.expected}\n  actual    {each.actual}\n  fix       {each.fix}" for each in unmet
+    )
+    return "\n\n".join([*items, summary])

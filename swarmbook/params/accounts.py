@@ -1,0 +1,52 @@
+"""Parse the declared databases, users and grants."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from swarmbook.params import Params
+
+__all__ = ["ALL", "PRIVILEGES", "databases_of", "parse_grant", "parse_user", "password_name"]
+
+ALL = "ALL"
+#: The privileges on a database that every supported MariaDB series has.
+PRIVILEGES = frozenset({
+    "ALTER", "ALTER ROUTINE", "CREATE", "CREATE ROUTINE", "CREATE TEMPORARY TABLES", "CREATE VIEW", "DELETE",
+    "DELETE HISTORY", "DROP", "EVENT", "EXECUTE", "INDEX", "INSERT", "LOCK TABLES", "REFERENCES", "SELECT", "SHOW VIEW",
+    "TRIGGER", "UPDATE",
+})  # fmt: skip
+
+
+def databases_of(params: Params) -> list[str]:
+    """List all declared databases, starting with ``mariadb_database``."""
+    return list(dict.fromkeys(filter(None, (params.mariadb_database, *params.mariadb_databases))))
+
+
+def parse_user(entry: str) -> tuple[str, str]:
+    """Split an entry of ``mariadb_users`` into the user and the reference to the password.
+
+    Example:
+        >>> parse_user("report"), parse_user("etl=env:ETL")
+        (('report', 'generate'), ('etl', 'env:ETL'))
+    """
+    name, _, reference = entry.partition("=")
+    return name, reference or "generate"
+
+
+def parse_grant(entry: str) -> tuple[str, str, frozenset[str]]:
+    """Split an entry of ``mariadb_grants`` into the user, the database and the privileges.
+
+    Example:
+        >>> parse_grant("all privileges on shop to etl")
+        ('etl', 'shop', frozenset({'ALL'}))
+    """
+    *privileges, _, database, _, user = entry.split()
+    names = {name.strip().removesuffix(" PRIVILEGES") for name in " ".join(privileges).upper().split(",")}
+    return user, database, frozenset(names)
+
+
+def password_name(params: Params, user: str) -> str:
+    """Return the name of a user's password among the cluster's secrets."""
+    cluster = params.mariadb_cluster_name
+    return f"{cluster}-password" if user == params.mariadb_user else f"{cluster}.{user}-password"

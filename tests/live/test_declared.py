@@ -1,0 +1,107 @@
+"""Declared accounts, automatic sizing, the production checklist and the slow-database notebook, on one lab."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+import ssl
+from collections.abc import Callable
+from typing import Any
+
+import pymysql
+import pytest
+
+from .conftest import ROOT, Lab, until
+from .test_endpoint import inside
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture(scope="module")
+def lab(make_lab: Callable[..., Lab]) -> Lab:
+    made = make_lab(
+        ["d1", "d2"], swarm_managers=1, mariadb_port=3306, mariadb_sizing="auto", mariadb_binlog_days=1,
+        mariadb_settings=["wsrep_slave_threads=3"], mariadb_databases=["my_shop"], mariadb_users=["report", "etl"],
+        mariadb_grants=["SELECT on my_shop to report", "ALL on my_shop to etl"],
+    )  # fmt: skip
+    made.need()
+    root(made, "CREATE TABLE my_shop.orders (id INT PRIMARY KEY, note TEXT); INSERT INTO my_shop.orders VALUES (1, '')")
+    return made
+
+
+def root(lab: Lab, query: str) -> str:
+    return inside(lab, "d1", f'mariadb -N -e "{query}"')
+
+
+def connect(lab: Lab, user: str, password: str = "") -> Any:
+    """Log in on the second member, so that the account must have been replicated."""
+    return pymysql.connect(
+        host="localhost", port=int(lab.end("d2", 3306).rpartition(":")[2]), user=user, database="my_shop",
+        password=password or lab.secret(f"galera.{user}-password"), connect_timeout=30, read_timeout=300,
+        ssl=ssl.create_default_context(cafile=str(lab.ca("database"))), init_command="SET wsrep_sync_wait = 7",
+    )  # fmt: skip
+
+
+def test_the_members_are_sized_and_a_second_run_would_change_nothing(lab: Lab) -> None:
+    sizes = root(lab, "SELECT @@innodb_buffer_pool_size >> 20, @@innodb_log_file_size >> 20, @@wsrep_slave_threads")
+    pool, redo, threads = map(int, sizes.split())
+    assert pool > 128 and redo > 96 and threads == 3
+    assert "gcache.size = 128M" not in root(lab, "SELECT @@wsrep_provider_options")
+    lab.book("plan", "--only", "07", "--check").expect(0)
+
+
+def test_drift_is_reported_and_repaired_and_other_accounts_stay(lab: Lab) -> None:
+    root(
+        lab,
+        "CREATE USER legacy IDENTIFIED BY 'x'; GRANT DELETE ON my_shop.orders TO report; GRANT DROP ON app.* TO etl",
+    )
+    lab.book("verify", "--only", "08").expect(1, "grants of report", "table privileges", "DROP on app")
+    lab.book("plan", "--only", "07").expect(0, "DROP on app revoked from etl")
+    lab.book("run", "--only", "07").expect(0)
+    with contextlib.closing(connect(lab, "report")) as connection, connection.cursor() as cursor:
+        assert cursor.execute("SELECT * FROM orders") == 1
+        with pytest.raises(pymysql.Error, match="DELETE command denied"):
+            cursor.execute("DELETE FROM orders")
+    assert root(lab, "SELECT COUNT(*) FROM mysql.user WHERE User = 'legacy'") == "1"
+
+
+def test_one_password_rotates_and_the_grants_stay(lab: Lab) -> None:
+    unchanged = "SELECT * FROM mysql.db; SHOW CREATE USER etl; SHOW CREATE USER app"
+    old, before = lab.secret("galera.report-password"), root(lab, unchanged)
+    lab.book("rotate", "password", "--user", "report").expect(0, "password --user report")
+    connect(lab, "report", old).close()
+    lab.book("rotate", "password", "--user", "report").expect(0)
+    connect(lab, "report").close()
+    with pytest.raises(pymysql.Error, match="Access denied"):
+        connect(lab, "report", old)
+    assert root(lab, unchanged) == before
+
+
+def test_the_production_checklist_lists_what_is_missing(lab: Lab) -> None:
+    found = {each["name"]: each for each in lab.book("verify", "--production", "--json").expect(1).json["requirements"]}
+    assert not [each for each in found.values() if "could not check" in each["actual"]]
+    assert all(found[name]["ok"] for name in ("verification", "sizing", "binary-logs"))
+    assert all(found[name]["fix"] for name in ("machines", "members", "consul", "endpoint", "monitoring", "backup"))
+
+
+def test_the_slow_database_notebook_shows_a_lock_wait(lab: Lab) -> None:
+    shutil.copytree(ROOT / "examples", lab.home / "examples")
+    with contextlib.closing(connect(lab, "etl")) as waiter, contextlib.closing(connect(lab, "etl")) as holder:
+        holder.query("UPDATE orders SET note = 'first'")
+        waiter.query("SET innodb_lock_wait_timeout = 600")
+        # Sends the statement without waiting for its result.
+        waiter._execute_command(pymysql.constants.COMMAND.COM_QUERY, "UPDATE orders SET note = 'confidential'")
+        until(
+            lambda: inside(lab, "d2", "mariadb -N -e 'SELECT 1 FROM information_schema.INNODB_LOCK_WAITS'"), pause=0.5
+        )
+        lab.book("run", "--only", "examples/slow_database.ipynb", "-p", "samples=2", "-p", "long_seconds=0").expect(0)
+    text = "".join(path.read_text() for path in lab.runs[-1].glob("*.ipynb"))
+    assert "UPDATE orders SET note = ?" in text and "LOCK WAIT" in text and "confidential" not in text
+
+
+def test_removed_entries_keep_their_data_and_a_new_application_database_is_created(lab: Lab) -> None:
+    changes = {"mariadb_databases": [], "mariadb_users": [], "mariadb_grants": [], "mariadb_database": "fresh"}
+    lab.book("run", "--only", "07", env=None, **changes).expect(0)
+    assert root(lab, "SELECT User FROM mysql.user WHERE User IN ('report', 'etl', 'legacy')") == "legacy"
+    assert root(lab, "USE fresh; SELECT COUNT(*) FROM my_shop.orders") == "1"
+    assert "`fresh`" in root(lab, "SHOW GRANTS FOR app")

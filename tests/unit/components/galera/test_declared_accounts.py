@@ -1,0 +1,218 @@
+"""Declared databases, users and grants: parsing, the plan, its SQL, and drift."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError
+from swarmbook.book.book import Book
+from swarmbook.book.forecast import PlannedBook, foresee
+from swarmbook.components.galera.catalog import Account, Catalog, catalog_of
+from swarmbook.components.galera.declared import Declared, declared_by, declared_checks, plan_declared, sql_of
+from swarmbook.components.galera.users import ED25519, Login
+from swarmbook.params import Params, load_params, mistakes_in
+from swarmbook.params.accounts import PRIVILEGES
+from swarmbook.phases.galera import accounts
+from swarmbook.render.changes import sentence
+from swarmbook.testing.errors import raises
+
+SELECT = frozenset({"SELECT"})
+PARAMS = {
+    "mariadb_databases": ["my_shop"],
+    "mariadb_users": ["report"],
+    "mariadb_grants": ["select on my_shop to report"],
+}
+DONE = Catalog(
+    frozenset({"mysql", "app", "my_shop"}),
+    (Account("app"), Account("report", managed=True), Account("root", "localhost"), Account("swarmbook_watch")),
+    {"app": {"app": PRIVILEGES | {"SHOW CREATE ROUTINE"}}, "report": {"my_shop": SELECT}},
+)
+Declare = Callable[..., Declared]
+
+
+@pytest.fixture
+def declare(open_book: Callable[..., Book]) -> Declare:
+    return lambda catalog=DONE, **params: declared_by(open_book("07", **(PARAMS | params)), catalog)
+
+
+def sql(wanted: Declared, catalog: Catalog, logins: Mapping[str, Login] | None = None) -> list[str]:
+    return "".join(map(sql_of, plan_declared(wanted, catalog, logins or {}))).splitlines()
+
+
+def failed(wanted: Declared, catalog: Catalog) -> dict[str, str]:
+    return {check.name: check.seen for check in declared_checks(wanted, catalog) if not check.ok}
+
+
+def listed(wanted: Declared, catalog: Catalog) -> list[str]:
+    return [check.seen for check in declared_checks(wanted, catalog) if check.name.startswith("undeclared")]
+
+
+def test_an_empty_server_gets_everything(declare: Declare) -> None:
+    assert [sentence(change) for change in plan_declared(declare(), Catalog(), {})] == [
+        "database app created",
+        "database my_shop created",
+        "ALL on app granted to app",
+        "account report marked as managed by swarmbook",
+        "SELECT on my_shop granted to report",
+    ]
+    assert failed(declare(), Catalog())["database my_shop"] == "missing"
+
+
+def test_a_matching_server_needs_nothing(declare: Declare) -> None:
+    assert (sql(declare(), DONE), failed(declare(), DONE), listed(declare(), DONE)) == ([], {}, [])
+
+
+def test_only_the_difference_is_granted_and_revoked(declare: Declare) -> None:
+    drifted = replace(DONE, grants={**DONE.grants, "report": {"my_shop": frozenset({"DROP"}), "app": SELECT}})
+    assert sql(declare(), drifted) == [
+        "REVOKE SELECT ON `app`.* FROM 'report'@'%';",
+        "GRANT SELECT ON `my\\_shop`.* TO 'report'@'%';",
+        "REVOKE DROP ON `my\\_shop`.* FROM 'report'@'%';",
+    ]
+    assert failed(declare(), drifted) == {"grants of report": "SELECT on app; DROP on my_shop"}
+
+
+def test_other_privileges_are_reset_and_the_declared_ones_granted_again(declare: Declare) -> None:
+    drifted = replace(DONE, other={"report": frozenset({"roles"})})
+    assert sql(declare(), drifted) == [
+        "REVOKE ALL PRIVILEGES, GRANT OPTION FROM 'report'@'%';",
+        "GRANT SHOW VIEW ON `swarmbook\\_declared`.* TO 'report'@'%';",
+        "GRANT SELECT ON `my\\_shop`.* TO 'report'@'%';",
+    ]
+    assert failed(declare(), drifted) == {"grants of report": "SELECT on my_shop; roles"}
+
+
+def test_a_changed_application_database_is_created_and_the_old_grants_stay(declare: Declare) -> None:
+    wanted = declare(mariadb_database="next")
+    catalog = replace(DONE, other={"app": frozenset({"global privileges"})})
+    assert sql(wanted, catalog) == ["CREATE DATABASE IF NOT EXISTS `next`;", "GRANT ALL ON `next`.* TO 'app'@'%';"]
+
+
+def test_a_grant_narrows_the_application_user(declare: Declare) -> None:
+    wanted = declare(mariadb_grants=["SELECT on app to app", "INSERT on app to app"])
+    assert wanted.grants["app"] == {"app": {"SELECT", "INSERT"}}
+
+
+@pytest.mark.parametrize(
+    ("state", "statements"),
+    [
+        ({}, ["DROP USER IF EXISTS 'report'@'%';"]),
+        ({"definer": True}, ["ALTER USER 'report'@'%' ACCOUNT LOCK;"]),
+        ({"definer": True, "locked": True}, []),
+    ],
+)
+def test_removing_entries_drops_no_data(declare: Declare, state: dict[str, Any], statements: list[str]) -> None:
+    wanted = declare(mariadb_databases=[], mariadb_users=[], mariadb_grants=[])
+    catalog = replace(DONE, accounts=(Account("report", managed=True, **state),))
+    assert sql(wanted, catalog) == statements
+    assert bool(failed(wanted, catalog)) == bool(statements)
+    assert "my_shop" in listed(wanted, catalog)
+
+
+def test_other_accounts_are_listed_and_left_alone(declare: Declare) -> None:
+    catalog = replace(DONE, accounts=(*DONE.accounts, Account("legacy"), Account("report", "10.%")))
+    assert (sql(declare(), catalog), failed(declare(), catalog)) == ([], {})
+    assert listed(declare(), catalog) == ["legacy@%, report@10.%"]
+
+
+def test_an_existing_account_is_adopted_only_with_its_password(declare: Declare) -> None:
+    wanted, catalog = declare(), replace(DONE, accounts=(Account("report"),))
+    with pytest.raises(UsageError, match="swarmbook did not create it"):
+        plan_declared(wanted, catalog, {"report": Login(frozenset({"other"}), ED25519)})
+    assert sql(wanted, catalog, wanted.logins) == ["GRANT SHOW VIEW ON `swarmbook\\_declared`.* TO 'report'@'%';"]
+
+
+@pytest.mark.parametrize(
+    ("standby_of", "source", "following", "passive"),
+    [
+        ("near.yaml", "", False, True),
+        ("near.yaml", "lab/galera", False, True),  # restored from a source that once took over from this cluster
+        ("near.yaml", "near/galera", True, True),
+        ("near.yaml", "near/galera", False, False),  # promoted
+        ("", "far/galera", True, True),  # the former source after a switchover
+    ],
+)
+def test_a_standby_leaves_the_declarations_to_its_source(
+    declare: Declare, standby_of: str, source: str, following: bool, passive: bool
+) -> None:
+    catalog = Catalog(accounts=(Account("etl", managed=True),), source=source, following=following)
+    wanted = declare(catalog, standby_of=standby_of)
+    assert (not sql(wanted, catalog), not failed(wanted, catalog), "report" not in wanted.logins) == (passive,) * 3
+
+
+def test_a_plan_assumes_nothing_about_the_accounts_in_a_backup(open_book: Callable[..., Book]) -> None:
+    opened = open_book("07")
+    with PlannedBook("07", Params(nodes=opened.params.nodes), opened.cluster) as book:
+        book.ahead.restored = ("sw1", "1a2b3c4d")
+        foresee(book, accounts)
+    (step,) = book.ahead.steps
+    assert step.changes and not step.differs([]) and not step.differs(step.changes)
+
+
+def test_names_follow_a_server_that_stores_them_in_lowercase(declare: Declare) -> None:
+    catalog = replace(DONE, lowercase=True)
+    assert sql(declare(catalog, mariadb_database="App"), catalog) == []
+
+
+def read(*rows: list[Any]) -> Catalog | None:
+    lines = [*map(json.dumps, [["lowercase", False], ["database", "app"], *rows]), "whole"]
+    return catalog_of("galera_sw1", ["etl"]).answer("rows\n" + "".join(f" {line}\n" for line in lines), "sw1")
+
+
+def test_the_catalog_is_parsed() -> None:
+    found = read(
+        ["account", "app", "%", None, "0"],
+        ["account", "etl", "%", True, "1"],
+        ["account", "x'y", "%", False, True],
+        ["definer", "etl@%"],
+        ["grant", "etl", "my\\_shop", "SELECT"],
+        ["grant", "etl", "my_shop", "DROP"],
+        ["grant", "etl", "swarmbook\\_declared", "SHOW VIEW"],
+        ["other", "etl", "roles"],
+        ["following", "near/galera", 1],
+    )
+    assert found == Catalog(
+        frozenset({"app"}),
+        (Account("app"), Account("etl", managed=True, locked=True, definer=True), Account("x'y")),
+        {"etl": {"my_shop": SELECT}},
+        {"etl": frozenset({"roles", "privileges on the pattern my_shop"})},
+        source="near/galera",
+        following=True,
+    )
+
+
+def test_an_invalid_privilege_reaches_no_statement() -> None:
+    with raises(Code.ANSWER_REFUSED, "sw1"):
+        read(["account", "etl", "%", None, 1], ["grant", "etl", "app", "SELECT; DO 1"])
+
+
+@pytest.mark.parametrize(
+    ("values", "what"),
+    [
+        ({"mariadb_databases": ["MySQL", "my_shop"]}, "reserves"),
+        ({"mariadb_users": ["report", "swarmbook_watch"]}, "reserves"),
+        ({"mariadb_users": ["report", "report=env:X"]}, "declared twice"),
+        ({"mariadb_users": ["report", "app"]}, "declared twice"),
+        ({"mariadb_grants": ["SUPER on app to app"]}, "not a privilege on a database"),
+        ({"mariadb_grants": ["SELECT on app to etl"]}, "the user etl is not declared"),
+        ({"mariadb_grants": ["SELECT on mysql to app"]}, "the database mysql is not declared"),
+        ({"mariadb_grants": ["SELECT", "INSERT on app to app"]}, "in quotes"),
+    ],
+)
+def test_mistakes_are_reported(values: dict[str, Any], what: str) -> None:
+    (mistake,) = mistakes_in(PARAMS | values)
+    assert what in mistake.what
+
+
+def test_a_password_in_place_of_a_reference_is_refused_and_not_repeated(tmp_path: Path) -> None:
+    (tmp_path / "p.yaml").write_text("mariadb_users: [etl=Vo4ieghu8eeNgei]\n")
+    with raises(Code.PARAMETERS_WRONG, "NAME=env:VARIABLE") as caught:
+        load_params(tmp_path / "p.yaml")
+    assert "Vo4ieghu8eeNgei" not in str(caught.value)

@@ -1,0 +1,92 @@
+"""Automatic sizing: the formula, and how its results reach the members."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from swarmbook.book.book import Book
+from swarmbook.components.galera.sizing import Machine, Sizes, machine_of, sizes_for
+from swarmbook.components.galera.stack import GaleraStack, document, parts
+from swarmbook.params import Params
+
+SMALL, LARGE = Machine(3900, 2, 100_000), Machine(64_000, 16, 1_000_000)
+
+
+@pytest.mark.parametrize(
+    ("machine", "nodes", "sizes"),
+    [
+        (Machine(960, 1, 25_000), 3, Sizes(128, 96, 128, 2)),
+        (SMALL, 3, Sizes(2048, 1024, 2048, 4)),
+        (LARGE, 3, Sizes(45056, 2048, 2048, 16)),
+        (Machine(64_000, 16, 10_000), 3, Sizes(45056, 384, 384, 16)),
+        (Machine(24_000, 2, 10_000, shared=True), 1, Sizes(2304, 384, 384, 4)),
+        (Machine(16_000, 8, 10_000, shared=True), 3, Sizes(1152, 384, 384, 4)),
+        (Machine(8000, 2, 10_000, shared=True), 7, Sizes(128, 96, 128, 2)),
+    ],
+)
+def test_sizes(machine: Machine, nodes: int, sizes: Sizes) -> None:
+    assert sizes_for(machine, nodes) == sizes
+
+
+@given(st.integers(900, 4_000_000), st.integers(1, 256), st.integers(3000, 10**8), st.integers(1, 100))
+def test_the_sizes_fit_the_machine(memory: int, cores: int, disk: int, nodes: int) -> None:
+    own = sizes_for(Machine(memory, cores, disk), nodes)
+    assert own.buffer_pool_mb <= memory * 0.75 and own.redo_log_mb + own.gcache_mb <= disk / 10
+    lab = sizes_for(Machine(memory, cores, disk, shared=True), nodes)
+    assert lab.buffer_pool_mb == 128 or lab.buffer_pool_mb * nodes <= memory / 2
+
+
+def test_a_slightly_different_memory_size_changes_nothing() -> None:
+    assert sizes_for(Machine(15_990, 4, 100_000), 3) == sizes_for(Machine(15_900, 4, 99_900), 3)
+
+
+def test_the_probe_reports_mebibytes() -> None:
+    answer = "memory\n 2048000\ncores\n 2\ndisk\n 10240000\n"
+    assert machine_of(Params()).answer(answer, "sw1") == Machine(2000, 2, 10_000)
+    assert machine_of(Params()).answer(answer + "shared\n yes\n", "sw1").shared
+
+
+def settings(made: GaleraStack, node: str) -> dict[str, str]:
+    """Return the values that a member's server ends up with."""
+    (name,) = document(made, [node])["configs"]
+    lines = dict(line.split("=", 1) for line in made.settings[name].splitlines()[1:])
+    return lines | {"gcache": made.services[node]["environment"]["GALERA_GCACHE_MB"]}
+
+
+def stack(open_book: Callable[..., Book], **params: Any) -> GaleraStack:
+    return parts(open_book("07", **params), machines={"sw1": SMALL, "sw2": SMALL, "sw3": LARGE, "sw4": LARGE})
+
+
+def test_the_default_keeps_the_settings_of_existing_clusters(open_book: Callable[..., Book]) -> None:
+    made = stack(open_book)
+    assert list(made.settings.values()) == ["[mariadbd]\ninnodb_buffer_pool_size=128M\ncharacter_set_server=utf8mb4\n"]
+    assert settings(made, "sw3")["gcache"] == "128"
+
+
+def test_each_member_is_sized_from_its_own_node(open_book: Callable[..., Book]) -> None:
+    made = stack(open_book, mariadb_sizing="auto")
+    assert len(made.settings) == 2
+    assert settings(made, "sw1") == {
+        "innodb_buffer_pool_size": "2048M",
+        "innodb_log_file_size": "1024M",
+        "wsrep_slave_threads": "4",
+        "character_set_server": "utf8mb4",
+        "gcache": "2048",
+    }
+    assert settings(made, "sw3")["innodb_buffer_pool_size"] == "45056M"
+
+
+def test_explicit_settings_take_precedence(open_book: Callable[..., Book]) -> None:
+    own = {"mariadb_buffer_pool": "1G", "galera_gcache_mb": 64, "mariadb_settings": ["innodb_log_file_size=200M"]}
+    found = settings(stack(open_book, mariadb_sizing="auto", **own), "sw1")
+    assert [found[name] for name in ("innodb_buffer_pool_size", "gcache", "innodb_log_file_size")] == [
+        "1G",
+        "64",
+        "200M",
+    ]
+    assert found["wsrep_slave_threads"] == "4"

@@ -1,0 +1,81 @@
+"""The requirements for production, checked against given facts."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from swarmbook.base.errors import WorldError
+from swarmbook.book.book import Book
+from swarmbook.components.backup.restic import Contents
+from swarmbook.diagnosis.production import Facts, Server, assess, report
+from swarmbook.model.archive import Segment
+from swarmbook.model.snapshots import Snapshot
+from swarmbook.params import load_params
+
+PARAMS = Path(__file__).parents[3] / "params"
+#: What a shipped file needs in addition to its production profile.
+COMPLETED = {"backup_repository": "s3:s3.example.com/backups"}
+
+
+def facts_of(file: str = "generic", age: timedelta = timedelta(0), **changes: Any) -> Facts:
+    """Return the facts of a healthy cluster, with changed parameters or facts."""
+    params = load_params(PARAMS / f"{file}.yaml")
+    own = {name: changes.pop(name) for name in list(changes) if hasattr(params, name)}
+    facts = Facts(Book("", params.model_copy(update=COMPLETED | own)), True)
+    healthy = {
+        "servers": {"sw1": Server(True, 2048, 2048)},
+        "backups": Contents([Snapshot("a", facts.now - age)], [Segment("b", facts.now - age)]),
+        "consul": (2, 0),
+        "services": lambda stack: ["service"],
+    }
+    vars(facts).update(healthy | changes)
+    return facts
+
+
+def unmet(facts: Facts) -> list[str]:
+    findings = assess(facts)
+    assert all(bool(each.fix) != each.ok for each in findings)
+    return [each.name for each in findings if not each.ok]
+
+
+@pytest.mark.parametrize("file", ["generic", "softlayer", "ec2"])
+def test_the_shipped_files_have_the_production_profile(file: str) -> None:
+    facts = facts_of(file)
+    assert facts.params.mariadb_sizing == "auto" and facts.params.mariadb_binlog_days
+    assert unmet(facts) == []
+
+
+@pytest.mark.parametrize(
+    ("changes", "names"),
+    [
+        ({"verified": False}, ["verification"]),
+        ({"galera_nodes": ["sw1", "sw2"], "swarm_managers": 1}, ["members", "managers"]),
+        ({"firewall": "never"}, ["firewall"]),
+        ({"consul": (1, 8)}, ["consul"]),
+        ({"services": lambda stack: []}, ["endpoint", "monitoring"]),
+        ({"with_endpoint": False}, ["endpoint"]),
+        ({"servers": {"sw1": Server(False, 128, 2048, shared=True)}}, ["machines", "sizing", "binary-logs"]),
+        ({"servers": {"sw1": Server(True, 128, 128)}}, []),
+        ({"backup_repository": "backups/own"}, ["repository"]),
+        ({"backups": Contents()}, ["backup", "archive"]),
+        ({"age": timedelta(hours=2)}, ["archive"]),
+        ({"age": timedelta(hours=27)}, ["backup", "archive"]),
+    ],
+)
+def test_unmet_requirements_are_found(changes: dict[str, Any], names: list[str]) -> None:
+    assert unmet(facts_of(**changes)) == names
+
+
+def test_a_requirement_that_cannot_be_checked_is_not_met() -> None:
+    def fail(stack: str) -> list[str]:
+        raise WorldError("no manager responds", next="swarmbook logs PARAMS")
+
+    findings = assess(facts_of(services=fail))
+    assert "actual    could not check: no manager responds\n  fix       swarmbook logs PARAMS" in report(
+        "own", findings
+    )
+    assert report("own", findings, brief=True).endswith("unmet: endpoint, monitoring")
