@@ -27,7 +27,9 @@ class Curve:
     points: Sequence[tuple[float, float]]
 
 
-def curves(drawn: Sequence[Curve], title: str, unit: str = "", now: datetime | None = None) -> str:
+def curves(
+    drawn: Sequence[Curve], title: str, unit: str = "", now: datetime | None = None, *, elapsed: bool = False
+) -> str:
     """Draw curves over one axis of time.
 
     Args:
@@ -35,6 +37,7 @@ def curves(drawn: Sequence[Curve], title: str, unit: str = "", now: datetime | N
         title: Of the picture.
         unit: Of the values.
         now: Which moment that is, for a picture that is kept: dates stand below it then.
+        elapsed: The times are seconds since a start, instead of seconds before now.
     """
     known = [(at, value) for curve in drawn for at, value in curve.points if math.isfinite(value)]
     first, last = min((at for at, _ in known), default=0.0), max((at for at, _ in known), default=0.0)
@@ -56,7 +59,8 @@ def curves(drawn: Sequence[Curve], title: str, unit: str = "", now: datetime | N
         parts.append(words_at("faint", _LEFT - 8, f"{height + 4:.0f}", f"{top * share:.3g}{unit}", "end"))
     for share in (0.0, 0.5, 1.0):
         at = first + span * share
-        parts.append(words_at("faint", f"{x(at):.0f}", _TOP + _HIGH + 20, _time(at, span, now), "middle"))
+        label = f"{at:.0f} s" if elapsed else _time(at, span, now)
+        parts.append(words_at("faint", f"{x(at):.0f}", _TOP + _HIGH + 20, label, "middle"))
     taken: list[float] = []
     summary = []
     for number, curve in enumerate(drawn):

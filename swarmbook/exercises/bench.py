@@ -1,0 +1,201 @@
+"""The lab as an experiment uses it: SQL sessions on chosen members, and faults that end with their ``with`` block."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Iterator
+from typing import Any, TypeVar
+
+import pymysql
+
+from swarmbook import Book, sh, wait_for
+from swarmbook.agent.paths import SOCKET
+from swarmbook.base.errors import OutOfOrder, WorldError
+from swarmbook.base.sanitize import plain
+from swarmbook.base.translate import border
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.members import member_name, of_service, running_of, service_name
+from swarmbook.ssh.commands import Script
+
+__all__ = ["DATABASE", "Bench", "Session", "bench"]
+
+T = TypeVar("T")
+DATABASE = "swarmbook_experiment"
+_REPAIR = "swarmbook run PARAMS"
+#: Error numbers of the client library, such as a lost connection.
+_CLIENT_ERRORS = range(2000, 3000)
+_VXLAN = """iptables -w -t raw @{verb} PREROUTING -p udp --dport 4789 -j DROP
+iptables -w -t mangle @{verb} POSTROUTING -p udp --dport 4789 -j DROP"""
+
+
+class Session:
+    """A SQL session that stays open between statements."""
+
+    def __init__(self, book: Book, node: str, cursor: Any) -> None:
+        self.node, self._book, self._cursor = node, book, cursor
+
+    def attempt(self, statement: str, *, quiet: bool = False) -> str:
+        """Run a statement. Return the last column of its first row, ``OK``, or the server's error."""
+        began = time.monotonic()
+        try:
+            self._cursor.execute(statement)
+            row = self._cursor.fetchone()
+            result = plain(str(row[-1])) if row else "OK"
+        except pymysql.Error as error:
+            if len(error.args) != 2 or not error.args[0] or error.args[0] in _CLIENT_ERRORS:
+                raise
+            result = plain("ERROR {}: {}".format(*error.args))
+        if not quiet:
+            command = sh("mariadb --execute=@{statement}", statement=statement)
+            failed = int(result.startswith("ERROR"))
+            self._book.transcript.record(self.node, command, failed, time.monotonic() - began, result)
+        return result
+
+    def run(self, statement: str, *, quiet: bool = False) -> str:
+        """Run a statement that must succeed."""
+        result = self.attempt(statement, quiet=quiet)
+        if result.startswith("ERROR"):
+            raise WorldError(
+                f"a statement failed: {statement}", where=self.node, seen=result, next="run the cell again"
+            )
+        return result
+
+    def counter(self, name: str) -> int:
+        """Return a numeric status variable."""
+        return int(self.run(f"SHOW GLOBAL STATUS LIKE '{name}'", quiet=True))
+
+
+class Bench:
+    """A healthy lab. Faults go to ``other``, a member that is not the writer, so that no failover interferes.
+
+    Raises:
+        OutOfOrder: A member is not serving.
+    """
+
+    def __init__(self, book: Book) -> None:
+        self.book, self.nodes = book, list(book.params.members())
+        healthy, seen = self._health()
+        if not healthy:
+            raise OutOfOrder(
+                "an experiment requires a healthy cluster; nothing was changed",
+                where=f"cluster {book.params.cluster}",
+                wanted="all members Synced",
+                seen=seen,
+                next=_REPAIR,
+            )
+        writer = book.sql("SELECT @@wsrep_node_name").iloc[0, 0]
+        self.writer = next(node for node in self.nodes if member_name(book.params, node) == writer)
+        self.other = [node for node in self.nodes if node != self.writer][-1]
+
+    def wait(self, what: str, probe: Callable[[], tuple[bool, T]]) -> T:
+        """Poll for at most ``wait_timeout``."""
+        return wait_for(what, probe, timeout_s=self.book.params.wait_timeout, next=_REPAIR, first_s=0.2)
+
+    def wait_healthy(self) -> None:
+        """Wait until all members are Synced, and their containers are healthy."""
+        self.wait("all members are Synced", self._health)
+
+    def _health(self) -> tuple[bool, str]:
+        def state(node: str) -> str:
+            status = self.status(node, "health=healthy")
+            names = ("wsrep_local_state_comment", "wsrep_cluster_status", "wsrep_cluster_size")
+            return " ".join(status.get(name, "?") for name in names) if status else "not serving"
+
+        states = self.book.fleet.each(lambda host: state(host.name), self.nodes)
+        healthy = set(states.values()) == {f"Synced Primary {len(self.nodes)}"}
+        return healthy, ", ".join(f"{node}: {state}" for node, state in states.items())
+
+    def inside(self, node: str, command: Script, *filters: str) -> str:
+        """Return the output of a command in a member's container; it is empty if the command fails."""
+        running = of_service(service_name(self.book.params, node), *filters)
+        script = sh(
+            'c=$(@!{running} -q | head -n 1); [ -n "$c" ] && docker exec "$c" @!{command}',
+            running=running,
+            command=command,
+        )
+        done = self.book.fleet[node].run(script, check=False, quiet=True)
+        return done.stdout if done.ok else ""
+
+    def status(self, node: str, *filters: str) -> dict[str, str]:
+        """Return a member's wsrep status variables; there are none if it does not respond."""
+        query = sh("mariadb -NB -e @{query}", query="SET wsrep_sync_wait = 0; SHOW STATUS LIKE 'wsrep%'")
+        return dict(line.partition("\t")[::2] for line in self.inside(node, query, *filters).splitlines())
+
+    @contextlib.contextmanager
+    def session(self, node: str) -> Iterator[Session]:
+        """Open a session as root, which can write on a read-only member too."""
+        host, timeout_s = self.book.fleet[node], self.book.params.wait_timeout
+        containers = host.ask(running_of(service_name(self.book.params, node)), quiet=True)
+        if not containers:
+            raise WorldError(f"the member on {node} is not running", where=node, next=_REPAIR)
+        connection = pymysql.connect(
+            user="root", autocommit=True, ssl_disabled=True, defer_connect=True,
+            read_timeout=timeout_s, write_timeout=timeout_s,
+        )  # fmt: skip
+        with (
+            border("a SQL session failed", where=node, next="swarmbook status PARAMS"),
+            host.stream("docker", "exec", "-i", containers[0], "socat", "-", f"UNIX-CONNECT:{SOCKET}") as stream,
+        ):
+            connection.connect(stream)
+            with contextlib.closing(connection), connection.cursor() as cursor:
+                session = Session(self.book, node, cursor)
+                session.run("SET SESSION wsrep_sync_wait = 0", quiet=True)
+                yield session
+
+    @contextlib.contextmanager
+    def lagging(self) -> Iterator[None]:
+        """Make ``other`` fall behind: a lock blocks one replicated transaction, and all later ones commit after it."""
+        with self.session(self.other) as locker:
+            locker.run(f"LOCK TABLES {DATABASE}.gate READ")
+            self.book.sql(f"INSERT INTO {DATABASE}.gate VALUES ()")  # noqa: S608
+            yield
+
+    @contextlib.contextmanager
+    def isolated(self) -> Iterator[None]:
+        """Drop the overlay network's packets to and from ``other``."""
+        host, undo = self.book.fleet[self.other], sh(_VXLAN, verb="-D")
+        # If this process is killed, the stream closes and the node removes the rules itself.
+        with host.stream("sh", "-c", sh("cat >/dev/null\n@!{undo} 2>/dev/null", undo=undo)):
+            try:
+                host.run(sh("set -e\n@!{rules}", rules=sh(_VXLAN, verb="-I")))
+                yield
+            finally:
+                host.run(undo, check=False)
+
+    @contextlib.contextmanager
+    def stopped(self, *, empty: bool) -> Iterator[None]:
+        """Stop ``other``, and start it again afterwards. With ``empty``, delete its data directory."""
+        book, service = self.book, service_name(self.book.params, self.other)
+
+        def scale(replicas: int) -> None:
+            book.run(sh("docker service scale --detach @{to}", to=f"{service}={replicas}"), book.params.nodes[0])
+
+        try:
+            scale(0)
+            host = book.fleet[self.other]
+            self.wait("the member has stopped", lambda: (not host.ask(running_of(service), quiet=True), "running"))
+            if empty:
+                book.run(sh("rm -rf @{data}", data=f"{data_folder(book.params)}/data"), self.other)
+            yield
+        finally:
+            scale(1)
+
+
+@contextlib.contextmanager
+def bench(book: Book) -> Iterator[Bench]:
+    """Lock the cluster and create the experiment's tables. Afterwards, wait for all members and drop the tables."""
+    with book.cluster.lock("an experiment"):
+        lab = Bench(book)
+        book.sql(f"CREATE OR REPLACE DATABASE {DATABASE}")
+        try:
+            book.sql(f"CREATE TABLE {DATABASE}.account (id INT PRIMARY KEY, balance INT)")
+            for table in ("gate", "log"):
+                book.sql(f"CREATE TABLE {DATABASE}.{table} (id BIGINT AUTO_INCREMENT PRIMARY KEY, note CHAR(200))")
+            book.sql(f"INSERT INTO {DATABASE}.account VALUES (1, 100)")  # noqa: S608
+            # This read waits until every member has applied the statements above.
+            book.sql(f"SELECT * FROM {DATABASE}.account", member="all")  # noqa: S608
+            yield lab
+        finally:
+            lab.wait_healthy()
+            book.sql(f"DROP DATABASE IF EXISTS {DATABASE}")

@@ -1,0 +1,33 @@
+"""The cluster that the hard way and the experiments require."""
+
+from __future__ import annotations
+
+import json
+
+from swarmbook import Book
+from swarmbook.base.errors import UsageError
+from swarmbook.ssh.hosts import ChangeRefused
+
+__all__ = ["require_lab"]
+
+
+def require_lab(book: Book) -> None:
+    """Refuse anything but a run on a lab with at least three members.
+
+    Raises:
+        UsageError: The cluster is not such a lab.
+        ChangeRefused: The notebook is being planned or verified.
+    """
+    params, provider = book.params, str(book.params.provider)
+    if provider == "lab" and book.cluster.nodes:  # a notebook without a parameter file has the default provider
+        provider = json.loads(book.cluster.file.read_text("utf-8")).get("provider")
+    if provider != "lab" or len(params.members()) < 3:
+        raise UsageError(
+            "this exercise runs only on a lab with at least three members; nothing was changed",
+            where=f"cluster {params.cluster}",
+            wanted="provider: lab, 3 or more members",
+            seen=f"provider: {provider}, {len(params.members())} members",
+            next="select a lab's parameter file in notebook 00, or start with: SWARMBOOK_PARAMS=params/lab.yaml jupyter lab",
+        )
+    if book.checks_only:
+        raise ChangeRefused("an exercise changes the lab, so it cannot be planned or verified; run it instead")

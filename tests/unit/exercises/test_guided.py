@@ -1,0 +1,162 @@
+"""The checks of the hard way and the experiments, as far as they work without a lab."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from collections import Counter
+from collections.abc import Callable
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from swarmbook import Book, SwarmbookError
+from swarmbook.exercises import experiments, hard_way
+from swarmbook.params import Params
+from swarmbook.params.own import own_notebook
+from swarmbook.ssh.channel import Output
+from swarmbook.ssh.hosts import ChangeRefused
+from tests.unit.doubles import Fleet
+
+NOTEBOOKS = Path(__file__).parents[3] / "notebooks" / "exercises"
+EXPERIMENTS = ["conflict", "stale_read", "quorum", "state_transfer", "flow_control"]
+
+
+def lab(answers: dict[str, str], **params: Any) -> Book:
+    """Return a book whose nodes answer a command by the first pattern that matches ``NODE COMMAND``, or else fail."""
+
+    def host(name: str) -> Any:
+        def run(command: str, **_: Any) -> Output:
+            found = [text for pattern, text in answers.items() if re.search(pattern, f"{name} {command}")]
+            return Output(0, found[0], "") if found else Output(1, "", "no such object")
+
+        return SimpleNamespace(name=name, run=run)
+
+    book = Book("", Params(**params))
+    book._fleet = Fleet({name: host(name) for name in book.params.nodes})  # type: ignore[assignment]
+    return book
+
+
+def manager(id: str) -> str:
+    return json.dumps({"LocalNodeState": "active", "ControlAvailable": True, "Cluster": {"ID": id}})
+
+
+def status(uuid: str, size: int) -> str:
+    values = {
+        "cluster_status": "Primary",
+        "local_state_comment": "Synced",
+        "cluster_state_uuid": uuid,
+        "cluster_size": size,
+    }
+    return "\n".join(f"wsrep_{name}\t{value}" for name, value in values.items())
+
+
+SERVER = "sw1  10.0.0.1:8301  alive  server  1.8.7  2  dc1  <all>\n"
+SOLVED = {
+    "docker info": manager("one"),
+    "container inspect": "running",
+    "consul members": "Node  Address  Status  Type\n" + 3 * SERVER,
+    "list-peers": "Node  ID  Address  State\nsw1  a  10.0.0.1:8300  leader",
+    "network inspect": "overlay true",
+    "network=backend": "0123456789ab",
+    "SHOW STATUS": status("one", 2),
+}
+
+
+@pytest.mark.parametrize("task", hard_way.HINTS)
+def test_a_task_fails_untouched_and_passes_when_solved(task: str) -> None:
+    check = getattr(hard_way, task)
+    with pytest.raises(SwarmbookError, match=rf'hard_way.hint\("{task}"\)'):
+        check(lab({}))
+    assert check(lab(SOLVED)).frame.ok.all()
+
+
+@pytest.mark.parametrize(
+    ("task", "mistake", "advice"),
+    [
+        ("swarm", {"sw2 docker info": '{"LocalNodeState": "active"}'}, "docker node promote sw2"),
+        ("swarm", {"sw3 docker info": manager("two")}, "sw3 has created its own swarm"),
+        ("consul", {"sw1.*consul members": SERVER}, "-retry-join"),
+        ("consul", {"sw1.*list-peers": ""}, "-bootstrap-expect 3"),
+        ("consul", {"sw2.*container inspect": "exited"}, "On sw2, read docker logs consul"),
+        ("overlay", {"sw1.*network inspect": "overlay false"}, "--attachable"),
+        ("overlay", {"sw1.*network inspect": "bridge false"}, "--driver overlay"),
+        ("overlay", {"sw3.*network=backend": ""}, "On sw3, start a container"),
+        ("bootstrap", {"db1 mariadb": ""}, "Without --wsrep-new-cluster"),
+        ("bootstrap", {"db1 mariadb": "wsrep_cluster_status\tDisconnected"}, "Check wsrep_on"),
+        ("join", {"db2 mariadb": status("two", 1)}, "db2 has bootstrapped a second cluster"),
+    ],
+)
+def test_a_mistake_gets_specific_advice(task: str, mistake: dict[str, str], advice: str) -> None:
+    with pytest.raises(SwarmbookError) as error:
+        getattr(hard_way, task)(lab(mistake | SOLVED))
+    assert advice in str(error.value.next)
+
+
+def test_hints_come_one_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    shown: list[str] = []
+    monkeypatch.setattr(hard_way, "display", lambda data, raw: shown.append(data["text/plain"]))
+    monkeypatch.setattr(hard_way, "_hints_shown", Counter())
+    for _ in range(4):
+        hard_way.hint("join")
+    assert [text.count("Hint ") for text in shown] == [1, 2, 3, 3] and "no more hints" in shown[-1]
+    with pytest.raises(SwarmbookError, match="there is no task"):
+        hard_way.hint("galera")
+
+
+def test_the_hard_way_refuses_a_built_cluster() -> None:
+    with pytest.raises(SwarmbookError, match="requires bare nodes"):
+        hard_way.prepare(lab({"sw2 test -e": "built"}))
+
+
+@pytest.mark.parametrize(
+    "exercise",
+    [
+        hard_way.prepare,
+        lambda book: hard_way.discard(book, "sw1"),
+        lambda book: experiments.quorum(book, "nothing"),
+        lambda book: experiments.fresh_read(book, "SET SESSION wsrep_sync_wait = 1"),
+    ],
+)
+def test_exercises_run_only_on_a_lab_of_three(exercise: Callable[[Book], object]) -> None:
+    verifying = lab({})
+    verifying.checks_only = True
+    with pytest.raises(ChangeRefused, match="cannot be planned or verified"):
+        exercise(verifying)
+    for book in (lab({}, provider="softlayer"), lab({}, nodes=["sw1"], swarm_managers=1)):
+        with pytest.raises(SwarmbookError, match="only on a lab"):
+            exercise(book)
+
+
+@pytest.mark.parametrize("name", EXPERIMENTS)
+def test_an_experiment_requires_one_of_the_predictions_in_its_notebook(name: str) -> None:
+    head = json.loads((NOTEBOOKS / f"experiment_{name}.ipynb").read_text())["cells"][0]["source"]
+    with pytest.raises(SwarmbookError, match="make a prediction first") as error:
+        getattr(experiments, name)(lab({}), "")
+    assert set(str(error.value.wanted).split(" or ")) == set(re.findall(r'^\| `("\w+")`', head, re.MULTILINE))
+
+
+def test_a_wrong_prediction_fails_with_its_explanation() -> None:
+    outcome = experiments.Outcome("b", {"a": "Locks are local.", "b": "B commits first."})
+    experiments.compare(lab({}), " B ", outcome)
+    with pytest.raises(SwarmbookError, match="Locks are local"):
+        experiments.compare(lab({}), "a", outcome)
+
+
+@pytest.mark.parametrize("setting", ["", "SET GLOBAL wsrep_sync_wait = 1", "DROP DATABASE app"])
+def test_the_fix_may_set_only_a_session_variable(setting: str) -> None:
+    with pytest.raises(SwarmbookError, match="SET SESSION name = value"):
+        experiments.fresh_read(lab({}), setting)
+
+
+@pytest.mark.parametrize("name", ["hard_way", *(f"experiment_{name}" for name in EXPERIMENTS)])
+def test_a_notebook_is_valid(name: str) -> None:
+    path = NOTEBOOKS / f"{name}.ipynb"
+    assert own_notebook(str(path)).mentions(f'open_book\\("notebooks/exercises/{name}.ipynb"')
+    text = "\n".join(cell["source"] for cell in json.loads(path.read_text())["cells"])
+    assert all((NOTEBOOKS / link).exists() for link in re.findall(r"\]\(([^:)]+)\)", text))
+    for script in re.findall(r"```sh\n(.*?)```", text, re.DOTALL):
+        subprocess.run(["bash", "-n", "-c", script], check=True)
