@@ -92,6 +92,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
             _say(path, file, params, changed)
         book = Book(phase if own is None or phase in PHASES else own.reference, params, file=file)
         book.notebook, book.checks_only = own, bool(headless and injected and injected["checks_only"])
+        book.interactive = by_hand
         _add_import_path(own)
         if somebody_watches():  # a run does without what it takes to draw a board
             from swarmbook.diagnosis import board

@@ -73,6 +73,7 @@ def lint(path: Path) -> list[Finding]:
         *_code(cells),
         *_shadows(phase, cells),
         *_steps(phase, cells),
+        *_explore(cells),
         *_last(cells),
         *_links(path, cells),
         *_spelling(cells),
@@ -253,6 +254,20 @@ def _steps(phase: str, cells: list[Cell]) -> Findings:
     ]
     if have != wanted:
         yield None, f"its steps are {', '.join(have) or 'none'}; swarmbook.model.phases has {', '.join(wanted)}"
+
+
+def _explore(cells: list[Cell]) -> Findings:
+    """Check the cells for the reader. The tag ``bootstrap`` keeps a cell out of the record's steps."""
+    code = [cell for cell in cells if cell.kind == "code"]
+    for cell, following in zip(code, [*code[1:], None]):
+        if "explore" not in cell.tags:
+            continue
+        if "bootstrap" not in cell.tags:
+            yield cell.number, "an `explore` cell needs the tag `bootstrap` too, or it is recorded as a step"
+        if following is not None and "explore" not in following.tags:
+            yield cell.number, "`explore` cells belong after the last step"
+        if not cell.source.strip().rpartition("\n")[2].startswith("explore."):
+            yield cell.number, "an `explore` cell must end with a call into swarmbook.phases.explore"
 
 
 def _last(cells: list[Cell]) -> Findings:

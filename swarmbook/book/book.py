@@ -63,6 +63,8 @@ class Book:
         self.notebook: OwnNotebook | None = None
         #: Set during a plan or a verification: steps do not apply changes, and cells may not run commands directly.
         self.checks_only = False
+        #: Whether a person is running the notebook, in JupyterLab or an editor.
+        self.interactive = False
         self._asking = self._looking = self._trusted = False
         self._engines: dict[str, Engine] = {}
         self._tunnels: dict[tuple[str, int], Endpoint] = {}

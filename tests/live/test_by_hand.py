@@ -1,4 +1,4 @@
-"""What the notebooks tell a reader to type is typed, word for word: what looks, looks; what stands for a step leaves that step nothing to do."""
+"""The commands in the operating notebooks work as written. test_walkthrough.py covers notebooks 00 to 09."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def boxes() -> list[Box]:
             before = 0
             for match in re.finditer(r"```sh\n(.*?)```", cell["source"], re.DOTALL):
                 words = cell["source"][before : match.start()]
-                kinds = re.findall(r"\b([Ii]nstead|[Tt]o look|Break it, and see)\b", words)
+                kinds = re.findall(r"\b([Ii]nstead|[Tt]o look|Break it, and see|To repair)\b", words)
                 assert kinds, (
                     f"{path.name}, {cell['id']}: nothing says whether this box is to look, or instead of the step:\n{match[1]}"
                 )
@@ -74,55 +74,18 @@ def typed(lab: Lab, script: str) -> Done:
     return lab.call(["bash", "-e", "-o", "pipefail", "-c", script], env=env)
 
 
-def changes(lab: Lab) -> dict[str, int]:
-    """Changes by step of the last run."""
-    return {step["title"]: step["changes"] or 0 for chapter in lab.summary()["chapters"] for step in chapter["steps"]}
-
-
-def test_a_key_is_made_by_hand(lab: Lab) -> None:
-    typed(lab, box("01-step1-text").script).expect(0)
-    lab.book("run", "--only", "01").expect(0)
-    assert changes(lab)["Create an SSH key"] == 0
-
-
-def test_disks_are_laid_out_by_hand(lab: Lab) -> None:
-    typed(lab, box("02-step1-text").script).expect(0)
-    typed(lab, box("02-step2-text").script).expect(0)
-    lab.book("run", "--only", "02").expect(0)
-    assert set(changes(lab).values()) == {0}, changes(lab)
-
-
-def test_a_swarm_is_formed_by_hand(lab: Lab) -> None:
-    lab.book("run", "--to", "03").expect(0)
-    for name in NODES:
-        typed(lab, box("90-step2-text").script.replace("sw3", name)).expect(0)
-    swarm, images = (each for each in BOXES if each.cell == "03-step3-text" and each.instead)
-    typed(lab, swarm.script).expect(0)
-    typed(lab, images.script).expect(0, "Loaded image")
-    lab.book("run", "--only", "03").expect(0)
-    assert set(changes(lab).values()) == {0}, changes(lab)
-
-
-def test_a_network_is_made_by_hand(lab: Lab) -> None:
-    lab.book("run", "--to", "05").expect(0)
-    typed(lab, box("06-step1-text").script).expect(0)
-    lab.book("run", "--from", "06").expect(0)
-    assert changes(lab)["Create the network"] == 0
-
-
 @pytest.mark.parametrize(
     "look",
-    # Those of a first run always, those of later days by night.
     [
-        pytest.param(box, id=box.cell, marks=[pytest.mark.long] if "08" < box.notebook < "90" else [])
+        pytest.param(box, id=box.cell)
         for box in BOXES
         # What shows a replica is typed in test_standby.py, where there is one.
-        if not box.instead and box.notebook != "28"
+        if not box.instead and box.notebook > "09" and box.notebook != "28"
     ],
 )
 def test_what_looks_works(lab: Lab, look: Box) -> None:
     lab.need()
-    for number in {"09": ["20"], "20": ["20"], "24": ["20", "24"]}.get(look.notebook, []):
+    for number in {"20": ["20"], "24": ["20", "24"]}.get(look.notebook, []):
         # No run ends with these, unless the parameters say so; nothing that is typed here takes them away.
         if number not in RAN:
             lab.book("run", "--only", number).expect(0)
@@ -136,7 +99,7 @@ def test_what_looks_works(lab: Lab, look: Box) -> None:
 
 def test_break_it_and_see(lab: Lab) -> None:
     lab.need()
-    typed(lab, box("08-end").script).expect(0)
+    typed(lab, box("08-break").script).expect(0)
     said = lab.book("verify").said
     assert "sw3: engine: expected running, actual stopped" in said and "swarmbook explain engine-stopped" in said, said
     rows = {row["node"]: row for row in lab.book("status", "--json").json}

@@ -124,6 +124,9 @@ MISTAKES: dict[str, tuple[Edit, str]] = {
     "a name that is written otherwise": (replace(-1, "## Conclusion", "## Conclusion\n\nMariadb runs."), "cell 10: Mariadb is written MariaDB"),
     "a module of a parameter's name": (source(2, "from swarmbook.phases import overlay, nodes"), "cell 3: imports nodes, which is a parameter of this notebook"),
     "another step": (source(4, "overlay.reach(book)"), "its steps are overlay.reach(book), overlay.anchor(book), overlay.reach(book); swarmbook.model.phases has overlay.create(book), overlay.anchor(book), overlay.reach(book)"),
+    "an explore cell as a step": (lambda nb: nb["cells"][8]["metadata"].update(tags=["explore"]), "cell 9: an `explore` cell needs the tag `bootstrap`"),
+    "an explore cell among the steps": (lambda nb: nb["cells"][4]["metadata"].update(tags=["bootstrap", "explore"]), "cell 5: `explore` cells belong after the last step"),
+    "an explore cell that can fail a run": (lambda nb: nb["cells"][8]["metadata"].update(tags=["bootstrap", "explore"]), "cell 9: an `explore` cell must end with a call"),
     "no cells": (lambda nb: nb.update(cells=[]), "empty"),
 }  # fmt: skip
 

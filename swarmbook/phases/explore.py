@@ -1,0 +1,95 @@
+"""Cells for the reader of a notebook: show the generated configuration, and try out commands and queries.
+
+These cells are not steps. They report a problem instead of raising it, so they cannot fail a run.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from pathlib import Path
+
+from swarmbook.base.errors import SwarmbookError
+from swarmbook.base.hints import with_file
+from swarmbook.base.sanitize import plain
+from swarmbook.base.secrets import mask
+from swarmbook.base.wait import scaled
+from swarmbook.book.book import Book
+from swarmbook.book.display import display
+from swarmbook.components.galera.members import of_service, service_name
+from swarmbook.ssh.commands import Script, sh
+
+__all__ = ["shell", "show", "show_file", "show_member", "sql"]
+
+#: Seconds that a command may take to show a configuration.
+_SHOW_S = 10
+_HEADLESS = "This cell runs only in an interactive session, such as JupyterLab."
+
+
+def show(book: Book, command: str) -> None:
+    """Display the output of a read-only command on the first node, also in a headless run."""
+    _show(book, book.params.nodes[0], sh("sh -c @{command}", command=command))
+
+
+def show_member(book: Book, command: str) -> None:
+    """Display the output of a read-only command in the first member's container, also in a headless run."""
+    node = book.params.members()[0]
+    running = of_service(service_name(book.params, node))
+    script = sh(
+        """c=$(@!{running} -q | head -n 1)
+[ -n "$c" ] || { echo "The member on this node is not running."; exit; }
+docker exec "$c" sh -c @{command}""",
+        running=running,
+        command=command,
+    )
+    _show(book, node, script)
+
+
+def show_file(path: Path) -> None:
+    """Display a file on this computer."""
+    with _reporting():
+        _print(path.read_text("utf-8", "replace"))
+
+
+def shell(book: Book, command: str, node: str = "") -> None:
+    """Run the reader's command as root on a node, by default the first. A headless run skips it."""
+    if not book.interactive:
+        _print(_HEADLESS)
+        return
+    with _reporting():
+        (done,) = book.run(command, node or book.params.nodes[0], check=False).to_dict("records")
+        _print_output(done["host"], done["stdout"], done["stderr"], done["exit_code"])
+
+
+def sql(book: Book, query: str, member: str = "all") -> None:
+    """Run the reader's SQL statement, as :meth:`Book.sql` does. A headless run skips it."""
+    if not book.interactive:
+        _print(_HEADLESS)
+        return
+    with _reporting():
+        _print(book.sql(query, member=member).to_string(index=False, max_rows=200))
+
+
+def _show(book: Book, node: str, script: Script) -> None:
+    with _reporting():
+        done = book.fleet[node].run(
+            script, check=False, quiet=True, timeout_s=scaled(_SHOW_S, book.params.wait_timeout)
+        )
+        _print_output(node, done.stdout, done.stderr, done.exit)
+
+
+def _print_output(node: str, stdout: str, stderr: str, exit_code: int) -> None:
+    parts = [f"# on {node}", stdout.rstrip(), stderr.rstrip(), f"# exit code {exit_code}" if exit_code else ""]
+    _print("\n".join(filter(None, parts)))
+
+
+@contextlib.contextmanager
+def _reporting() -> Iterator[None]:
+    try:
+        yield
+    except (SwarmbookError, OSError) as error:
+        _print(with_file(f"No result: {error}"))
+
+
+def _print(text: str) -> None:
+    display({"text/plain": mask(plain(text))}, raw=True)

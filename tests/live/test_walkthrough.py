@@ -1,0 +1,123 @@
+"""Follow the Next links from notebook 00 to 09. Run every cell, and type every command where it stands."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from swarmbook.model.phases import PHASES
+
+from .conftest import Lab, until
+from .kernel import Session, opened
+from .test_by_hand import BOXES, NODES, typed
+
+pytestmark = pytest.mark.long
+
+PATH = ["00", "01", "02", "03", "04", "05", "06", "07", "08", "20", "09"]
+#: What the configuration cells and the Try it cells must show.
+SHOWS = {
+    "01-config": ["Host sw1", "StrictHostKeyChecking yes"],
+    "01-try": ["eth0"],
+    "02-config": ["UUID=", "RequiresMountsFor"],
+    "02-try": ["btrfs"],
+    "03-config": ['"dns"', '"max-size"', '"tlsverify": true'],
+    "03-try": ["Leader"],
+    "04-config": ['"bootstrap_expect": 3', '"retry_join"'],
+    "04-try": ["Running"],
+    "05-config": ["nameserver"],
+    "05-try": ["STREAM"],
+    "06-config": ["Attachable: true", "Subnet", "vxlanid_list"],
+    "06-try": ["mtu"],
+    "07-config": ["wsrep_cluster_address = gcomm://", "wsrep_sst_method = mariabackup"],
+    "07-service": ["Constraints", "dnsrr", "GALERA_MEMBER"],
+    "07-try": ["galera-sw3", "gcomm://"],
+    "08-config": ["Primary", "Synced"],
+    "08-try": ["galera-sw3", "wsrep_last_committed"],
+}
+#: The edit that the text suggests, and what the cell shows then.
+EDITS = {
+    "01-try": ("ip -brief address", "lsblk", "loop"),
+    "03-try": ("docker node ls", "docker node inspect self --pretty", "name=sw1"),
+    "05-try": ("consul.service.consul", "sw1.node.consul", "STREAM"),
+    "06-try": ("ip -4 address", "ip route", "default via"),
+    "07-try": ("wsrep_cluster_address", "auto_increment_%", "auto_increment_offset"),
+    "08-try": ("wsrep_last_committed", "wsrep_flow_control%", "wsrep_flow_control_paused"),
+}
+#: Steps whose work the reader has just done by hand.
+BY_HAND = {"01-step1", "02-step1", "02-step2", "03-step3", "06-step1"}
+_finished: list[str] = []
+
+
+@pytest.fixture(scope="module")
+def lab(make_lab: Callable[..., Lab]) -> Lab:
+    lab = make_lab(NODES, use_seconds=600)
+    lab.book("ls")  # marks the lab for cleanup
+    return lab
+
+
+@pytest.mark.parametrize("number", PATH)
+def test_a_notebook_from_top_to_bottom(lab: Lab, number: str) -> None:
+    assert _finished == PATH[: PATH.index(number)], "an earlier notebook failed or was not selected"
+    with opened(lab, PHASES[number].file) as notebook:
+        for cell in notebook.cells:
+            if cell["id"] == "09-step2":
+                watch_a_failover(lab, notebook)
+            elif cell["cell_type"] == "code":
+                run(lab, notebook, cell["id"])
+            elif number != "20" and cell["id"] != "09-failover":  # test_by_hand.py types the commands of 20
+                type_commands(lab, cell["id"])
+    _finished.append(number)
+
+
+def run(lab: Lab, notebook: Session, id: str) -> None:
+    result = notebook.run(id).passed(*SHOWS.get(id, ()))
+    assert "No result:" not in result.text and "# exit code" not in result.text, result.text
+    secrets = [path.read_text(errors="replace").strip() for path in lab.folder.glob("secrets/*")]
+    assert not any(secret in result.text for secret in secrets if secret)
+    if id in EDITS:
+        old, new, shown = EDITS[id]
+        notebook.run(id, old, new).passed(shown)
+    if id in BY_HAND:  # the notebook shows how to send the images to one node only
+        assert {change["action"] for change in result.steps[-1]["changes"]} <= {"images"}, result.text
+
+
+def type_commands(lab: Lab, id: str) -> None:
+    # test_disks.py types the commands for a machine with its own kernel.
+    for box in (box for box in BOXES if box.cell == id and "/dev/sdb" not in box.script):
+        done = typed(lab, box.script).expect(0)
+        if not box.instead and "nft list" not in box.script:
+            assert done.out.strip(), f"it shows nothing:{done}"
+        if id == "08-break" and not box.instead:
+            done.expect(0, "wsrep_cluster_size\t2", "wsrep_cluster_status\tPrimary")
+
+
+def writer(lab: Lab) -> str:
+    """Return the writer's node once all members are Synced."""
+    states = {row["node"]: row["galera"] for row in lab.book("status", "--json").json}
+    synced = all(state.startswith("Synced, Primary") for state in states.values())
+    return next((node for node, state in states.items() if synced and state.endswith("writer")), "")
+
+
+def transfers(lab: Lab) -> int:
+    query = "SELECT COUNT(*) FROM app.swarmbook_use_transfer"
+    code, count = lab.machine("sw1").try_sh(f"docker exec $(docker ps -qf name=galera_sw1) mariadb -N -e '{query}'")
+    return 0 if code else int(count)
+
+
+def watch_a_failover(lab: Lab, notebook: Session) -> None:
+    kill, switch = notebook.boxes("09-failover")
+    first = until(lambda: writer(lab), pause=1)
+    request = notebook.start(notebook.sources["09-step2"])
+    try:
+        until(lambda: transfers(lab) > 20, pause=1, why="the application does not commit")
+        typed(lab, kill).expect(0)
+        second = until(
+            lambda: (node := writer(lab)) != first and node, pause=1, why="no other member became the writer"
+        )
+        typed(lab, switch.replace("sw2", "sw3") if second == "sw2" else switch).expect(0)
+        before = transfers(lab)
+        until(lambda: transfers(lab) > before + 100, pause=1, why="the application does not continue")
+    finally:
+        notebook.interrupt()
+    notebook.finish(request).passed(f"galera-{first} (from", f"then galera-{second}")
