@@ -9,6 +9,7 @@ package() {
     case $1 in
         sshd) echo openssh-server ;;             # on the loopback, for what is said over SSH
         restic | rclone) echo "$1" ;;            # the repository of the backups, and a server of restic's own protocol
+        age) echo age ;;                         # encrypts recovery kits
         ssh) echo openssh-client ;;              # what a person types, and an agent of the operator's
         asciinema | fish | tcsh | zsh) echo "$1" ;;                # login shells that quote in their own way
         mmdebstrap) echo mmdebstrap ;;           # the base of the lab's images where none can be pulled

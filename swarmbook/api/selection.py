@@ -34,9 +34,9 @@ __all__ = [
 ]
 
 BUILD = numbers_of(Kind.START, Kind.BUILD)  # 00 only when asked for by number
-_ENDPOINT, _MONITORING = "20", "24"
+_BACKUPS, _ENDPOINT, _MONITORING = "11", "20", "24"
 #: The built-in notebooks that can run alone. Each of the others has its own command.
-_ALONE = [*BUILD, "09", _ENDPOINT, _MONITORING, "30"]
+_ALONE = [*BUILD, "09", _BACKUPS, _ENDPOINT, _MONITORING, "30"]
 #: Which notebooks a command runs; `run` by its options.
 COMMANDS = {
     "run": [],
@@ -71,8 +71,9 @@ def with_03(numbers: list[str], params: Params) -> list[str]:
 
 
 def with_services(numbers: Iterable[str], params: Params) -> list[str]:
-    """Append the notebooks of the endpoint and of monitoring, if the parameters enable them."""
-    return [*numbers, *([_ENDPOINT] if params.with_endpoint else []), *([_MONITORING] if params.with_watch else [])]
+    """Append the notebooks of the endpoint, monitoring and scheduled backups, if the parameters enable them."""
+    enabled = {_ENDPOINT: params.with_endpoint, _MONITORING: params.with_watch, _BACKUPS: params.with_backups}
+    return [*numbers, *(number for number, on in enabled.items() if on)]
 
 
 def whole_run(params: Params) -> list[str]:

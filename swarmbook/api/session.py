@@ -47,6 +47,8 @@ __all__ = ["Session", "known_secrets", "planned", "wants_approval"]
 _SIGN_S = 15.0
 
 _REHEARSAL = "REHEARSAL: cloud machines are simulated on this computer; nothing is ordered or charged"
+#: Secrets that only one notebook reads. They are checked before the run, because that notebook comes last.
+_GIVEN_SECRETS = {"11": ("backup_node_login",), "24": ("alert_smtp_password", "alert_webhook", "alert_heartbeat")}
 #: Errors after which no log of a node would say more.
 _SAYS_IT_ALL = (Code.LOCK_HELD, Code.PLAN_MISMATCH)
 
@@ -295,6 +297,10 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
         for user, reference in map(parse_user, params.mariadb_users):
             if reference != "generate":  # fails now if it is missing, and is masked from now on
                 cluster.secret(password_name(params, user), reference)
+    for number, names in _GIVEN_SECRETS.items():
+        for name in names if number in numbers else ():
+            if getattr(params, name).startswith(("env:", "file:")):
+                cluster.secret(name, getattr(params, name))
     if "07" in numbers and params.mariadb_init_scripts:
         from swarmbook.components.galera.scripts import initial_scripts
 

@@ -29,6 +29,7 @@ _MODULES = {
     "batch": ("batch",),
     "maintenance": ("drill", "recover", "replace", "roll", "scale"),
     "backup": ("archive", "backup", "find-statement", "restore"),
+    "kit": ("export-kit", "import-kit", "restore-kit"),
     "rotate": ("rotate",),
     "endpoint": ("endpoint", "switch-writer"),
     "workload": ("use",),

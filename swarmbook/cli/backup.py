@@ -32,16 +32,18 @@ _PATIENCE_S = 50
 @click.option(
     "--verify", is_flag=True, help="Run a test restore and read every table.  [default: the backup_verify parameter]"
 )
+@click.option("--maintain", is_flag=True, help="Take no new backup. With with_backups, remove the expired backups.")
 @record_options
 @with_json
-def backup(params: Params, verify: bool, **options: Any) -> None:
+def backup(params: Params, verify: bool, maintain: bool, **options: Any) -> None:
     """Back up the database to a restic repository.
 
     Streams a backup over SSH from a Synced member other than the writer (notebook 26). restic encrypts it on the
     control host. Old snapshots are removed according to backup_keep. A failed backup leaves no snapshot.
     """
     require_machines(params, "backup")
-    params = params.model_copy(update={"backup_verify": verify or params.backup_verify})
+    flags = {"backup_verify": verify, "backup_maintain": maintain}
+    params = params.model_copy(update={name: True for name, given in flags.items() if given})
     finish(Session(params, ["26"], "backup", **options).run())
 
 
@@ -164,10 +166,22 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
     ),
 )
 @click.option("--of", "owner", metavar="CLUSTER", help="Restore a backup that was taken from this other cluster.")
+@click.option(
+    "--only", "part", metavar="DATABASE[.TABLE]", help="Restore only this database or table, into a new database."
+)
+@click.option("--into", metavar="DATABASE", help="New database for --only.  [default: DATABASE_restored]")
 @approvals
 @record_options
 @with_json
-def restore(params: Params, snapshot: str | None, moment: str | None, owner: str | None, **options: Any) -> None:
+def restore(
+    params: Params,
+    snapshot: str | None,
+    moment: str | None,
+    owner: str | None,
+    part: str | None,
+    into: str | None,
+    **options: Any,
+) -> None:
     """Restore the database from a backup.
 
     Lists the databases that will be replaced and asks you to type RESTORE. The snapshot is downloaded and prepared
@@ -175,9 +189,20 @@ def restore(params: Params, snapshot: str | None, moment: str | None, owner: str
     data (notebooks 27, 07 and 08).
 
     With --to, restores the last backup before that point in time and replays the archived binary logs up to that point.
+
+    With --only, nothing is replaced and the cluster keeps serving (notebook 12).
     """
     require_machines(params, "restore")
-    given = {"restore_snapshot": snapshot, "restore_to": moment, "restore_cluster": owner}
+    given = {
+        "restore_snapshot": snapshot,
+        "restore_to": moment,
+        "restore_cluster": owner,
+        "restore_only": part,
+        "restore_into": into,
+    }
     values = {**params.model_dump(), **{key: value for key, value in given.items() if value}}
     params = params_from_record(values, "the command line")
-    finish(Session(params, with_services(COMMANDS["restore"], params), "restore", **options).run())
+    if (into or part is not None) and not params.restore_only:
+        raise UsageError("--only must name a database or table", next="swarmbook restore PARAMS --only DATABASE.TABLE")
+    numbers = ["12"] if params.restore_only else with_services(COMMANDS["restore"], params)
+    finish(Session(params, numbers, "restore", **options).run())

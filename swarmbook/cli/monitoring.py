@@ -9,7 +9,7 @@ from importlib.resources import files
 
 import click
 
-from swarmbook.cli.common import example, open_book, require_machines, say, with_json, with_parameters
+from swarmbook.cli.common import example, open_book, require_machines, say, screen, with_json, with_parameters
 from swarmbook.params import Params
 
 __all__ = ["alerts", "dashboard", "metrics", "prometheus"]
@@ -40,21 +40,28 @@ def metrics(params: Params, as_json: bool) -> None:
 
 @click.command(epilog=example("swarmbook alerts params/lab.yaml"))
 @with_parameters
+@click.option("--test", is_flag=True, help="Send a test alert, and report whether each receiver accepted it.")
 @with_json
-def alerts(params: Params, as_json: bool) -> None:
+def alerts(params: Params, test: bool, as_json: bool) -> None:
     """List the alerts that are firing.
 
     Each alert includes a description and a suggested command. Requires monitoring (notebook 24).
 
-    Exits with code 1 if any alert is firing.
+    Exits with code 1 if any alert is firing, or if a test alert is not delivered.
     """
     from dataclasses import asdict
 
+    from swarmbook.components.monitoring.alertmanager import send_test_alert
     from swarmbook.components.monitoring.api import prometheus as reached
+    from swarmbook.model.checks import CheckTable
 
     require_machines(params, "alerts")
     book = open_book(params)
     try:
+        if test:
+            table = CheckTable(send_test_alert(book))
+            say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
+            sys.exit(0 if all(check.ok for check in table.checks) else 1)
         with reached(book) as asked:
             found = [alert for alert in asked.alerts() if alert.state == "firing"]
     finally:

@@ -30,6 +30,15 @@ __all__ = ["LABEL", "Recipe", "carries", "ensure_image", "node_image", "rebuild_
 
 #: Digits of a hash in a tag: 48 bits each, of which those of the content are held against the image itself.
 _DIGITS = 12
+#: The backup scheduler and the modules that it imports. They use only the standard library.
+_SCHEDULER = (
+    "agent/client", "agent/commit_index", "agent/paths", "base/activity", "base/calls", "base/codes", "base/errors",
+    "base/files", "base/hints", "base/redaction", "base/sanitize", "base/secret_policy", "base/secrets", "base/text",
+    "base/translate", "base/wait", "components/backup/append_only", "components/backup/archiver",
+    "components/backup/binlog", "components/backup/logs", "components/backup/mbstream", "components/backup/restic",
+    "components/backup/scheduler", "model/archive", "model/gtids", "model/pitr", "model/snapshots", "ssh/commands",
+    "ssh/probe",
+)  # fmt: skip
 
 
 @dataclass(frozen=True)
@@ -75,12 +84,14 @@ class Recipe:
 def _context(name: str) -> dict[str, bytes]:
     """Return the build context, which consists of the files in the image's folder.
 
-    The context of the Galera image also includes the package ``swarmbook.agent``.
+    The context of the Galera image also includes the package ``swarmbook.agent``, and that of the backup image
+    the modules that the scheduler imports.
     """
     folders = {"": files("swarmbook.images") / name}
     if name == "galera":
         folders["agent/"] = files("swarmbook.agent")
-    return {
+    modules = [f"{module}.py" for module in _SCHEDULER] if name == "backup" else []
+    return {f"swarmbook/{module}": files("swarmbook").joinpath(module).read_bytes() for module in modules} | {
         prefix + entry.name: entry.read_bytes()
         for prefix, folder in folders.items()
         for entry in sorted(folder.iterdir(), key=lambda e: e.name)

@@ -33,7 +33,11 @@ def recipe_of(params: Params, name: str) -> Recipe:
     """
     if name == "consul":
         return Recipe(name, params.lab_base_image, params.consul_source, params.consul_version)
-    base = _BASES.get(params.mariadb_version, params.lab_base_image) if name == "galera" else params.lab_base_image
+    base = (
+        _BASES.get(params.mariadb_version, params.lab_base_image)
+        if name in ("galera", "backup")
+        else params.lab_base_image
+    )
     return Recipe(name, base)
 
 

@@ -51,6 +51,7 @@ class Segment:
         since: Its index runs from this time to ``until``; None if it has no index.
         followed: The last GTIDs that the cluster had received as a standby at ``until``.
         merged: It repeats several earlier segments, so that they can be removed.
+        scheduled: The scheduler of ``member`` stored it, with only that member's index.
     """
 
     id: str
@@ -67,6 +68,7 @@ class Segment:
     since: datetime | None = None
     followed: str = ""
     merged: bool = False
+    scheduled: bool = False
 
     @property
     def short(self) -> str:
@@ -100,6 +102,7 @@ def tags_of(piece: Segment) -> list[str]:
         # restic splits tags at commas.
         "followed": piece.followed.replace(",", ";"),
         "merged": int(piece.merged),
+        "scheduled": int(piece.scheduled),
     }
     return [MARK, *(f"{key}={value}" for key, value in values.items() if value)]
 
@@ -141,6 +144,7 @@ def _piece(name: str, time: datetime, tags: Mapping[str, str]) -> Segment:
         since,
         tags.get("followed", "").replace(";", ","),
         "merged" in tags,
+        "scheduled" in tags,
     )
 
 

@@ -117,6 +117,10 @@ class Action(str, Enum):
     LOCK_LOGIN = "lock-login"  # user
     DROP_USER = "drop-user"  # user
     CONVERT_TABLE = "convert-table"  # DATABASE.TABLE
+    # 11: scheduled backups
+    AWAIT_BACKUPS = "await-backups"
+    # 12: restore a copy
+    RESTORE_COPY = "restore-copy"  # database or table, the new database, the snapshot and point in time
     # 20: the endpoint
     ELECT = "elect"  # the first writer
     AWAIT_ENDPOINT = "await-endpoint"  # service
@@ -137,6 +141,7 @@ class Action(str, Enum):
     MAKE_REPOSITORY = "make-repository"  # the repository
     BACKUP = "backup"  # the repository
     FORGET_BACKUPS = "forget-backups"  # what is kept
+    EXPIRE_BACKUPS = "expire-backups"  # the number of segments, then the backups
     REMOVE_BROKEN = "remove-broken"  # snapshots that are not complete
     REMOVE_MERGED = "remove-merged"  # the number of segments that a merged segment repeats
     # 27: restore
@@ -182,6 +187,7 @@ WAITS = frozenset(
         Action.AWAIT_MEMBER,
         Action.AWAIT_ENDPOINT,
         Action.AWAIT_WATCH,
+        Action.AWAIT_BACKUPS,
     }
 )
 

@@ -124,6 +124,9 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
             verifies=True,
         ),
         Phase("09", "use_it", Kind.CARE, ("workload:reach", "workload:work", "workload:prove"), _GALERA),
+        Phase("11", "schedule_backups", Kind.CARE, ("scheduled_backups:deploy",), _GALERA),
+        Phase("12", "restore_copy", Kind.CARE, ("restore:copy",), _GALERA, measures=True),
+        Phase("13", "recovery_report", Kind.CARE, ("restore:report",), _GALERA, measures=True),
         Phase(
             "20", "endpoint", Kind.CARE, ("endpoint:elect", "endpoint:deploy", "endpoint:prove"), _GALERA, serves=True
         ),
@@ -147,12 +150,12 @@ PHASES: Mapping[str, Phase] = MappingProxyType({
         Phase(
             "90", "destroy_swarm", Kind.TAKE_AWAY, ("destroy:doomed", "destroy:destroy"),
             ("node", "swarm", "engine", "disk", "kernel"),
-            takes_away=("03", "04", "05", "06", "07", "08", "20", "24"),
+            takes_away=("03", "04", "05", "06", "07", "08", "11", "20", "24"),
         ),
         Phase(
             "91", "cancel_instances", Kind.TAKE_AWAY, ("provision:doomed", "provision:cancel"),
             ("node", "disk", "kernel"),
-            takes_away=("01", "02", "03", "04", "05", "06", "07", "08", "20", "24"),
+            takes_away=("01", "02", "03", "04", "05", "06", "07", "08", "11", "20", "24"),
         ),
     )
 })  # fmt: skip

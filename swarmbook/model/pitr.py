@@ -15,8 +15,8 @@ from swarmbook.model.gtids import ahead_of
 from swarmbook.model.snapshots import Snapshot, kept_by
 
 __all__ = [
-    "PATTERN", "Coverage", "Obstacle", "Part", "RecoveryTarget", "Refusal", "RestorePlan", "expired", "reaches_of",
-    "read_moment", "shown", "way_to",
+    "PATTERN", "Coverage", "Obstacle", "Part", "RecoveryTarget", "Refusal", "RestorePlan", "expired", "expired_by_age",
+    "reaches_of", "read_moment", "shown", "way_to",
 ]  # fmt: skip
 
 _TIME = (
@@ -353,3 +353,26 @@ def expired(
     kept = {*kept_by(policy, own), *(reach.base for reach in needed)}
     oldest = min([start, *(reach.base.time for reach in needed)])
     return [one for one in own if one not in kept], [one for one in pieces if one.owner == owner and one.time < oldest]
+
+
+def expired_by_age(
+    snapshots: Sequence[Snapshot], pieces: Sequence[Segment], backups_from: datetime, logs_from: datetime
+) -> tuple[list[Snapshot], list[Segment]]:
+    """List the backups and segments that are too old, for a repository that the nodes write to.
+
+    Counting backups would let forged snapshots displace real ones. The latest complete backup and the segments after it
+    are kept at any age.
+
+    Args:
+        snapshots: The cluster's backups, oldest first.
+        pieces: The cluster's segments.
+        backups_from: Backups from before this time expire.
+        logs_from: Segments from before this time expire.
+    """
+    latest = max((one.time for one in snapshots if one.complete), default=None)
+    if latest is None:
+        return [], []
+    return (
+        [one for one in snapshots if one.time < min(backups_from, latest)],
+        [one for one in pieces if one.time < min(logs_from, latest)],
+    )

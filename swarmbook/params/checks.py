@@ -247,6 +247,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
         )
     yield from _check_moment(p, bad)
     yield from _check_standby(p, bad)
+    yield from _check_unattended(p, bad)
     yield from _check_names(p, bad)
     yield from _check_declared(p, bad)
     for key in ("mariadb_user", "mariadb_admin"):
@@ -359,6 +360,26 @@ def _check_standby(p: Params, bad: set[str]) -> Iterator[Mistake]:
         )
 
 
+def _check_unattended(p: Params, bad: set[str]) -> Iterator[Mistake]:
+    """Refuse incomplete settings for scheduled backups and alerts."""
+    if p.with_backups and not any(key.startswith("backup_") for key in bad):
+        if not (p.backup_node_repository or p.backup_repository).startswith(("rest:", "s3:")):
+            what = "scheduled backups require an append-only REST server or a versioned S3 bucket"
+            yield Mistake(0, "with_backups", what, "set backup_repository to a rest: or s3: address")
+        if not p.backup_node_login:
+            what = "scheduled backups require a repository login for the nodes"
+            yield Mistake(0, "with_backups", what, "set backup_node_login: file:PATH")
+        if p.mariadb_binlog_days and p.backup_days <= p.archive_days + 2 * p.backup_hours // 24:
+            what = "point-in-time restore requires a backup from before the start of archive_days"
+            yield Mistake(0, "backup_days", what, f"use {p.archive_days + 2 * p.backup_hours // 24 + 1} or more")
+    if not any(key.startswith("alert_") for key in bad):
+        if p.alert_email and not p.alert_smtp:
+            yield Mistake(0, "alert_email", "email requires a mail server", "set alert_smtp: HOST:PORT")
+        if ("@" in p.alert_smtp) != bool(p.alert_smtp_password):
+            what = "a mail login requires both a user and a password"
+            yield Mistake(0, "alert_smtp", what, "set alert_smtp: USER@HOST:PORT and alert_smtp_password: file:PATH")
+
+
 def _check_names(p: Params, bad: set[str]) -> Iterator[Mistake]:
     """Refuse what would be known by a name of the endpoint's: a member is called by its cluster and its node."""
     roles = ("writer", "reader")
@@ -372,7 +393,7 @@ def _check_names(p: Params, bad: set[str]) -> Iterator[Mistake]:
     watchers = ("prometheus", "node-exporter", "mysqld-exporter")
     for stranger in [name for name in dict.fromkeys(p.nodes) if name in watchers and "nodes" not in bad]:
         yield Mistake(0, "nodes", f"{stranger} is reserved for a monitoring service", "rename the node")
-    if p.mariadb_cluster_name.endswith(tuple(f"-{each}" for each in (*roles, "endpoint", "watch"))):
+    if p.mariadb_cluster_name.endswith(tuple(f"-{each}" for each in (*roles, "endpoint", "watch", "backup"))):
         yield Mistake(
             0, "mariadb_cluster_name", f"{p.mariadb_cluster_name} could conflict with the endpoint or monitoring services of another database", "choose another name, such as galera"
         )  # fmt: skip
@@ -405,13 +426,13 @@ def _check_size(p: Params, subnet: ipaddress.IPv4Network) -> Iterator[Mistake]:
     # Two more for each node where the endpoint is wanted, one where it is watched: whether 20 and 24 are run by hand,
     # no parameter says.
     each = 2 + 2 * p.with_endpoint + p.with_watch
-    wanted = len(set(p.members())) + each * len(set(p.nodes)) + 1 + 2 * p.with_watch
+    wanted = (1 + p.with_backups) * len(set(p.members())) + each * len(set(p.nodes)) + 1 + 2 * p.with_watch
     if subnet.num_addresses - 2 < wanted:
         fitting = next(bits for bits in range(30, 0, -1) if 2 ** (32 - bits) - 2 >= wanted)
         yield Mistake(
             0,
             "overlay_subnet",
-            f"{subnet} has {max(subnet.num_addresses - 2, 0)} addresses, but {wanted} are required: one for each member, {('two', 'three', 'four', 'five')[each - 2]} for each node, one for the gateway{', two for monitoring' if p.with_watch else ''}",
+            f"{subnet} has {max(subnet.num_addresses - 2, 0)} addresses, but {wanted} are required: {'two' if p.with_backups else 'one'} for each member, {('two', 'three', 'four', 'five')[each - 2]} for each node, one for the gateway{', two for monitoring' if p.with_watch else ''}",
             f"use a /{fitting} or larger",
         )
 

@@ -207,6 +207,32 @@ ServiceUrl = Annotated[
         1024,
     ),
 ]
+_GIVEN = r"env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*"
+GivenSecret = Annotated[str, kind(f"^({_GIVEN})?$", "a reference: env:NAME or file:PATH, or empty", 4096)]
+UrlOrSecret = Annotated[
+    str,
+    kind(
+        rf"^(https?://[A-Za-z0-9.-]+(:[0-9]{{1,5}})?(/[A-Za-z0-9._~/-]*)?|{_GIVEN})?$",
+        "a URL without credentials, env:NAME or file:PATH of a URL, or empty",
+        4096,
+    ),
+]
+Email = Annotated[str, kind("^[A-Za-z0-9][A-Za-z0-9._%+-]*@[A-Za-z0-9][A-Za-z0-9.-]*$", "an email address")]
+SmtpServer = Annotated[
+    str,
+    kind(
+        "^(([A-Za-z0-9][A-Za-z0-9._%+@-]*@)?[A-Za-z0-9][A-Za-z0-9.-]*:[0-9]{1,5})?$",
+        "[USER@]HOST:PORT, such as smtp.example.com:587, or empty",
+    ),
+]
+DatabaseOrTable = Annotated[
+    str,
+    kind(
+        r"^([A-Za-z0-9_][A-Za-z0-9_-]{0,63}(\.[A-Za-z0-9_][A-Za-z0-9_-]{0,63})?)?$",
+        "DATABASE, DATABASE.TABLE, or empty",
+        129,
+    ),
+]
 MachineImage = Annotated[str, kind("^(ami-[0-9a-f]{8,17})?$", "the id of an image such as ami-0123456789abcdef0", 21)]
 Subnet = Annotated[
     str, kind("^(subnet-[0-9a-f]{8,17})?$", "the id of a subnet such as subnet-0123456789abcdef0, or empty", 24)

@@ -20,6 +20,7 @@ from swarmbook.params.kinds import (
     Moment, Name, NameOrNone, Network, Package, Port, RentedDomain, Repository, Rotates, SecretReference, SecurityGroup, Series, ServiceUrl, Setting, Size, SnapshotId,
     StoreAddress, Subnet, SubnetId, SystemCode, SystemUser, Table, User, UserName, Word,
 )  # fmt: skip
+from swarmbook.params.kinds import DatabaseOrTable, Email, GivenSecret, SmtpServer, UrlOrSecret
 # isort: on
 
 __all__ = ["Params", "phase_params"]
@@ -41,7 +42,7 @@ class Params(BaseModel):
     nodes: list[Name] = _p(["sw1", "sw2", "sw3"], _ALL, "names of the nodes, in order", min_length=1, max_length=100)
     without: list[Name] = _p(
         [],
-        "02 03 04 05 06 07 08 09 20 21 22 23 24 25 26 27 28 29 30 90",
+        "02 03 04 05 06 07 08 09 11 12 13 20 21 22 23 24 25 26 27 28 29 30 90",
         "unavailable nodes to skip; their data is left untouched; set by --without, which also removes them from nodes",
     )
     provider: Literal["lab", "generic", "softlayer", "ec2"] = _p(
@@ -51,7 +52,7 @@ class Params(BaseModel):
     )
     wait_timeout: int = _p(
         300,
-        "01 02 03 04 05 06 07 08 09 20 21 22 23 24 25 26 27 28 29 30 90 91",
+        "01 02 03 04 05 06 07 08 09 11 12 13 20 21 22 23 24 25 26 27 28 29 30 90 91",
         "timeout for each wait, in seconds",
         ge=10,
         le=7200,
@@ -66,7 +67,7 @@ class Params(BaseModel):
     )
     lab_base_image: Image = _p(
         "debian:trixie-slim",
-        "01 03 04 05 06 07 20 21 22 23 24 25 26 27 91",
+        "01 03 04 05 06 07 11 12 20 21 22 23 24 25 26 27 91",
         "base image for all images; built with mmdebstrap if it cannot be pulled",
     )
     ssh_key_file: LocalPath = _p(
@@ -160,11 +161,11 @@ class Params(BaseModel):
     log_max_size: Size = _p("10m", "03", "size at which a container's log file is rotated")
     log_max_files: int = _p(3, "03", "maximum number of log files per container", ge=1, le=100)
     docker_api_port: Port = _p(
-        2376, "01 03 04 05 06 07 08 20 21 22 23 24 25 26 27 28 29 30 90", "port of the Docker API (mutual TLS)"
+        2376, "01 03 04 05 06 07 08 11 12 13 20 21 22 23 24 25 26 27 28 29 30 90", "port of the Docker API (mutual TLS)"
     )
     swarm_managers: int = _p(
         3,
-        "00 03 04 05 06 07 08 20 21 22 23 24 25 27 29 30",
+        "00 03 04 05 06 07 08 11 12 13 20 21 22 23 24 25 27 29 30",
         "number of swarm managers: 1, 3, 5 or 7; the other nodes are workers",
     )
     swarm_autolock: bool = _p(
@@ -194,7 +195,7 @@ class Params(BaseModel):
         "01 03 04 05 06",
         "Consul version to run; empty: an existing cluster keeps its version, and a new cluster gets 2.0.4",
     )
-    overlay_network: Name = _p("backend", "06 07 20 24 90", "name of the overlay network")
+    overlay_network: Name = _p("backend", "06 07 11 20 24 90", "name of the overlay network")
     overlay_subnet: Network = _p("10.200.0.0/24", "06 07 24", "subnet of the overlay network")
     overlay_mtu: int = _p(
         0,
@@ -210,15 +211,15 @@ class Params(BaseModel):
     )
     mariadb_cluster_name: Name = _p(
         "galera",
-        "07 08 09 20 21 22 23 24 25 26 27 28 29 30 90",
+        "07 08 09 11 12 13 20 21 22 23 24 25 26 27 28 29 30 90",
         "name of the Galera cluster; also used for its services and secrets",
     )
     galera_nodes: list[Name] = _p(
-        [], "00 03 07 08 09 20 21 22 23 24 25 26 27 28 30", "nodes that run a Galera member; empty: all nodes"
+        [], "00 03 07 08 09 11 12 13 20 21 22 23 24 25 26 27 28 30", "nodes that run a Galera member; empty: all nodes"
     )
     mariadb_version: Series = _p(
         "11.8",
-        "01 03 07 25 26 27 28",
+        "01 03 07 11 12 25 26 27 28",
         "MariaDB release series; a later series starts a rolling upgrade; downgrades are refused",
     )
     mariadb_port: int = _p(
@@ -230,7 +231,7 @@ class Params(BaseModel):
         "client networks that the firewall allows to reach mariadb_port; default: all private networks",
     )
     mariadb_data_path: HostFolder = _p(
-        "", "03 07 08 21 22 23 25 26 27 28 30 90", "data directory on each node; empty: a named Docker volume"
+        "", "03 07 08 11 12 13 21 22 23 25 26 27 28 30 90", "data directory on each node; empty: a named Docker volume"
     )
     mariadb_init_scripts: LocalPath = _p(
         "",
@@ -261,12 +262,12 @@ class Params(BaseModel):
     mariadb_buffer_pool: Size = _p("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _p(
         [],
-        "07 25 26 27 28",
+        "07 12 25 26 27 28",
         "additional server settings, each as NAME=VALUE or file:my.cnf; settings that would break the cluster are refused",
     )
     mariadb_binlog_days: int = _p(
         0,
-        "07",
+        "07 11",
         "number of days to keep binary logs, which point-in-time restore requires; 0: binary logging is off",
         ge=0,
         le=99,
@@ -314,12 +315,12 @@ class Params(BaseModel):
     )
     backup_repository: Repository = _p(
         "",
-        "26 27",
+        "11 12 26 27",
         "restic repository: a local folder, or an sftp:, rest: or s3: address; empty: backups/CLUSTER in the project folder",
     )
     backup_password: SecretReference = _p(
         "generate",
-        "26 27",
+        "11 12 26 27",
         "repository password, required to read any backup: generate, env:NAME or file:PATH",
     )
     backup_keep: Kept = _p(
@@ -328,16 +329,40 @@ class Params(BaseModel):
         "retention policy, applied after each backup; empty: keep all backups",
     )
     backup_verify: bool = _p(False, "26", "run a test restore after the backup and read every table")
-    archive_days: int = _p(7, "26", "number of days for which point-in-time restore remains possible", ge=1, le=99)
-    backup_timeout: int = _p(14400, "26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800)
-    restore_snapshot: SnapshotId = _p("latest", "27", "snapshot to restore: latest, or a prefix of its ID")
+    archive_days: int = _p(7, "11 26", "number of days for which point-in-time restore remains possible", ge=1, le=99)
+    backup_timeout: int = _p(14400, "11 12 26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800)
+    backup_maintain: bool = _p(
+        False, "26", "take no new backup; only check the repository and, with with_backups, remove expired backups"
+    )
+    with_backups: bool = _p(
+        False, "24 26", "make swarmbook run schedule backups and archiving inside the cluster (notebook 11)"
+    )
+    backup_node_repository: Repository = _p(
+        "",
+        "11",
+        "append-only rest: or versioned s3: address at which the nodes reach the repository; empty: backup_repository",
+    )
+    backup_node_login: GivenSecret = _p(
+        "", "11", "the nodes' login, USER:PASSWORD or KEY_ID:SECRET_KEY, as env:NAME or file:PATH"
+    )
+    backup_hours: int = _p(24, "11 24 26", "hours between scheduled backups", ge=1, le=168)
+    archive_seconds: int = _p(60, "11", "seconds between scheduled archive runs", ge=5, le=120)
+    backup_days: int = _p(30, "26", "days to keep backups; replaces backup_keep if with_backups is set", ge=1, le=3650)
+    restore_only: DatabaseOrTable = _p("", "12", "DATABASE or DATABASE.TABLE to restore beside the live data")
+    restore_into: Database = _p("", "12", "new database that receives restore_only; empty: DATABASE_restored")
+    recovery_began: int = _p(
+        0, "13", "start of a disaster recovery, in seconds since 1970; set by swarmbook restore-kit", ge=0
+    )
+    restore_snapshot: SnapshotId = _p("latest", "12 27", "snapshot to restore: latest, or a prefix of its ID")
     restore_to: Moment = _p(
         "",
-        "27",
+        "12 13 27",
         "point in time to restore, as an ISO 8601 time (UTC unless it has an offset) or a GTID; empty: the time of the snapshot",
     )
     restore_cluster: NameOrNone = _p(
-        "", "27", "name of another cluster whose snapshots may be restored here; empty: only this cluster's snapshots"
+        "",
+        "12 13 27",
+        "name of another cluster whose snapshots may be restored here; empty: only this cluster's snapshots",
     )
     standby_of: LocalPath = _p(
         "", "07 08 28", "parameter file of the primary cluster that this standby replicates from; empty: not a standby"
@@ -401,6 +426,16 @@ class Params(BaseModel):
     watch_interval: int = _p(10, "24", "Prometheus scrape interval, in seconds", ge=1, le=60)
     watch_alert_for: int = _p(
         30, "24", "time that a problem must last before its alert fires, in seconds", ge=0, le=3600
+    )
+    alert_email: list[Email] = _p([], "24", "addresses that receive alerts; the first is also the sender")
+    alert_smtp: SmtpServer = _p("", "24", "mail server for alerts, as [USER@]HOST:PORT")
+    alert_smtp_password: GivenSecret = _p("", "24", "password of the user in alert_smtp: env:NAME or file:PATH")
+    alert_smtp_tls: bool = _p(True, "24", "require TLS from the mail server")
+    alert_webhook: UrlOrSecret = _p(
+        "", "24", "URL that receives alerts in Alertmanager's JSON format, or env:NAME or file:PATH of one"
+    )
+    alert_heartbeat: UrlOrSecret = _p(
+        "", "24", "URL that is called every minute while alerting works, or env:NAME or file:PATH of one"
     )
     on_finish: HookTarget = _p(
         "",

@@ -242,6 +242,11 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.MAKE_REPOSITORY: _with("repository created: {}"),
     Action.BACKUP: _with("member backed up to {}"),
     Action.FORGET_BACKUPS: _with("backups removed, except {0} and those that the archive needs"),
+    Action.EXPIRE_BACKUPS: lambda change: (
+        f"expired backups removed: {', '.join(change.things[1:]) or 'none'}; expired segments: {change.things[0]}"
+    ),
+    Action.AWAIT_BACKUPS: _with("wait for the first scheduled backup"),
+    Action.RESTORE_COPY: lambda change: "{} restored into the database {}, from {}".format(*change.things),
     Action.REMOVE_MERGED: _with("redundant archive segments removed: {}"),
     Action.REMOVE_BROKEN: _with("incomplete snapshots removed: {}"),
     Action.FETCH: lambda change: "snapshot {} of {}, at {}, fetched and prepared".format(*change.things),

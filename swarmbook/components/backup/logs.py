@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
@@ -12,13 +12,15 @@ from swarmbook.model.archive import Span
 from swarmbook.model.gtids import followed_in, number_in
 from swarmbook.model.pitr import read_moment
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.ssh.compression import PACK
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
 __all__ = [
+    "SCHEDULER_LOGIN",
     "BinlogPosition",
     "Log",
+    "Member",
     "closed",
+    "followed_by_any",
     "index_lines",
     "lacked",
     "read_closed",
@@ -32,7 +34,8 @@ _PATH = re.compile(r"(?:/[A-Za-z0-9_][A-Za-z0-9_.-]*)+")
 _LOG = re.compile(r"[A-Za-z0-9_-]{1,64}\.[0-9]{6,10}")
 #: Logs per segment. A longer backlog takes several segments.
 _MOST_LOGS = 2000
-_CLIENT = """q() { docker exec --interactive @{container} mariadb --user=root --batch --skip-column-names "$@"; }"""
+#: The option file with which the scheduler logs in.
+SCHEDULER_LOGIN = "/run/secrets/my.cnf"
 #: Turns names of logs into lines of name and GTID list: the last transactions before each log.
 _BEFORE = sh(
     """sed "s/.*/SHOW BINLOG EVENTS IN '&' LIMIT 3;/" | q | awk -F '\\t' '$3 == "Gtid_list" { print $1 "\\t" $6 }'"""
@@ -73,6 +76,38 @@ class BinlogPosition:
         return int(self.source.partition("-")[0])
 
 
+@dataclass(frozen=True)
+class Member:
+    """A member that answers queries.
+
+    Args:
+        container: Its container; empty in the scheduler, which connects over the network.
+        log: Its position.
+        follows: The cluster that it follows as a standby; empty if none.
+    """
+
+    container: str
+    log: BinlogPosition
+    follows: str = ""
+
+
+def followed_by_any(members: Mapping[str, Member]) -> str:
+    """Return the last GTIDs that the cluster received as a standby. A member forgets them in a full state transfer."""
+    logs = [member.log for member in members.values() if member.log.on]
+    return followed_in(",".join(log.followed for log in logs), logs[0].source) if logs else ""
+
+
+def _inside(container: str) -> list[str]:
+    return ["docker", "exec", "--interactive", container] if container else []
+
+
+def _client(container: str) -> Script:
+    login = "--user=root" if container else f"--defaults-file={SCHEDULER_LOGIN}"
+    return sh(
+        'q() { @{inside} mariadb @{login} --batch --skip-column-names "$@"; }', inside=_inside(container), login=login
+    )
+
+
 _WRITTEN = (
     "SET SESSION wsrep_sync_wait = 0, wsrep_dirty_reads = OFF; SELECT 'now', UNIX_TIMESTAMP(); "
     "SET SESSION wsrep_sync_wait = {wait}; SELECT 'written', @@gtid_binlog_pos; SET SESSION wsrep_sync_wait = 0; "
@@ -92,11 +127,11 @@ def written(container: str, *, wait: bool = False) -> Probe[BinlogPosition | Non
         """@!{client}
 q -e @{sql} </dev/null | as said
 q -e 'SHOW BINARY LOGS' </dev/null 2>/dev/null | sed -n '1s/\\t.*//p' | @!{before} | as oldest
-docker exec @{container} stat -c %Y @{unlogged} 2>/dev/null | as unlogged""",
-        client=sh(_CLIENT, container=container),
+@{inside} stat -c %Y @{unlogged} 2>/dev/null | as unlogged""",
+        client=_client(container),
         sql=_WRITTEN.format(wait=int(wait)),
         before=_BEFORE,
-        container=container,
+        inside=_inside(container),
         unlogged=str(FOLDER / UNLOGGED),
     )
     return Probe(script, read_written)
@@ -171,7 +206,7 @@ def closed(container: str, domain: int, after: int, *, rotate: bool = True) -> P
         after: The number.
         rotate: First close the current log, so that it can be archived.
     """
-    client = sh(_CLIENT, container=container)
+    client = _client(container)
     script = sh(_CLOSED, client=client, rotate=int(rotate), before=_BEFORE, domain=domain, after=after, most=_MOST_LOGS)
     return Probe(script, read_closed)
 
@@ -208,34 +243,26 @@ def lacked(logs: Sequence[Log], gap: Span) -> tuple[list[Log], Span]:
     return [log for log, _ in found], (max(found[0][0].before + 1, gap[0]), found[-1][1])
 
 
-def stream(container: str, folder: str, names: Sequence[str]) -> Script:
-    """Build the command that streams a member's logs as a compressed tar archive.
+def stream(folder: str, names: Sequence[str]) -> Script:
+    """Build the command that streams a member's logs as a tar archive.
 
     Args:
-        container: The member's container.
         folder: Where the logs are in the container.
         names: The logs.
     """
-    return _packed(container, sh("tar --create --file=- --directory @{folder} @{names}", folder=folder, names=names))
+    return sh("tar --create --file=- --directory @{folder} @{names}", folder=folder, names=names)
 
 
-def index_lines(container: str, history: str, since: int) -> Script:
-    """Build the command that streams a member's commit index, compressed. A member without an index prints nothing.
+def index_lines(history: str, since: int) -> Script:
+    """Build the command that streams a member's commit index. A member without an index prints nothing.
 
     Args:
-        container: The member's container.
         history: The Galera cluster UUID.
         since: Files that were last written before this time, in seconds since 1970, are skipped.
     """
-    files = sh(
+    return sh(
         "{ [ ! -d @{folder} ] || find @{folder} -type f -name @{name} -newermt @{since} -exec cat {} +; }",
         folder=str(FOLDER),
         name=f"{history}.*",
         since=f"@{since}",
     )
-    return _packed(container, files)
-
-
-def _packed(container: str, script: Script) -> Script:
-    inner = sh("@!{script} | @!{pack}", script=script, pack=PACK)
-    return sh("docker exec --user mysql @{container} bash -o pipefail -c @{inner}", container=container, inner=inner)

@@ -14,7 +14,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import typed
 from swarmbook.book.book import Book
-from swarmbook.components.backup.restic import Contents, Restic
+from swarmbook.components.backup.restic import FILE, LOGS, Contents, Restic
 from swarmbook.model.checks import Table
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.state.cluster import Cluster
@@ -34,8 +34,6 @@ __all__ = [
     "used_by",
 ]
 
-#: The one file of each snapshot of a database, and of each piece of the archive of binary logs.
-FILE, LOGS = "galera.mbstream", "binlogs.tar"
 #: What the password is called among the cluster's secrets.
 PASSWORD = "backup-password"  # noqa: S105 - a name
 #: In the cluster's folder: the repositories that hold its backups, one per line.

@@ -19,6 +19,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Any, TypeVar
+from urllib.parse import quote
 
 from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
@@ -29,12 +30,14 @@ from swarmbook.base.translate import border
 from swarmbook.base.wait import wait_for
 from swarmbook.model import archive
 from swarmbook.model.archive import Segment, read_pieces
-from swarmbook.model.snapshots import MARK, OLD_MARK, Snapshot, read_snapshots
+from swarmbook.model.snapshots import MARK, OLD_MARK, Snapshot, read_snapshots, tags_of
 
-__all__ = ["BackupStream", "Contents", "Restic"]
+__all__ = ["FILE", "LOGS", "BackupStream", "Contents", "Restic"]
 
 T = TypeVar("T")
 
+#: The only file of a backup, and of an archive segment.
+FILE, LOGS = "galera.mbstream", "binlogs.tar"
 #: What would lead restic elsewhere than the parameters say.
 _NOT_OURS = (
     "RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE", "RESTIC_REPOSITORY", "RESTIC_REPOSITORY_FILE"
@@ -253,6 +256,18 @@ class Restic:
         yield first
         yield from rest
 
+    def back_up(self, about: Snapshot, produce: Callable[[Callable[[bytes], None]], Snapshot]) -> Snapshot:
+        """Store a backup's stream, and then its completion marker.
+
+        Args:
+            about: What is known before the backup.
+            produce: Writes the stream as in :meth:`save`, and returns the complete backup's description.
+        """
+        done = self.save(about.cluster, tags_of(about), FILE, produce)
+        tags = tags_of(done)
+        self.save(done.cluster, tags, "complete.txt", lambda write: write("\n".join(tags).encode()))
+        return done
+
     # -- within --------------------------------------------------------------------------------------------------
 
     @contextlib.contextmanager
@@ -269,8 +284,8 @@ class Restic:
                     os.close(write)
                 try:
                     process = subprocess.Popen(
-                        ["restic", "-r", self.repository, "--password-file", f"/dev/fd/{read}", *words],
-                        stdin=stdin, stdout=stdout or out, stderr=err, pass_fds=[read], env=_environment(),
+                        ["restic", "--password-file", f"/dev/fd/{read}", *words],
+                        stdin=stdin, stdout=stdout or out, stderr=err, pass_fds=[read], env=_environment(self.repository),
                     )  # fmt: skip
                 except FileNotFoundError:
                     raise _not_here() from None
@@ -430,10 +445,14 @@ def _end(process: subprocess.Popen[bytes]) -> None:
                 stream.close()
 
 
-def _environment() -> dict[str, str]:
-    """Return what restic is given: credentials for a place are the caller's affair, the repository is not."""
+def _environment(repository: str) -> dict[str, str]:
+    """Return restic's environment: the caller's credentials for the storage, and the repository."""
     kept = {name: value for name, value in os.environ.items() if name not in _NOT_OURS}
-    return {**kept, "RESTIC_PROGRESS_FPS": "0.01", "LC_ALL": "C"}
+    # restic ignores these two variables before version 0.16.1, but accepts the login in the URL.
+    if repository.startswith("rest:") and (user := kept.get("RESTIC_REST_USERNAME")):
+        password = Secret("RESTIC_REST_PASSWORD", kept.get("RESTIC_REST_PASSWORD", "")).reveal()
+        repository = repository.replace("://", f"://{quote(user, safe='')}:{quote(password, safe='')}@", 1)
+    return {**kept, "RESTIC_REPOSITORY": repository, "RESTIC_PROGRESS_FPS": "0.01", "LC_ALL": "C"}
 
 
 def _read(file: IO[bytes], most: int = 1 << 20) -> str:

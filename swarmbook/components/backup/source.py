@@ -3,32 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostUnreachable, WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.backup.logs import BinlogPosition, written
+from swarmbook.components.backup.logs import BinlogPosition, Member, written
 from swarmbook.components.galera.agents import AgentStatus, agents_of, ask_agents, writer_among
-from swarmbook.model.gtids import followed_in
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["Member", "caught_up", "followed_by_any", "source_among", "survey"]
-
-
-@dataclass(frozen=True)
-class Member:
-    """A member that answers queries.
-
-    Args:
-        container: Its container.
-        log: Its position.
-        follows: The cluster that it follows as a standby; empty if none.
-    """
-
-    container: str
-    log: BinlogPosition
-    follows: str = ""
+__all__ = ["caught_up", "source_among", "survey"]
 
 
 def survey(book: Book) -> dict[str, Member]:
@@ -66,12 +49,6 @@ def caught_up(book: Book, members: Mapping[str, Member]) -> tuple[str, BinlogPos
         if log := book.fleet[node].ask(written(member.container, wait=True)):
             return node, log
     raise _none_ready(", ".join(members))
-
-
-def followed_by_any(members: Mapping[str, Member]) -> str:
-    """Return the last GTIDs that the cluster received as a standby. A member forgets them in a full state transfer."""
-    logs = [member.log for member in members.values() if member.log.on]
-    return followed_in(",".join(log.followed for log in logs), logs[0].source) if logs else ""
 
 
 def _none_ready(nodes: str) -> WorldError:

@@ -106,7 +106,7 @@ class Prometheus:
         """List the alerts that fire or are on their way, those that wake someone first."""
         found = self._get("alerts")["alerts"]
         with understood(self.node):
-            alerts = [_alert(each) for each in found]
+            alerts = [alert for alert in map(_alert, found) if alert.severity != "heartbeat"]
         return sorted(alerts, key=lambda a: (a.state != "firing", a.severity != "page", a.name, a.node))
 
     def targets(self) -> list[Target]:

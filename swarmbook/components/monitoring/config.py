@@ -17,6 +17,12 @@ __all__ = ["JOBS", "node_targets", "prometheus_yml", "rules_yaml"]
 #: What is asked: node exporters, members' agents, members by the mysqld exporter, Consul's servers.
 JOBS = ("node", "member", "mysqld", "consul")
 _PLACE = re.compile(r"@\{(\w+)\}")
+#: Always fires, so that an outside service notices when its notifications stop.
+_HEARTBEAT = """
+  - name: heartbeat
+    rules:
+      - {alert: Heartbeat, expr: vector(1), labels: {severity: heartbeat}, annotations: {what: Alerting works.}}
+"""
 _TOKEN = "/run/secrets/consul_token"  # noqa: S105 - where it lies
 _CA = "/etc/swarmbook/consul-ca/consul-ca.pem"
 
@@ -34,10 +40,16 @@ def rules_yaml(params: Params) -> str:
         "managers": len(params.managers()),
         "days": alarm_days(params),
         "database": params.mariadb_cluster_name,
+        "verified": 8 * 24 if params.with_backups else 26,
+        "scheduled": 2 * params.backup_hours,
     }
     text = files("swarmbook.components.monitoring").joinpath("rules.yaml").read_text("utf-8")
     body = text.partition("\ngroups:\n")[2]
-    return "groups:\n" + _PLACE.sub(lambda place: str(values[place[1]]), body)
+    return (
+        "groups:\n"
+        + _PLACE.sub(lambda place: str(values[place[1]]), body)
+        + (_HEARTBEAT if params.alert_heartbeat else "")
+    )
 
 
 def prometheus_yml(params: Params) -> str:
@@ -82,6 +94,7 @@ def prometheus_yml(params: Params) -> str:
             "evaluation_interval": every,
             "external_labels": {"cluster": params.cluster},
         },
+        "alerting": {"alertmanagers": [{"static_configs": [{"targets": ["127.0.0.1:9093"]}]}]},
         "rule_files": ["/etc/swarmbook/rules.yaml"],
         "scrape_configs": jobs,
     }

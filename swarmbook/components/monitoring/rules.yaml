@@ -4,6 +4,8 @@
 #   @{managers}  managers, and so Consul servers, that are wanted
 #   @{database}  mariadb_cluster_name: the same nodes may carry another one
 #   @{days}      days that a certificate has to have left: a run renews one before that, so something keeps runs from happening
+#   @{verified}  hours between test restores: 26, or 8 days with scheduled backups
+#   @{scheduled} twice backup_hours
 # Labels: severity "page" wakes a person at night, "ticket" waits for the morning. Annotations: what is wrong; next, the command to type.
 groups:
   - name: wanted
@@ -176,11 +178,11 @@ groups:
   - name: backup
     rules:
       # `swarmbook backup --verify` (or your own job) writes this metric when a backup was restored and read, into a file
-      # /etc/swarmbook/metrics/NAME.prom of a node; from then on it has to be younger than 26 hours, and must not vanish. Where backups are
+      # /etc/swarmbook/metrics/NAME.prom of a node; from then on it has to be younger than @{verified} hours, and must not vanish. Where backups are
       # taken, one has to have been restored.
       - alert: BackupAge
         expr: >-
-          (time() - max(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}) > 26 * 3600)
+          (time() - max(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}) > @{verified} * 3600)
           or (max(present_over_time(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}[7d]))
           unless on() max(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}))
           or (max(swarmbook_backup_last_taken_seconds{database="@{database}"})
@@ -190,6 +192,14 @@ groups:
         annotations:
           what: "The last verified backup is too old, or no verified backup is recorded."
           next: "swarmbook backup PARAMS --verify"
+
+      - alert: ScheduledBackupAge
+        expr: time() - max(swarmbook_backup_last_scheduled_seconds{database="@{database}"}) > @{scheduled} * 3600
+        for: "@{for}"
+        labels: {severity: page}
+        annotations:
+          what: "The last scheduled backup is more than @{scheduled} hours old."
+          next: "swarmbook run PARAMS --only 11"
 
       # `swarmbook archive` runs each minute where a timer was set up. What was committed since is on the members alone.
       - alert: ArchiveAge

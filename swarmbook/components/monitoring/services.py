@@ -13,6 +13,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.consul.tokens import Token
 from swarmbook.components.galera.members import watch_service, watch_stack
 from swarmbook.components.images.delivery import image_of
+from swarmbook.components.monitoring.alertmanager import alertmanager_yml
 from swarmbook.components.monitoring.config import node_targets, prometheus_yml, rules_yaml
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import only_prepared
@@ -106,6 +107,7 @@ def wanted_watch(book: Book) -> DesiredMonitoring:
         "reads": reads.secret.reveal(),
         "registers": registers.secret.reveal(),
         "my-cnf": my_cnf,
+        "alertmanager": alertmanager_yml(book),
     }
     secrets = {part: stack.secret_name(salt, f"{watch_stack(params)}-{part}", text) for part, text in contents.items()}
     texts = {
@@ -148,7 +150,7 @@ def document(
         params: The parameters.
         cluster: Name of the book's cluster.
         tags: The images' tags, by name.
-        secrets: Full names: reads, registers, my-cnf.
+        secrets: Full names: reads, registers, my-cnf, alertmanager.
         configs: Full names: prometheus, rules, ca.
     """
 
@@ -186,7 +188,7 @@ def document(
                 "WATCH_DATABASE": params.mariadb_cluster_name,
                 "WATCH_CONSUL_PORT": str(params.consul_https_port),
             },
-            secrets=[secret("reads", "consul_token")],
+            secrets=[secret("reads", "consul_token"), secret("alertmanager", "alertmanager.yml")],
             configs=[
                 {"source": configs["prometheus"], "target": "/etc/swarmbook/prometheus.yml"},
                 {"source": configs["rules"], "target": "/etc/swarmbook/rules.yaml"},

@@ -1,4 +1,4 @@
-# Prometheus of Debian trixie. Its settings and rules come by swarm configs: see phase 24.
+# Prometheus and Alertmanager of Debian trixie. Phase 24 supplies their settings as swarm configs and secrets.
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 
@@ -7,7 +7,7 @@ RUN set -eu; \
     export DEBIAN_FRONTEND=noninteractive; \
     printf 'path-exclude=/usr/share/%s/*\n' doc man info locale lintian bash-completion > /etc/dpkg/dpkg.cfg.d/swarmbook; \
     apt-get update -q; \
-    apt-get install -q -y --no-install-recommends prometheus openssl jq; \
+    apt-get install -q -y --no-install-recommends prometheus prometheus-alertmanager ca-certificates openssl jq; \
     apt-get clean; \
     find / -xdev -type f -perm /6000 -exec chmod a-s {} +; \
     install -d -o 65534 -g 65534 /var/lib/watch; \

@@ -14,12 +14,11 @@ from swarmbook.base.errors import CommandFailed, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
-from swarmbook.components.backup.logs import BinlogPosition
+from swarmbook.components.backup.logs import BinlogPosition, Member, followed_by_any
 from swarmbook.components.backup.mbstream import BackupInfo, Broken, Reader
 from swarmbook.components.backup.metrics import BackupMetric, tell
 from swarmbook.components.backup.pipes import poured_out
 from swarmbook.components.backup.repository import (
-    FILE,
     contents_of,
     in_words,
     owner_of,
@@ -29,15 +28,15 @@ from swarmbook.components.backup.repository import (
     snapshots_table,
 )
 from swarmbook.components.backup.restic import Contents, Restic
-from swarmbook.components.backup.source import Member, caught_up, followed_by_any, source_among, survey
+from swarmbook.components.backup.source import caught_up, source_among, survey
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import member_name, of_service, service_name
 from swarmbook.model.archive import Segment, superseded
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.pitr import expired
-from swarmbook.model.snapshots import Snapshot, tags_of
+from swarmbook.model.pitr import expired, expired_by_age
+from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.ssh.channel import Flow
 from swarmbook.ssh.commands import Script, sh
@@ -66,6 +65,7 @@ class Backups:
         owner: Whose the cluster's snapshots are.
         wrong: What restic's own check has found, once a snapshot was taken.
         left_out: Tables whose rows a backup of one member may lack.
+        takes: This run takes a new backup.
     """
 
     place: str
@@ -78,6 +78,7 @@ class Backups:
     owner: str = ""
     wrong: str = ""
     left_out: tuple[str, ...] = ()
+    takes: bool = True
 
     @property
     def repeated(self) -> list[Segment]:
@@ -91,8 +92,16 @@ class Backups:
 
     @property
     def taken(self) -> Snapshot | None:
-        """The one that was taken since this notebook was opened."""
-        return next((one for one in reversed(self.own) if one.complete and one.time >= self.opened), None)
+        """The backup taken since this notebook was opened, or the latest backup if this run takes none."""
+        complete = (one for one in reversed(self.own) if one.complete)
+        return next((one for one in complete if one.time >= self.opened or not self.takes), None)
+
+    def too_old(self, params: Params) -> tuple[list[Snapshot], list[Segment]]:
+        """Return the backups and segments that expire by age."""
+        # A restore to the start of the period needs the segments since the backup before it.
+        logs = timedelta(days=params.archive_days, hours=2 * params.backup_hours)
+        pieces = [one for one in self.pieces if one.owner == self.owner]
+        return expired_by_age(self.own, pieces, self.opened - timedelta(days=params.backup_days), self.opened - logs)
 
 
 @look(hosts=0)
@@ -116,13 +125,15 @@ class TakeBackup(Step[Backups, Params]):
         return 1
 
     def observe(self, book: Book) -> Backups:
-        params, there = book.params, contents_of(book)
+        params, there = book.params, contents_of(book, required=book.params.backup_maintain)
         found = there or Contents()
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
         seen = Backups(
             place_of_backups(book), there is not None, opened, tuple(found.snapshots), tuple(found.pieces),
-            owner=owner_of(book),
+            owner=owner_of(book), takes=not params.backup_maintain,
         )  # fmt: skip
+        if not seen.takes:
+            return replace(seen, wrong=repository_of(book).check())
         if seen.taken is not None:
             nodes = [node for node in params.members() if member_name(params, node) == seen.taken.member]
             left_out = book.fleet[nodes[0]].ask(unreplicated(service_name(params, nodes[0]))) if nodes else ()
@@ -135,10 +146,15 @@ class TakeBackup(Step[Backups, Params]):
         return book.params
 
     def plan(self, wanted: Params, seen: Backups) -> list[Change]:
-        if seen.taken is not None:
-            return []
         changes = [] if seen.there else [Change("here", Action.MAKE_REPOSITORY, (seen.place,))]
-        changes.append(Change(seen.source, Action.BACKUP, (seen.place,)))
+        if seen.takes and seen.taken is None:
+            changes.append(Change(seen.source, Action.BACKUP, (seen.place,)))
+        if wanted.with_backups:
+            backups, pieces = seen.too_old(wanted)
+            things = (str(len(pieces)), *(one.short for one in backups))
+            return changes + ([Change("here", Action.EXPIRE_BACKUPS, things)] if backups or pieces else [])
+        if not changes:
+            return []
         if wanted.backup_keep:
             changes.append(Change("here", Action.FORGET_BACKUPS, (wanted.backup_keep,)))
         if seen.repeated:
@@ -157,14 +173,13 @@ class TakeBackup(Step[Backups, Params]):
             ids = [name for change in todo.take(Action.REMOVE_BROKEN) for name in change.things]
             if todo.take(Action.REMOVE_MERGED):
                 ids += [one.id for one in seen.repeated]
-            if todo.take(Action.FORGET_BACKUPS):
+            if todo.take(Action.EXPIRE_BACKUPS):
+                restic.forget(_ids(*seen.too_old(wanted)))
+            elif todo.take(Action.FORGET_BACKUPS):
                 found = contents_of(book) or Contents()
                 start = datetime.now(timezone.utc) - timedelta(days=wanted.archive_days)
                 backups, pieces = expired(found.snapshots, found.pieces, seen.owner, wanted.backup_keep, start)
-                # Markers go first, so that an interruption leaves incomplete backups, which the next run removes.
-                ids += [one.marker for one in backups if one.marker] + [one.id for one in backups]
-                ids += [one.id for one in pieces]
-                restic.forget(list(dict.fromkeys(ids)))
+                restic.forget(list(dict.fromkeys([*ids, *_ids(backups, pieces)])))
             else:
                 # Without a policy the repository may be append-only. The checks report what could not be removed.
                 with contextlib.suppress(WorldError):
@@ -184,9 +199,9 @@ class TakeBackup(Step[Backups, Params]):
         rows.append(Check(
             "here", "snapshots of this cluster", "1 or more, all complete",
             f"{whole}, and {len(seen.own) - whole} not complete",
-            whole > 0 and (whole == len(seen.own) or not wanted.backup_keep),
+            whole > 0 and (whole == len(seen.own) or not wanted.backup_keep or wanted.with_backups),
         ))  # fmt: skip
-        if seen.repeated and not wanted.backup_keep:
+        if seen.repeated and not wanted.backup_keep and not wanted.with_backups:
             rows.append(Check(
                 "here", "redundant archive segments", "removed, unless the repository is append-only",
                 str(len(seen.repeated)), True,
@@ -205,6 +220,12 @@ class TakeBackup(Step[Backups, Params]):
 
 
 take = TakeBackup()
+
+
+def _ids(backups: list[Snapshot], pieces: list[Segment]) -> list[str]:
+    """List the snapshots to remove. Markers come first, so that an interruption leaves only incomplete backups."""
+    ids = [*(one.marker for one in backups if one.marker), *(one.id for one in backups), *(one.id for one in pieces)]
+    return list(dict.fromkeys(ids))
 
 
 #: Galera replicates the rows of other engines only if wsrep_mode says so, and MEMORY tables are never in a backup.
@@ -301,9 +322,7 @@ def _take(book: Book, restic: Restic, node: str, container: str) -> None:
             followed=followed,
         )
 
-    done = restic.save(about.cluster, tags_of(about), FILE, copy)
-    tags = tags_of(done)
-    restic.save(done.cluster, tags, "complete.txt", lambda write: write("\n".join(tags).encode()))
+    done = restic.back_up(about, copy)
     remember(book)
     tell(book, node, BackupMetric.TAKEN, done.time)
 

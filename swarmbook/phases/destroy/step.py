@@ -9,6 +9,7 @@ from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
+from swarmbook.components.backup.services import backup_stack
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import watch_stack
 from swarmbook.components.galera.positions import forget_positions
@@ -36,7 +37,9 @@ def _observe(book: Book) -> dict[str, Installation]:
         return {}
     params = book.params
     data = data_folder(params) if params.mariadb_data_path else ""
-    probe = remains_on(book.cluster.name, data, (stack.CONSUL, params.mariadb_cluster_name, watch_stack(params)))
+    probe = remains_on(
+        book.cluster.name, data, (stack.CONSUL, params.mariadb_cluster_name, watch_stack(params), backup_stack(params))
+    )
 
     def one(host: Host) -> Installation:
         remains = host.ask(probe)

@@ -40,7 +40,7 @@ from swarmbook.phases.restore.probe import DataDirectory, place_on
 from swarmbook.phases.restore.replay import APPROXIMATE, ReplayPosition, replay
 from swarmbook.ssh.commands import sh
 
-__all__ = ["out_of_reach", "restore", "snapshots"]
+__all__ = ["out_of_reach", "restore", "snapshot_meant", "snapshots"]
 
 _NEAREST = {
     Obstacle.NO_BACKUP: "the earliest point",
@@ -167,7 +167,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
         return DesiredRestore(book.params, _owner(book), data_folder(book.params), image_of(book, "galera"))
 
     def plan(self, wanted: DesiredRestore, seen: RestoreState) -> list[Change]:
-        snapshot = _meant(wanted, seen)
+        snapshot = snapshot_meant(wanted, seen)
         if _is_in_place(seen, mark_of(snapshot, wanted.params.restore_to)):
             return []
         places = seen.places.items()
@@ -196,7 +196,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
         return [*changes, Change(first, Action.PUT_IN_PLACE, (snapshot.short,))]
 
     def apply(self, book: Book, wanted: DesiredRestore, seen: RestoreState, changes: list[Change]) -> None:
-        snapshot = _meant(wanted, seen)
+        snapshot = snapshot_meant(wanted, seen)
         with Todo(changes) as todo:
             ensure_images(book, {change.host: ["galera"] for change in todo.take(Action.IMAGES)})
             label = f"{stack.CLUSTER_LABEL}={book.cluster.name}"
@@ -261,7 +261,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
 restore = Restore()
 
 
-def _meant(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
+def snapshot_meant(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
     """Return the snapshot that is meant.
 
     Raises:

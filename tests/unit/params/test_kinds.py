@@ -29,6 +29,8 @@ GOOD: dict[str, str] = {
     "sl_tags": "tag", "sl_ssh_key_label": "me@laptop",
     "ec2_endpoint": "https://ec2.eu-central-1.amazonaws.com", "ec2_region": "eu-central-1", "ec2_image": "ami-0123456789abcdef0", "ec2_user": "admin",
     "ec2_type": "t3.medium", "ec2_disk_type": "gp3", "ec2_subnet": "subnet-0123456789abcdef0", "ec2_subnets": "subnet-0123456789abcdef0", "ec2_security_groups": "sg-0123456789abcdef0",
+    "backup_node_repository": "rest:https://nas.example/db", "backup_node_login": "env:LOGIN", "restore_only": "app.orders", "restore_into": "copy",
+    "alert_email": "ops@example.com", "alert_smtp": "me@smtp.example:587", "alert_smtp_password": "env:SMTP", "alert_webhook": "https://hooks.example/a", "alert_heartbeat": "file:~/url",
     "packages": "libstdc++6", "docker_disk": "/dev/disk/by-id/lab-second-disk",
     "wipe_disks": "sw1", "datacenter": "dc1", "instance_type": "big", "dns_primary": "9.9.9.9", "dns_secondary": "2620:fe::9",
     "dns_search_domain": "service.consul", "log_max_size": "10m", "swarm_address_pool": "10.201.0.0/16", "consul_gossip_key": "env:GOSSIP", "consul_version": "2.0.4",

@@ -356,7 +356,7 @@ READERS = {
     "start": "00", "provision/step": "01 91", "provision/preflight_checks": "01", "post_provision/disks": "02", "post_provision/software": "02",
     "engine": "03", "swarm": "03 05", "firewalls": "03", "consul": "04", "dns": "05", "certificates": "05 08", "overlay": "06", "galera": "07 08", "history": "08",
     # Where the writer is asked for by others, too, which say as whom they log in.
-    "workload": "09", "endpoint": "20 09", "scale": "21", "rolling": "22", "replacement": "23", "monitoring": "24", "recovery": "25", "backup": "26", "restore": "27",
+    "workload": "09", "endpoint": "20 09", "scale": "21", "rolling": "22", "replacement": "23", "monitoring": "24", "recovery": "25", "backup": "26", "restore": "27 12 13", "scheduled_backups": "11",
     "standby": "28", "rotation": "29", "renewal": "03", "drill": "30", "destroy": "90", "explore": "01",
 }  # fmt: skip
 #: Of them, those that no notebook calls.

@@ -18,10 +18,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.base.codes import Code
+from swarmbook.components.backup.archiver import ArchiveRun
 from swarmbook.components.backup.binlog import InvalidStream, Reader, Statement, StreamContents, index_file, no_logs
-from swarmbook.components.backup.logs import BinlogPosition, Log
+from swarmbook.components.backup.logs import BinlogPosition, Log, Member
 from swarmbook.components.backup.restic import Restic
-from swarmbook.components.backup.source import Member
 from swarmbook.model.archive import Segment, Span, index_text, lacking, number_of, read_pieces, superseded, tags_of
 from swarmbook.model.pitr import (
     Coverage,
@@ -37,7 +37,7 @@ from swarmbook.model.pitr import (
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.backup import find_statements
-from swarmbook.phases.backup.archiving import _Run
+from swarmbook.phases.backup.archiving import _OverSsh
 from swarmbook.phases.restore.replay import _require_one_line, extracted
 from swarmbook.ssh.channel import Output
 from swarmbook.testing.errors import raises
@@ -515,12 +515,10 @@ def archive_run(*nodes: Node) -> tuple[list[tuple[str, Span | None]], list[Span]
         rows.append({"id": f"{len(rows):064x}", "time": NOW.isoformat(), "tags": tags})
         return result
 
-    fleet = type("Fleet", (dict,), {"each": lambda self, work, names: {name: work(self[name]) for name in names}})
-    book = SimpleNamespace(
-        params=Params(), cluster=SimpleNamespace(name="lab"), fleet=fleet({n.name: n for n in nodes})
-    )
+    book = SimpleNamespace(params=Params(), fleet={n.name: n for n in nodes})
     members, reaches = {node.name: node.member for node in nodes}, [Coverage(base(10), 10, "7-7", ())]
-    run = _Run(cast("Any", book), cast("Any", SimpleNamespace(save=save)), members, reaches, nodes[0].member.log)
+    source, about = _OverSsh(cast("Any", book), members), Segment("", NOW, "lab", "galera")
+    run = ArchiveRun(source, cast("Any", SimpleNamespace(save=save)), about, members, reaches, nodes[0].member.log)
     run.store(run.gaps(), 0)
     return [(one.member, one.span) for one in read_pieces(rows)], run.gaps()
 

@@ -1,0 +1,141 @@
+"""The commands `export-kit`, `import-kit` and `restore-kit`."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import click
+import yaml
+
+from swarmbook.api.selection import COMMANDS, with_services
+from swarmbook.api.session import Session
+from swarmbook.base.errors import OutOfOrder, UsageError
+from swarmbook.base.files import write_atomic, write_private
+from swarmbook.base.text import typed
+from swarmbook.cli.common import (
+    example,
+    finish,
+    given_option,
+    open_book,
+    read_params,
+    require_machines,
+    say,
+    with_parameters,
+)
+from swarmbook.cli.run import record_options
+from swarmbook.cli.shipped import copy_to
+from swarmbook.components.backup.repository import contents_of, place_of_backups
+from swarmbook.model.pitr import reaches_of
+from swarmbook.params import Params, params_from_record
+from swarmbook.params.overrides import read_given
+from swarmbook.state import kit as kits
+from swarmbook.state.cluster import Cluster
+
+__all__ = ["export_kit", "import_kit", "restore_kit"]
+
+_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+_kit = click.argument("file", type=_FILE, metavar="KIT")
+_identity = click.option(
+    "--identity", "-i", type=_FILE, required=True, metavar="KEY", help="SSH or age private key that decrypts the kit."
+)
+
+
+@click.command("export-kit", epilog=example("swarmbook export-kit params/lab.yaml --to team.pub --out lab.kit"))
+@with_parameters
+@click.option(
+    "--to", "recipients", multiple=True, required=True, metavar="KEY",
+    help="SSH or age public key, or a file with one key per line. Repeatable.",
+)  # fmt: skip
+@click.option("--out", type=click.Path(dir_okay=False, path_type=Path), required=True, help="File to write.")
+def export_kit(params: Params, recipients: tuple[str, ...], out: Path) -> None:
+    """Export a cluster's keys and settings, encrypted.
+
+    The recovery kit contains the cluster's directory, the parameters, the secrets and files that they refer to, and
+    your own notebooks. Each recipient can decrypt it, and then has full control of the cluster and its backups.
+    """
+    require_machines(params, "export-kit")
+    with open_book(params) as book, book.cluster.lock("export-kit"):
+        write_private(out, kits.export_kit(params, place_of_backups(book), recipients))
+    say(f"wrote {out}; store it away from this computer")
+
+
+@click.command("import-kit", epilog=example("swarmbook import-kit lab.kit --identity ~/.ssh/id_ed25519"))
+@_kit
+@_identity
+def import_kit(file: Path, identity: Path) -> None:
+    """Import a recovery kit to operate its cluster.
+
+    Writes the cluster's directory and a parameter file into the current project, or creates a project in the current
+    directory. An existing cluster directory is never overwritten.
+    """
+    say(f"next: swarmbook status {typed(_unpacked(kits.read_kit(file, identity), ()))}")
+
+
+@click.command("restore-kit", epilog=example("swarmbook restore-kit lab.kit --identity ~/.ssh/id_ed25519 --as lab2"))
+@_kit
+@_identity
+@click.option("--as", "name", required=True, metavar="CLUSTER", help="Name of the new cluster.")
+@given_option
+@click.option("--yes", is_flag=True, help="Do not ask before ordering machines or restoring.")
+@record_options
+def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], **options: Any) -> None:
+    """Build a new cluster from a kit and its backups.
+
+    Restores everything up to the last archive run. The run record states the recovery time and the last recovered
+    commit. The original cluster is not contacted, so you can also use this command to test disaster recovery.
+    """
+    began, kit = int(time.time()), kits.read_kit(file, identity)
+    original = str(kit.parameters["cluster"])
+    if name == original:
+        raise UsageError(
+            "the new cluster needs a new name, so that it cannot take over the original's machines",
+            where="--as",
+            next=f"repeat the command with --as {name}2",
+        )
+    params = read_params(_unpacked(kit.for_new_cluster(name), given))
+    owner = f"{original}/{params.mariadb_cluster_name}"
+    with open_book(params) as book:
+        found = contents_of(book, required=True)
+    backups = [one for one in found.snapshots if one.complete and one.owner == owner] if found else []
+    if not found or not backups:
+        raise OutOfOrder(
+            f"the repository has no backup of {owner}",
+            where=params.backup_repository,
+            next="repeat the command with -p backup_repository=ADDRESS",
+        )
+    latest = next((each.latest for each in reaches_of(backups[-1:], found.pieces, owner) if each.pieces), "")
+    if (built := Session(params, ["01", "02", "03", "04", "05", "06"], "restore-kit", **options).run()).exit_code:
+        finish(built)
+    values = {"restore_cluster": original, "restore_to": params.restore_to or latest, "recovery_began": began}
+    params = params_from_record({**params.model_dump(), **values}, "the recovery kit")
+    finish(Session(params, [*with_services(COMMANDS["restore"], params), "13"], "restore-kit", **options).run())
+
+
+def _unpacked(kit: kits.Kit, given: Sequence[str]) -> str:
+    """Write a kit into the project, and return the path of its parameter file."""
+    cluster = Cluster(params_from_record({"cluster": kit.parameters["cluster"]}, "the recovery kit").cluster)
+    file = cluster.root / "params" / f"{cluster.name}.yaml"
+    if cluster.exists():
+        raise UsageError(
+            f"this project already has the cluster {cluster.name}; nothing was written",
+            where=str(cluster.folder),
+            next=f"use an empty directory; or, after a failed restore-kit, first run: swarmbook cancel {typed(file)}",
+        )
+    overrides, mistakes = read_given(given)
+    if mistakes:
+        raise UsageError(mistakes[0].what, where=mistakes[0].key, next=mistakes[0].fix)
+    values = {**kit.values(cluster), **overrides}
+    params_from_record(values, "the recovery kit")
+    text = yaml.safe_dump(values, sort_keys=False)
+    # A project from `swarmbook init` has sample files, which may have the cluster's name.
+    copy_to(cluster.root)
+    while file.exists() and file.read_text("utf-8") != text:
+        file = file.with_name(f"{file.stem}-kit.yaml")
+    write_atomic(file, text)
+    kit.unpack(cluster)
+    say(f"wrote {os.path.relpath(file)} and {os.path.relpath(cluster.folder)}")
+    return os.path.relpath(file)

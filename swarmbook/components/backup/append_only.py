@@ -1,0 +1,57 @@
+"""Test whether a login can delete backups. The requests name a snapshot that does not exist, so nothing is deleted."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+
+__all__ = ["APPEND_ONLY", "environment", "protection"]
+
+APPEND_ONLY = "append-only"
+_NO_SNAPSHOT = "snapshots/" + "0" * 64
+_FORBIDDEN = 403
+_VERSIONING = (
+    '<VersioningConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">'
+    "<Status>Enabled</Status></VersioningConfiguration>"
+)
+
+
+def environment(repository: str, login: str) -> dict[str, str]:
+    """Return the variables that give restic a login of the form ``NAME:SECRET``."""
+    name, _, secret = login.partition(":")
+    if repository.startswith("s3:"):
+        return {"AWS_ACCESS_KEY_ID": name, "AWS_SECRET_ACCESS_KEY": secret}
+    return {"RESTIC_REST_USERNAME": name, "RESTIC_REST_PASSWORD": secret}
+
+
+def protection(repository: str, login: str, timeout_s: float) -> str:
+    """Return :data:`APPEND_ONLY`, or the reason why the login may be able to destroy backups.
+
+    Args:
+        repository: A ``rest:`` or ``s3:`` address.
+        login: ``USER:PASSWORD`` or ``KEY_ID:SECRET_KEY``.
+        timeout_s: The limit for each request.
+    """
+    kind, _, url = repository.rstrip("/").partition(":")
+    url = url if "://" in url else f"https://{url}"
+    region = re.search(r"//s3[.-](?:dualstack\.)?([a-z]+-[a-z0-9-]+)\.", url)
+    signing = ["--aws-sigv4", f"aws:amz:{region[1] if region else 'us-east-1'}:s3"] if kind == "s3" else []
+
+    def request(method: str, address: str, *more: str) -> tuple[int, str]:
+        command = ["curl", "--silent", "--config", "-", "--max-time", str(timeout_s), "--write-out", "%{http_code}"]
+        done = subprocess.run(
+            [*command, *signing, "--request", method, *more, address],
+            input=f"user = {json.dumps(login, ensure_ascii=False)}\n".encode(), capture_output=True, check=False,
+        )  # fmt: skip
+        return int(done.stdout[-3:] or 0), done.stdout[:-3].decode(errors="replace")
+
+    if kind == "s3":
+        bucket = "/".join(url.split("/")[:4])
+        status, body = request("GET", f"{bucket}?versioning=")
+        if "<Status>Enabled</Status>" not in body:
+            return "the bucket is not versioned" if status == 200 else f"versioning cannot be read (HTTP {status})"
+        if (status := request("PUT", f"{bucket}?versioning=", "--data-binary", _VERSIONING)[0]) != _FORBIDDEN:
+            return f"changing the bucket's versioning is not forbidden (HTTP {status})"
+    status, _ = request("DELETE", f"{url}/{_NO_SNAPSHOT}" + ("?versionId=null" if kind == "s3" else ""))
+    return APPEND_ONLY if status == _FORBIDDEN else f"deleting is not forbidden (HTTP {status})"

@@ -1,0 +1,247 @@
+"""Copy binary logs and the commit index from members to the repository.
+
+Both the control host and the scheduler in the cluster use this module.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta, timezone
+from itertools import takewhile
+from typing import Protocol, TypeVar
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import CommandFailed, HostUnreachable, WorldError
+from swarmbook.base.secrets import mask
+from swarmbook.components.backup.binlog import InvalidStream, Reader, StreamContents, index_file, no_logs
+from swarmbook.components.backup.logs import (
+    BinlogPosition,
+    Member,
+    closed,
+    followed_by_any,
+    index_lines,
+    lacked,
+    stream,
+)
+from swarmbook.components.backup.restic import LOGS, Restic
+from swarmbook.model.archive import Index, Segment, Span, index_text, lacking, read_index, tags_of
+from swarmbook.model.pitr import Coverage
+from swarmbook.ssh.commands import Script
+from swarmbook.ssh.probe import Probe, Refused
+
+__all__ = ["ArchiveRun", "Source", "base_backups", "unreadable"]
+
+T = TypeVar("T")
+
+_LAST_WORDS = 2000
+#: Seconds by which each index overlaps the previous index, to include samples that were written late.
+_OVERLAP_S = 60
+#: Bytes of one member's index: more than 99 days of commits in every second.
+_MOST_INDEX = 1 << 30
+#: Recent segments are stored again as one merged segment when there are this many, or when ten or more reach this size.
+_MERGE_COUNT, _MERGE_BYTES = 60, 256 << 20
+
+
+class Source(Protocol):
+    """Access to the members, by node."""
+
+    def ask(self, node: str, probe: Probe[T]) -> T:
+        """Run a probe."""
+
+    def pour(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:
+        """Run a script on the member's files and stream its output. Raises :func:`unreadable` if the script fails."""
+
+
+def base_backups(every: Sequence[Coverage], log: BinlogPosition, days: int) -> list[Coverage]:
+    """Return the backups that the archive builds on, oldest first; none if the current history has no usable backup.
+
+    Args:
+        every: All backups of the cluster, oldest first.
+        log: The cluster's position.
+        days: The parameter ``archive_days``.
+    """
+    own = [each for each in every if (each.base.history, each.source) == (log.history, log.source)]
+    if not own or own[-1].end > max(log.used, log.number):
+        return []
+    return [each for each in own if each.base.time >= _now() - timedelta(days=days)] or own[-1:]
+
+
+@dataclass
+class ArchiveRun:
+    """One archive run.
+
+    Args:
+        source: Access to the members.
+        restic: The repository.
+        about: The tags that all new segments share.
+        members: By node, in the order in which they are asked for logs.
+        reaches: The backups that the archive builds on, oldest first.
+        log: The cluster's position when the run began.
+    """
+
+    source: Source
+    restic: Restic
+    about: Segment
+    members: Mapping[str, Member]
+    reaches: list[Coverage]
+    log: BinlogPosition
+
+    def __post_init__(self) -> None:
+        self.new: list[Segment] = []
+        self.oldest: datetime | None = None
+
+    def gaps(self) -> list[Span]:
+        """List the numbers that the archive lacks between each backup and the next, and up to the present."""
+        ends = [*(each.number for each in self.reaches[1:]), self.log.number]
+        pairs = zip(self.reaches, ends, strict=True)
+        return [gap for each, end in pairs for gap in lacking([*each.pieces, *self.new], each.number, end)]
+
+    def archive(self) -> None:
+        """Store the logs and the index that the archive lacks."""
+        ends = (piece.until for piece in self.reaches[0].pieces if piece.since and piece.until)
+        self.store(self.gaps(), int(max(ends, default=self.reaches[0].base.time).timestamp()) - _OVERLAP_S)
+
+    def store(self, gaps: Sequence[Span], since: int, *, merged: bool = False) -> None:
+        """Store the logs that cover some gaps, and the index from a given second.
+
+        Raises:
+            WorldError: The newest transactions are still missing, and a member could not be read.
+        """
+        log = self.log
+        index = self._index(since)
+        bare = replace(self.about, time=_now(), history=log.history, source=log.source)
+        # The first segment of a run carries the index. It is stored even if nothing was committed, to record exactly
+        # that.
+        head = replace(
+            bare,
+            since=_at(min(first for first, _ in index.values())) if index else None,
+            until=_at(max(last for _, last in index.values()) if index else log.now),
+            position=log.number,
+            followed=followed_by_any(self.members),
+            merged=merged,
+        )
+        text, stored, errors = index_file(index_text(index)) if index else b"", list[Segment](), []
+        for node in self.members:
+            try:
+                for gap in gaps:
+                    while left := lacking(stored, gap[0] - 1, gap[1]):
+                        made = (self._take(node, each, *((bare, b"") if stored else (head, text))) for each in left)
+                        if (piece := next(filter(None, made), None)) is None:
+                            break
+                        stored.append(piece)
+            except (CommandFailed, HostUnreachable, Refused, _Unreadable) as error:
+                errors.append(error)
+        if not stored:
+            self.restic.save(head.cluster, tags_of(head), LOGS, lambda write: write(text + no_logs()))
+        self.new += stored or [head]
+        if errors and not merged and any(last > self.reaches[-1].number for _, last in self.gaps()):
+            raise errors[0]
+
+    def merge(self, *, all_members: bool) -> None:
+        """Store the recent segments again as one, so that a restore reads fewer segments.
+
+        Args:
+            all_members: The run has the index of every member. An absent member's index may be the only record of some
+                seconds, so a run without it merges only the segments that its own scheduler stored.
+        """
+
+        def mergeable(piece: Segment) -> bool:
+            return not piece.merged and (all_members or (piece.scheduled and piece.member == self.about.member))
+
+        pieces = [*self.reaches[0].pieces, *self.new]
+        recent = [piece for piece in takewhile(mergeable, reversed(pieces)) if piece.since]
+        if len(recent) >= _MERGE_COUNT or (len(recent) >= 10 and sum(each.size for each in recent) >= _MERGE_BYTES):
+            spans = [piece.span for piece in recent if piece.span]
+            whole = [(min(first for first, _ in spans), max(last for _, last in spans))] if spans else []
+            self.store(whole, min(int(piece.since.timestamp()) for piece in recent if piece.since), merged=True)
+
+    def _index(self, since: int) -> Index:
+        """Combine the indexes of all members that answer."""
+
+        def lines(node: str) -> bytes:
+            text = bytearray()
+
+            def keep(data: bytes) -> None:
+                text.extend(data)
+                if len(text) > _MOST_INDEX:
+                    raise unreadable(node, "its commit index is too large")
+
+            with contextlib.suppress(WorldError):
+                # A file's time is that of its last sample, which can be up to a second before the last second it
+                # answers.
+                self.source.pour(node, index_lines(self.log.history, since - 1), keep)
+            return bytes(text[: text.rfind(b"\n") + 1])
+
+        return read_index(b"".join(map(lines, self.members)), (since, self.log.now))
+
+    def _take(self, node: str, gap: Span, piece: Segment, index: bytes) -> Segment | None:
+        """Store a member's logs for a gap, and return the new segment; None if the member has none of them."""
+        container, log = self.members[node].container, self.members[node].log
+        if log.unlogged:  # its logs are continuous only from the first backup after that
+            later = (each.number for each in self.reaches if each.base.time.timestamp() > log.unlogged)
+            gap = max(gap[0], next(later, gap[1]) + 1), gap[1]
+        if gap[0] > gap[1] or log.oldest >= gap[1]:
+            return None
+        for rotate in (False, True) if piece.merged or gap[1] < self.log.number else (True,):
+            listed = self.source.ask(node, closed(container, log.domain, gap[0] - 1, rotate=rotate))
+            logs, span = lacked(listed, gap)
+            if span[1] >= gap[1]:
+                break
+        if not logs:
+            return None
+        script = stream(log.folder, [each.name for each in logs])
+
+        def copy(write: Callable[[bytes], None]) -> StreamContents:
+            reader = Reader(log.source, after=span[0] - 1)
+
+            def sink(data: bytes) -> None:
+                try:
+                    reader.feed(data)
+                except InvalidStream as error:
+                    raise unreadable(node, str(error)) from None
+                write(data)
+
+            sink(index)
+            self.source.pour(node, script, sink)
+            try:
+                return reader.end()
+            except InvalidStream as error:
+                raise unreadable(node, str(error)) from None
+
+        # The log does not state what preceded it, so it covers nothing before its first transaction.
+        if not logs[0].before:
+            held = copy(lambda _: None)
+            if held.span is None or held.span[0] > gap[1]:
+                return None
+            span = max(span[0], held.span[0]), span[1]
+        member, size = f"{self.about.database}-{node}", sum(each.size for each in logs)
+        piece = replace(piece, time=_now(), member=member, span=span, size=size)
+        if first := self.restic.save(piece.cluster, tags_of(piece), LOGS, copy).first:
+            self.oldest = min(first[1], self.oldest or first[1])
+        return piece
+
+
+class _Unreadable(WorldError):
+    """A member's logs could not be read. Another member may have them."""
+
+
+def unreadable(node: str, said: str) -> WorldError:
+    """Build the error for a member whose logs cannot be read."""
+    return _Unreadable(
+        f"the binary logs of the member on {node} could not be archived",
+        where=node,
+        wanted="complete binary logs",
+        seen=mask(said.strip()[-_LAST_WORDS:]) or "nothing",
+        next=f"swarmbook logs PARAMS {node}; then: swarmbook archive PARAMS",
+        code=Code.BACKUP_FAILED,
+    )
+
+
+def _now() -> datetime:
+    return datetime.now(timezone.utc)
+
+
+def _at(second: int) -> datetime:
+    return datetime.fromtimestamp(second, timezone.utc)

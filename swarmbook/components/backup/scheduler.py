@@ -1,0 +1,272 @@
+"""Take backups and archive binary logs on a schedule, in a container beside each member.
+
+The schedulers elect no leader. Each one reads the repository and does the work that is overdue, after a delay that
+depends on its rank. If two act at once, the repository only holds a duplicate.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import secrets
+import shutil
+import socket
+import subprocess
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timezone
+from pathlib import Path
+from typing import TypeVar
+
+from swarmbook.base.errors import SwarmbookError, WorldError
+from swarmbook.base.secrets import Secret, mask
+from swarmbook.components.backup.append_only import APPEND_ONLY, environment, protection
+from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable
+from swarmbook.components.backup.logs import SCHEDULER_LOGIN, BinlogPosition, Member, followed_by_any, written
+from swarmbook.components.backup.mbstream import Broken, Reader
+from swarmbook.components.backup.restic import Restic
+from swarmbook.model.archive import Segment
+from swarmbook.model.pitr import reaches_of
+from swarmbook.model.snapshots import Snapshot
+from swarmbook.ssh.commands import Script, sh
+from swarmbook.ssh.probe import Probe
+
+__all__ = ["METRICS", "STATUS", "Schedule", "archive_due", "backup_due"]
+
+T = TypeVar("T")
+
+#: The scheduler's report, and the folder that the node's exporter reads.
+STATUS, METRICS = "/run/backup/status.json", "/metrics"
+#: A scheduler listens on this port only while it takes a backup, so that the others do not start a second one.
+_BUSY_PORT = 9300
+_BACKUP = sh(
+    'mariadb-backup --defaults-file=@{login} --backup --stream=mbstream --galera-info --target-dir="$TMPDIR/backup"',
+    login=SCHEDULER_LOGIN,
+)
+_STATE = Probe(
+    sh(
+        "mariadb --defaults-file=@{login} -BN -e @{sql} 2>&1 | as state",
+        login=SCHEDULER_LOGIN,
+        sql="SELECT @@read_only IN ('0', 'OFF'), VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS "
+        "WHERE VARIABLE_NAME IN ('WSREP_CLUSTER_STATE_UUID', 'WSREP_LOCAL_STATE_COMMENT') ORDER BY VARIABLE_NAME",
+    ),
+    lambda facts: [each.split("\t") for each in facts["state"]],
+)
+
+
+@dataclass(frozen=True)
+class Schedule:
+    """A scheduler's settings. The container receives them as JSON in the variable ``SCHEDULE``.
+
+    Args:
+        cluster: The cluster's name.
+        database: The parameter ``mariadb_cluster_name``.
+        node: The node of this scheduler.
+        repository: The address at which the nodes reach the repository.
+        service: The name of this scheduler's service.
+        services: The services of all schedulers, in order of rank.
+        backup_s: Seconds between backups.
+        archive_s: Seconds between archive runs.
+        archive_days: The parameter of that name.
+        timeout_s: The parameter ``backup_timeout``.
+        wait_s: The parameter ``wait_timeout``.
+    """
+
+    cluster: str
+    database: str
+    node: str
+    repository: str
+    service: str
+    services: Sequence[str]
+    backup_s: int
+    archive_s: int
+    archive_days: int
+    timeout_s: int
+    wait_s: int
+
+    @property
+    def member(self) -> str:
+        """The name of the member on this node."""
+        return f"{self.database}-{self.node}"
+
+
+def archive_due(schedule: Schedule, last: Segment | Snapshot, now: datetime) -> bool:
+    """Tell whether this scheduler archives now.
+
+    The scheduler that stored the last segment or backup continues. The others take over one after the other.
+    """
+    if last.member == schedule.member:
+        return True
+    rank = schedule.services.index(schedule.service)
+    return (now - last.time).total_seconds() > (1.5 + rank) * schedule.archive_s
+
+
+def backup_due(schedule: Schedule, overdue_rounds: int, *, writable: bool) -> bool:
+    """Tell whether this scheduler starts a backup that has been overdue for some rounds. The writer waits longest."""
+    others = len(schedule.services) - 1
+    return overdue_rounds > schedule.services.index(schedule.service) + (others if writable else 0)
+
+
+class _Scheduler:
+    def __init__(self, schedule: Schedule) -> None:
+        self.schedule = schedule
+        self._login = Secret("login", Path("/run/secrets/login").read_text("utf-8"))
+        os.environ.update(environment(schedule.repository, self._login.reveal()))
+        password = Secret("password", Path("/run/secrets/password").read_text("utf-8"))
+        self._restic = Restic(schedule.repository, password, schedule.timeout_s, schedule.wait_s)
+        # A repository that hangs must show in the report long before a backup would time out.
+        self._listing = Restic(schedule.repository, password, schedule.wait_s / 3)
+        self._backup = threading.Thread()
+        self._overdue = 0
+        self._status: dict[str, str] = {"protection": "", "error": "", "backup_error": "", "backup": "", "archive": ""}
+
+    def run(self) -> None:
+        while True:
+            began = time.monotonic()
+            self._attempt("error", self._round)
+            # Until the first backup exists, a deployment is waiting for it.
+            hurry = not self._status["backup"] and not self._status["backup_error"]
+            time.sleep(max((5 if hurry else self.schedule.archive_s) - (time.monotonic() - began), 1))
+
+    def _attempt(self, key: str, work: Callable[[], None]) -> None:
+        try:
+            work()
+            self._status[key] = ""
+        except (SwarmbookError, OSError, Broken, subprocess.SubprocessError) as error:
+            said = f"{error.what}: {error.seen[-600:]}" if isinstance(error, SwarmbookError) else str(error)
+            self._status[key] = mask(said)
+            print(mask(str(error)))  # noqa: T201 - the service's log
+        _replace(Path(STATUS), json.dumps(self._status))
+
+    def _round(self) -> None:
+        schedule, now = self.schedule, datetime.now(timezone.utc)
+        found = self._listing.contents()
+        if found is None:
+            raise WorldError(
+                "the repository was not found", seen=schedule.repository, next="swarmbook run PARAMS --only 11"
+            )
+        if self._status["protection"] != APPEND_ONLY:
+            self._status["protection"] = protection(schedule.repository, self._login.reveal(), schedule.wait_s)
+        match state := self.ask(schedule.node, _STATE):
+            case [[writable, history], [_, "Synced" | "Donor/Desynced"]] if log := self._position():
+                pass
+            case _:
+                raise WorldError(
+                    "the member is not ready", seen=" ".join(map(" ".join, state)), next="swarmbook status PARAMS"
+                )
+        owner = f"{schedule.cluster}/{schedule.database}"
+        every = reaches_of(found.snapshots, found.pieces, owner)
+        reaches = base_backups(every, log, schedule.archive_days) if log.on else []
+        backups = [one for one in found.snapshots if one.complete and (one.owner, one.history) == (owner, history)]
+        # A time in the future would suspend the schedule.
+        last = next((one for one in reversed(backups) if one.time <= now), None) if reaches or not log.on else None
+        pieces = [one for one in reaches[-1].pieces if one.time <= now] if reaches else []
+        self._publish(last, pieces[-1] if pieces else None)
+        gap = reaches[-1].gap if reaches else None
+        needed = last is None or gap is not None or (now - last.time).total_seconds() >= schedule.backup_s
+        self._overdue = self._overdue + 1 if needed and not self._anyone_busy() else 0
+        if backup_due(schedule, self._overdue, writable=writable == "1"):
+            self._overdue = 0
+            self._backup = threading.Thread(target=self._attempt, args=("backup_error", self._back_up), daemon=True)
+            self._backup.start()
+        if reaches and (
+            archive_due(schedule, (*pieces[-1:], reaches[-1].base)[0], now) or (gap and log.oldest < gap[0])
+        ):
+            about = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
+            run = ArchiveRun(self, self._restic, about, {schedule.node: Member("", log)}, reaches, log)
+            run.archive()
+            self._publish(last, run.new[-1])
+            run.merge(all_members=False)
+
+    def _position(self) -> BinlogPosition | None:
+        return self.ask(self.schedule.node, written("", wait=True))
+
+    def _anyone_busy(self) -> bool:
+        for service in self.schedule.services:
+            with contextlib.suppress(OSError), socket.create_connection((service, _BUSY_PORT), 2):
+                return True
+        return self._backup.is_alive()
+
+    def _back_up(self) -> None:
+        schedule = self.schedule
+        now, token = datetime.now(timezone.utc), secrets.token_hex(8)
+        about = Snapshot("", now, schedule.cluster, schedule.database, schedule.member, token=token)
+
+        def copy(write: Callable[[bytes], None]) -> Snapshot:
+            began, reader = time.monotonic(), Reader()
+            if (log := self._position()) is None:
+                raise Broken("the member is not ready")
+
+            def sink(data: bytes) -> None:
+                reader.feed(data)
+                write(data)
+
+            ok, said = self._stream(_BACKUP, sink)
+            if not ok or "completed OK!" not in said:
+                raise Broken(f"mariadb-backup failed: {said[-600:]}")
+            read = reader.end()
+            return replace(
+                about, position=read.position, gtid=read.gtid, server=read.server, size=read.size, complete=True,
+                seconds=time.monotonic() - began, source=log.source, followed=followed_by_any({"": Member("", log)}),
+            )  # fmt: skip
+
+        # Connections are never accepted, so the backlog must hold every test of the port during one backup.
+        with socket.create_server(("", _BUSY_PORT), backlog=4096):
+            done = self._restic.back_up(about, copy)
+        print(f"backup complete at {done.position}: {done.size} bytes")  # noqa: T201
+
+    def _publish(self, backup: Snapshot | None, segment: Segment | None) -> None:
+        """Report the latest backup and segment. Every scheduler does so, whichever one stored them."""
+        text = ""
+        for key, metric, one in (("backup", "backup_last_scheduled", backup), ("archive", "archive_last", segment)):
+            self._status[key] = f"{one.time:%F %T} UTC from {one.member}" if one else ""
+            if one:
+                labels = f'database="{self.schedule.database}",source="schedule"'
+                text += f"swarmbook_{metric}_seconds{{{labels}}} {one.time.timestamp():.0f}\n"
+        if text:  # after a restore, the previous times remain until a new backup succeeds
+            _replace(Path(METRICS, "schedule.prom"), text)
+
+    def ask(self, node: str, probe: Probe[T]) -> T:
+        done = subprocess.run(
+            ["sh", "-c", probe.command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            timeout=self.schedule.wait_s, check=False,
+        )  # fmt: skip
+        return probe.answer(done.stdout.decode(errors="replace"), node)
+
+    def pour(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:
+        ok, said = self._stream(script, sink)
+        if not ok:
+            raise unreadable(node, said)
+
+    def _stream(self, script: Script, sink: Callable[[bytes], None]) -> tuple[bool, str]:
+        """Run a script and stream its output. Return whether it succeeded, and its error output."""
+        command = ["timeout", str(self.schedule.timeout_s), "sh", "-c", script]
+        with tempfile.TemporaryFile() as errors:
+            with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors) as process:
+                assert process.stdout is not None
+                try:
+                    while data := process.stdout.read(1 << 20):
+                        sink(data)
+                except BaseException:
+                    process.terminate()
+                    raise
+            errors.seek(0)
+            return process.returncode == 0, errors.read().decode(errors="replace").strip()
+
+
+def _replace(path: Path, text: str) -> None:
+    """Replace a report. A full disk must not stop the backups."""
+    new = path.with_suffix(f".{threading.get_ident()}")
+    with contextlib.suppress(OSError):
+        new.write_text(text, "utf-8")
+        new.replace(path)
+
+
+if __name__ == "__main__":
+    shutil.rmtree(os.environ["TMPDIR"], ignore_errors=True)
+    os.mkdir(os.environ["TMPDIR"])
+    _Scheduler(Schedule(**json.loads(os.environ["SCHEDULE"]))).run()

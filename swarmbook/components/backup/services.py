@@ -1,0 +1,85 @@
+"""Generate the stack of the backup schedulers: one service beside each member."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import asdict
+from pathlib import PurePosixPath
+from typing import Any
+
+from swarmbook.agent.paths import ROOT
+from swarmbook.components.backup.pipes import MYSQL
+from swarmbook.components.backup.scheduler import METRICS, STATUS, Schedule
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.node_labels import only_prepared
+from swarmbook.params import Params
+
+__all__ = ["backup_stack", "document", "metrics_folder", "node_repository"]
+
+
+def backup_stack(params: Params) -> str:
+    """Return the name of the schedulers' stack."""
+    return f"{params.mariadb_cluster_name}-backup"
+
+
+def metrics_folder(params: Params) -> str:
+    """Return the folder on each node in which its scheduler publishes metrics."""
+    return f"/etc/swarmbook/metrics-{backup_stack(params)}"
+
+
+def node_repository(params: Params) -> str:
+    """Return the address at which the nodes reach the repository."""
+    return params.backup_node_repository or params.backup_repository
+
+
+def document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]]) -> dict[str, Any]:
+    """Build the stack file.
+
+    Args:
+        params: The parameters.
+        image: The tag of the backup image.
+        secrets: For each member's node, the names of its swarm secrets by file name.
+    """
+    name, services = backup_stack(params), {}
+    # Applications tend to use the first members, so the last member has the first rank.
+    ranks = [f"{name}_{node}" for node in reversed(params.members())]
+    for node in params.members():
+        schedule = Schedule(
+            params.cluster, params.mariadb_cluster_name, node, node_repository(params), f"{name}_{node}", ranks,
+            params.backup_hours * 3600, params.archive_seconds, params.archive_days, params.backup_timeout,
+            params.wait_timeout,
+        )  # fmt: skip
+        service = {
+            "image": image,
+            "init": True,
+            "environment": {"SCHEDULE": json.dumps(asdict(schedule))},
+            "networks": ["overlay"],
+            "read_only": True,
+            "cap_drop": ["ALL"],
+            "secrets": [
+                {"source": source, "target": target, "uid": MYSQL, "mode": 0o400}
+                for target, source in secrets[node].items()
+            ],
+            "volumes": [
+                {"type": "bind", "source": data_folder(params), "target": str(ROOT), "read_only": True},
+                {"type": "bind", "source": metrics_folder(params), "target": METRICS},
+                {"type": "volume", "source": "data", "target": "/var/cache/backup"},
+                {"type": "tmpfs", "target": str(PurePosixPath(STATUS).parent), "tmpfs": {"size": 1 << 20}},
+            ],
+            "deploy": {
+                "endpoint_mode": "dnsrr",
+                "placement": {"constraints": [f"node.labels.name == {node}", *only_prepared(name)["constraints"]]},
+                "restart_policy": {"condition": "any", "delay": "5s"},
+                "update_config": {"order": "stop-first", "failure_action": "continue", "monitor": "1s"},
+            },
+        }
+        services[node] = stack.stamp(params.cluster, service)
+    return {
+        "version": "3.12",
+        "services": services,
+        "networks": {"overlay": {"external": True, "name": params.overlay_network}},
+        "secrets": {each: {"external": True} for own in secrets.values() for each in own.values()},
+        "volumes": {"data": {"name": f"{name}_data", "labels": {stack.CLUSTER_LABEL: params.cluster}}},
+    }

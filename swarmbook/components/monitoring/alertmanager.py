@@ -1,0 +1,176 @@
+"""Configure Alertmanager, which runs in Prometheus's container, and test that its notifications are delivered."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import secrets
+from collections import Counter
+from collections.abc import Mapping
+from typing import Any
+
+import yaml
+
+from swarmbook.base.errors import UsageError, WaitTimeout
+from swarmbook.base.secrets import mask
+from swarmbook.base.wait import wait_for
+from swarmbook.book.book import Book
+from swarmbook.components.galera.members import of_service, watch_service
+from swarmbook.components.monitoring.api import whereabouts
+from swarmbook.model.checks import Check
+from swarmbook.params import Params
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Facts, Probe, line
+
+__all__ = ["alertmanager_yml", "deliveries", "receivers", "send_test_alert"]
+
+_TEST = "TestAlert"
+_COUNTER = re.compile(r'alertmanager_notification_requests_(failed_)?total\{.*receiver_name="test-(\w+)".*\} (\S+)')
+_SUBJECT = "[{{ .Status }}] {{ .CommonLabels.cluster }}: {{ .CommonLabels.alertname }}"
+_BODY = "{{ range .Alerts }}{{ .Annotations.what }}\nNext: {{ .Annotations.next }}\n\n{{ end }}"
+#: Failed attempts after which a test gives up on a receiver.
+_ATTEMPTS = 3
+
+
+def receivers(params: Params) -> list[str]:
+    """List the configured receivers."""
+    given = {"email": params.alert_email, "webhook": params.alert_webhook, "heartbeat": params.alert_heartbeat}
+    return [name for name, value in given.items() if value]
+
+
+def alertmanager_yml(book: Book) -> str:
+    """Return Alertmanager's configuration, which contains secrets."""
+    params = book.params
+
+    def webhook(name: str, value: str, resolved: bool) -> dict[str, Any]:
+        url = value if value.startswith("http") else book.cluster.secret(name, value).reveal()
+        if not re.fullmatch(r"https?://[^\s/]+\S*", url):
+            raise UsageError(
+                f"{name} is not an HTTP or HTTPS URL",
+                where=value,
+                next="correct it; then: swarmbook run PARAMS --only 24",
+            )
+        return {"webhook_configs": [{"url": url, "send_resolved": resolved}]}
+
+    configs: dict[str, dict[str, Any]] = {}
+    if params.alert_email:
+        user, _, server = params.alert_smtp.rpartition("@")
+        email = {
+            "to": ", ".join(params.alert_email), "from": params.alert_email[0], "smarthost": server,
+            "require_tls": params.alert_smtp_tls, "send_resolved": True, "headers": {"Subject": _SUBJECT},
+            "text": _BODY, "html": "",
+        }  # fmt: skip
+        if user:
+            password = book.cluster.secret("alert_smtp_password", params.alert_smtp_password)
+            email |= {"auth_username": user, "auth_password": password.reveal()}
+        configs["email"] = {"email_configs": [email]}
+    if params.alert_webhook:
+        configs["webhook"] = webhook("alert_webhook", params.alert_webhook, True)
+    team = {key: value for config in configs.values() for key, value in config.items()}
+    if params.alert_heartbeat:
+        configs["heartbeat"] = webhook("alert_heartbeat", params.alert_heartbeat, False)
+    # A test has its own receivers, so that their counters show its delivery and nothing else.
+    tests = [
+        {
+            "matchers": [f"alertname={_TEST}"],
+            "receiver": f"test-{name}",
+            "continue": True,
+            "group_by": ["..."],
+            "group_wait": "0s",
+        }
+        for name in configs
+    ]
+    heartbeat = {
+        "matchers": ["severity=heartbeat"], "receiver": "heartbeat", "group_wait": "0s", "group_interval": "10s",
+        "repeat_interval": "50s",
+    }  # fmt: skip
+    settings = {
+        "route": {
+            "receiver": "team", "group_by": ["alertname"], "group_wait": "5s", "group_interval": "1m",
+            "repeat_interval": "4h", "routes": [*tests, heartbeat],
+        },
+        "receivers": [
+            {"name": "team", **team},
+            {"name": "heartbeat", **configs.get("heartbeat", {})},
+            *({"name": f"test-{name}", **_without_resolved(config)} for name, config in configs.items()),
+        ],
+    }  # fmt: skip
+    return yaml.safe_dump(settings, sort_keys=False)
+
+
+def _without_resolved(config: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: [{**each, "send_resolved": False} for each in entries] for key, entries in config.items()}
+
+
+def deliveries(service: str) -> Probe[tuple[Counter[tuple[str, bool]], list[str]]]:
+    """Count the attempts to notify each test receiver, by receiver and failure, and read the logged errors."""
+
+    def read(facts: Facts) -> tuple[Counter[tuple[str, bool]], list[str]]:
+        counts: Counter[tuple[str, bool]] = Counter()
+        for found in filter(None, map(_COUNTER.fullmatch, facts["counters"])):
+            counts[found[2], bool(found[1])] += int(float(found[3]))
+        return counts, [each for each in facts["errors"] if each]
+
+    script = sh(
+        """c=$(@!{running} -q | head -n 1)
+docker exec "$c" watch-prometheus notifications | as counters
+docker logs --tail 200 "$c" 2>&1 | grep 'receiver=test-\\|err="test-' | as errors""",
+        running=of_service(service),
+    )
+    return Probe(script, read)
+
+
+def send_test_alert(book: Book) -> list[Check]:
+    """Send a test alert, and report for each receiver whether it accepted the notification.
+
+    Raises:
+        UsageError: No receiver is configured, or the running Alertmanager lacks one.
+    """
+    params, service = book.params, watch_service(book.params, "prometheus")
+    names = receivers(params)
+    host = book.fleet[whereabouts(book)[0]]
+    before, _ = host.ask(deliveries(service), quiet=True)
+    if not names or any((name, False) not in before for name in names):
+        raise UsageError(
+            "Alertmanager is not running with these receivers" if names else "no alert receiver is configured",
+            next="set alert_email, alert_webhook or alert_heartbeat; then: swarmbook run PARAMS --only 24",
+        )
+    alert = [
+        f"alertname={_TEST}", f"cluster={params.cluster}", "severity=ticket", f"test=t{secrets.token_hex(4)}",
+        '--annotation=what="This is a test alert."', '--annotation=next="No action is required."',
+    ]  # fmt: skip
+    add = sh(
+        'docker exec "$(@!{running} -q | head -n 1)" amtool --alertmanager.url=http://127.0.0.1:9093 alert add @{alert}',
+        running=of_service(service),
+        alert=alert,
+    )
+    host.run(add)
+    results: dict[str, str] = {}
+    last = before
+
+    def settled() -> tuple[bool, str]:
+        nonlocal last
+        now, errors = host.ask(deliveries(service), quiet=True)
+        # The two counters of an attempt change one after the other, so only a repeated reading counts.
+        steady, last = now == last, now
+        for name in names if steady else ():
+            attempts, failures = (now[name, failed] - before[name, failed] for failed in (False, True))
+            reason = next((each.partition("err=")[2] for each in reversed(errors) if f"test-{name}" in each), "")
+            if attempts > failures:
+                results[name] = "delivered"
+            elif failures >= _ATTEMPTS or (failures and "unrecoverable" in reason):
+                results[name] = mask(line(reason)) or "failed"
+        return len(results) == len(names), f"waiting for {', '.join(name for name in names if name not in results)}"
+
+    with contextlib.suppress(WaitTimeout):
+        wait_for("the test alert is delivered", settled, timeout_s=params.wait_timeout, first_s=0.5)
+    return [
+        Check(
+            host.name,
+            f"{name} receiver",
+            "delivered",
+            results.get(name, "no response"),
+            results.get(name) == "delivered",
+        )
+        for name in names
+    ]

@@ -1,0 +1,298 @@
+"""Phase 11: deploy the schedulers that back up and archive from inside the cluster."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import OutOfOrder, UsageError
+from swarmbook.base.secrets import register
+from swarmbook.base.wait import wait_for
+from swarmbook.book.book import Book
+from swarmbook.book.forecast import Forecast
+from swarmbook.book.step import Step
+from swarmbook.components.backup.append_only import APPEND_ONLY
+from swarmbook.components.backup.pipes import MYSQL
+from swarmbook.components.backup.repository import (
+    PASSWORD,
+    contents_of,
+    owner_of,
+    place_of_backups,
+    remember,
+    repository_of,
+)
+from swarmbook.components.backup.scheduler import STATUS
+from swarmbook.components.backup.services import backup_stack, document, metrics_folder, node_repository
+from swarmbook.components.galera.members import member_name, of_service, service_name
+from swarmbook.components.galera.users import NATIVE, Logins, applied, logins_of, password_hash
+from swarmbook.components.images.delivery import (
+    ensure_images,
+    image_materials,
+    image_of,
+    image_sboms,
+    nodes_without_image,
+)
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.node_labels import changes_for, nodes_with, prepare
+from swarmbook.model.change import Action, Change, Todo
+from swarmbook.model.checks import Check, equal
+from swarmbook.model.deployed import Material
+from swarmbook.params import Params
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Facts, Probe, line
+from swarmbook.state.pki import Purpose
+
+__all__ = ["Report", "deploy", "report_of"]
+
+_LOGIN = "swarmbook_backup"
+_PRIVILEGES = "RELOAD, PROCESS, LOCK TABLES, BINLOG MONITOR"
+_FILE = "/run/swarmbook-backup.sql"
+
+
+@dataclass(frozen=True)
+class Report:
+    """What a scheduler reports. A scheduler that has not finished its first round has only an error.
+
+    Args:
+        protection: Whether its login is append-only.
+        error: Why its last round failed.
+        backup_error: Why its last backup failed.
+        backup: The latest backup of the current history.
+        archive: The latest segment.
+    """
+
+    protection: str = ""
+    error: str = "the scheduler has not reported"
+    backup_error: str = ""
+    backup: str = ""
+    archive: str = ""
+
+
+def report_of(service: str) -> Probe[Report]:
+    """Read the report of a scheduler's service."""
+
+    def read(facts: Facts) -> Report:
+        values = json.loads("".join(facts["status"]) or "{}")
+        return Report(**{key: line(str(value)[-200:]) for key, value in values.items()})
+
+    script = sh(
+        'docker exec "$(@!{running} -q | head -n 1)" cat @{file} 2>/dev/null | as status',
+        running=of_service(service),
+        file=STATUS,
+    )
+    return Probe(script, read)
+
+
+@dataclass(frozen=True)
+class _Seen:
+    repository: str = ""
+    exists: bool = False
+    account: Logins | None = None
+    lacking: tuple[str, ...] = ()
+    secrets: frozenset[str] = frozenset()
+    specs: Mapping[str, str] = field(default_factory=dict)
+    prepared: frozenset[str] = frozenset()
+    reports: Mapping[str, Report] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class _Wanted:
+    params: Params
+    document: Mapping[str, Any]
+    secrets: Mapping[str, str] = field(repr=False)
+    hash: str = field(repr=False)
+
+
+class ScheduleBackups(Step[_Seen, _Wanted]):
+    """Create the repository and the backup account, start a scheduler beside each member, and wait for a backup."""
+
+    name = "scheduled backups"
+
+    def hosts(self, book: Book) -> int:
+        return len(book.params.members())
+
+    def observe(self, book: Book) -> _Seen:
+        params, name = book.params, backup_stack(book.params)
+        engine, members = book.engine(require_swarm(book)), book.ready(params.members())
+        found = contents_of(book)
+        owners = {one.owner for kind in (found.snapshots, found.pieces) for one in kind} if found else set()
+        if others := sorted(owners - {owner_of(book)}):
+            raise UsageError(
+                "scheduled backups require a repository for this cluster alone, because its nodes can read all of it",
+                where=place_of_backups(book),
+                seen=f"backups of {', '.join(others)}",
+                next="set backup_repository to a new address; then: swarmbook run PARAMS --only 11",
+                code=Code.SNAPSHOT_OF_ANOTHER,
+            )
+        return _Seen(
+            place_of_backups(book),
+            found is not None,
+            _account(book, members),
+            tuple(nodes_without_image(book.engines(members), image_of(book, "backup"))),
+            engine.secrets(),
+            stack.specs(engine, name),
+            nodes_with(engine, name),
+            _reports(book),
+        )
+
+    def want(self, book: Book, seen: _Seen) -> _Wanted:
+        params, name, salt = book.params, backup_stack(book.params), stack.salt_of(book.cluster)
+        login = book.cluster.secret("backup_node_login", params.backup_node_login) if params.backup_node_login else None
+        if login is None or ":" not in login.reveal() or not node_repository(params).startswith(("rest:", "s3:")):
+            raise UsageError(
+                "scheduled backups require a rest: or s3: repository, and a login for the nodes",
+                where="backup_repository and backup_node_login",
+                wanted="a login of the form USER:PASSWORD or KEY_ID:SECRET_KEY",
+                next="correct these parameters (see docs/scheduled-backups.md); then: swarmbook run PARAMS --only 11",
+            )
+        register(login.reveal().partition(":")[2])
+        password = book.cluster.secret(f"{name}-account")
+        shared = {
+            "login": login.reveal(),
+            "password": book.cluster.secret(PASSWORD, params.backup_password).reveal(),
+            "ca.pem": book.authority(Purpose.DATABASE).bundle.decode(),
+        }
+        contents: dict[str, str] = {}
+        names: dict[str, dict[str, str]] = {}
+        for node in params.members():
+            options = (
+                f"[client]\nhost={member_name(params, node)}\nuser={_LOGIN}\npassword={password.reveal()}\n"
+                "ssl-ca=/run/secrets/ca.pem\nssl-verify-server-cert\n"
+            )
+            for target, text in {**shared, "my.cnf": options}.items():
+                full = stack.secret_name(salt, f"{name}-{target if target in shared else f'{node}.cnf'}", text)
+                contents[full], names.setdefault(node, {})[target] = text, full
+        return _Wanted(
+            params, document(params, image_of(book, "backup"), names), contents, password_hash(NATIVE, password)
+        )
+
+    def plan(self, wanted: _Wanted, seen: _Seen) -> list[Change]:
+        params, name = wanted.params, backup_stack(wanted.params)
+        account = seen.account.there.get(_LOGIN) if seen.account else None
+        changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (seen.repository,))]
+        if account is None or account.locked or account.hashes != {wanted.hash}:
+            changes.append(Change("cluster", Action.LOGIN, (_LOGIN, "a password over TLS, to take backups")))
+        changes += [Change(node, Action.IMAGES, ("the backup image",)) for node in seen.lacking]
+        new = [each for each in wanted.secrets if each not in seen.secrets]
+        changes += [Change("cluster", Action.SECRET, (stack.secret_base(each),)) for each in new]
+        changes += [
+            Change("cluster", Action.DEPLOY, (f"{name}_{node}",))
+            for node, service in wanted.document["services"].items()
+            if seen.specs.get(node) != service["deploy"]["labels"][stack.SPEC_LABEL]
+        ]
+        if surplus := sorted(set(seen.specs) - {*params.members(), *params.without}):
+            changes.append(Change("cluster", Action.REMOVE_SERVICES, tuple(f"{name}_{node}" for node in surplus)))
+        changes += changes_for(name, params.members(), seen.prepared)
+        if not changes and _pending(params, seen.reports):
+            changes.append(Change("cluster", Action.AWAIT_BACKUPS))
+        if not params.without and (old := stack.replaced_secrets(seen.secrets, wanted.secrets)):
+            changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
+        return changes
+
+    def apply(self, book: Book, wanted: _Wanted, seen: _Seen, changes: list[Change]) -> None:
+        params, manager = wanted.params, require_swarm(book)
+        with Todo(changes) as todo:
+            if todo.take(Action.MAKE_REPOSITORY):
+                repository_of(book).make()
+            remember(book)
+            if todo.take(Action.LOGIN):
+                assert seen.account is not None
+                by = f"IDENTIFIED VIA {NATIVE} USING '{wanted.hash}' REQUIRE SSL"
+                sql = f"CREATE OR REPLACE USER {_LOGIN} {by}; GRANT {_PRIVILEGES} ON *.* TO {_LOGIN};\n"
+                book.fleet[seen.account.node].put(_FILE, sql, mode=0o600)
+                book.fleet[seen.account.node].run(applied(seen.account.container, _FILE))
+            ensure_images(book, {change.host: ["backup"] for change in todo.take(Action.IMAGES)})
+            wanted = self.want(book, seen)  # the image has its full tag now
+            if todo.take(Action.SECRET):
+                stack.ensure_secrets(book, book.engine(manager), wanted.secrets, {})
+            labels = todo.take(Action.LABEL)
+            folder = sh("install -d -o @{user} -m 0755 @{folder}", user=MYSQL, folder=metrics_folder(params))
+            book.fleet.each(lambda host: host.run(folder), [change.host for change in labels])
+            for change in todo.take(Action.REMOVE_SERVICES):
+                book.fleet[manager].run(sh("docker service rm @{names} >/dev/null", names=change.things))
+            if todo.take(Action.DEPLOY):
+                stack.deploy(book, manager, backup_stack(params), wanted.document)
+            prepare(book, manager, labels)
+            todo.take(Action.AWAIT_BACKUPS)
+            _wait(book)
+            for change in todo.take(Action.REMOVE_SECRETS):
+                stack.remove_secrets(book, manager, change.things)
+
+    def verify(self, wanted: _Wanted, seen: _Seen) -> list[Check]:
+        rows = []
+        for node, report in seen.reports.items():
+            rows.append(equal(node, "scheduler error", "none", report.error or "none"))
+            rows.append(equal(node, "access to the repository", APPEND_ONLY, report.protection))
+        backup = max((report.backup for report in seen.reports.values()), default="")
+        rows.append(Check("cluster", "latest backup", "complete", backup or "none", bool(backup)))
+        if wanted.params.mariadb_binlog_days:
+            archive = max((report.archive for report in seen.reports.values()), default="")
+            rows.append(Check("cluster", "latest archive segment", "stored", archive or "none", bool(archive)))
+        return rows
+
+    def files(self, book: Book, wanted: _Wanted) -> Mapping[str, str]:
+        name, engine = backup_stack(wanted.params), book.engine(wanted.params.members()[0])
+        found = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
+        return found | image_sboms(engine, [image_of(book, "backup")])
+
+    def materials(self, book: Book, wanted: _Wanted, seen: _Seen) -> list[Material]:
+        return image_materials(book.engines(seen.reports), {node: [image_of(book, "backup")] for node in seen.reports})
+
+    def assume(self, ahead: Forecast, params: Params, seen: _Seen | None) -> _Seen:
+        known = seen or _Seen(params.backup_repository)
+        new = [node for node in params.members() if node not in known.reports]
+        return replace(known, lacking=(*known.lacking, *new), prepared=known.prepared - set(new))
+
+
+deploy = ScheduleBackups()
+
+
+def _account(book: Book, members: list[str]) -> Logins:
+    for node in members:
+        if found := book.fleet[node].ask(logins_of(service_name(book.params, node), [_LOGIN], _LOGIN), quiet=True):
+            return replace(found, node=node)
+    raise OutOfOrder("backups cannot be scheduled, because no member is serving", next="swarmbook run PARAMS --from 07")
+
+
+def _reports(book: Book) -> Mapping[str, Report]:
+    name, members = backup_stack(book.params), book.ready(book.params.members())
+    return book.fleet.each(lambda host: host.ask(report_of(f"{name}_{host.name}"), quiet=True), members)
+
+
+def _pending(params: Params, reports: Mapping[str, Report]) -> str:
+    """Return what keeps the schedule from working; empty if nothing does."""
+    errors = [f"{node}: {report.error}" for node, report in reports.items() if report.error]
+    if not any(report.backup for report in reports.values()):
+        errors += [f"{node}: {report.backup_error}" for node, report in reports.items() if report.backup_error]
+        return "; ".join(errors) or "the first backup is not complete"
+    if params.mariadb_binlog_days and not any(report.archive for report in reports.values()):
+        errors.append("no binary logs are archived yet")
+    return "; ".join(errors)
+
+
+def _wait(book: Book) -> None:
+    """Wait until every scheduler works, and then for the first backup, which may take much longer."""
+    params, name = book.params, backup_stack(book.params)
+    engine = book.engine(require_swarm(book))
+    logs = f"swarmbook ssh {params.nodes[0]} docker service logs --tail 20 {name}_{params.members()[-1]}"
+
+    def started() -> tuple[bool, str]:
+        updating = [node for node, service in engine.stack_services(name).items() if service.update == "updating"]
+        errors = [f"{node}: {report.error}" for node, report in _reports(book).items() if report.error]
+        return not updating and not errors, "; ".join(errors) or f"updating: {', '.join(updating)}"
+
+    def backed_up() -> tuple[bool, str]:
+        reports = _reports(book)
+        pending = _pending(params, reports)
+        if pending and all(report.backup_error for report in reports.values()):
+            raise OutOfOrder(
+                "every scheduler failed to take a backup", seen=pending, next=logs, code=Code.BACKUP_FAILED
+            )
+        return not pending, pending
+
+    wait_for("the backup schedulers are working", started, timeout_s=params.wait_timeout, next=logs, first_s=1)
+    wait_for("the first backup is stored", backed_up, timeout_s=params.backup_timeout, next=logs, first_s=1)

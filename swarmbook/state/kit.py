@@ -1,0 +1,197 @@
+"""The recovery kit: a tar archive of a cluster's folder, parameters and secrets, encrypted with age."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import json
+import re
+import subprocess
+import tarfile
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path, PurePosixPath
+from typing import Any
+
+from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.base.files import write_private
+from swarmbook.base.secrets import resolve
+from swarmbook.model.formats import Format
+from swarmbook.params import Params
+from swarmbook.state.cluster import Cluster
+
+__all__ = ["Kit", "export_kit", "is_exported", "read_kit"]
+
+_FORMAT = Format("the recovery kit", 1, next="pip install --upgrade swarmbook")
+_MANIFEST = "kit.json"
+#: In the cluster's folder: the digest of its keys and secrets at the last export.
+_EXPORTED = "kit.sha256"
+#: In the parameters of a kit, this stands for the folder that receives the files to which they refer.
+_FILES = "@KIT@"
+_REFERENCE = re.compile(r"(?:^|(?<=[=: ]))(env|file):(.+)$")
+_PATHS = ("ssh_key_file", "mariadb_init_scripts")
+#: A new cluster keeps the passwords and the CA that applications use. Everything else belongs to the lost machines.
+_SURVIVES = re.compile(r"cluster/(secrets/.*password.*|pki/database/.*|kit/.*)|notebooks/.*")
+#: A new cluster must not touch the old machines, write to the old repository, or send the old cluster's alerts.
+_RESET = re.compile(r"hosts|private_addresses|with_backups|standby_of|alert_.*|sl_ssh_key_label")
+
+
+@dataclass(frozen=True)
+class Kit:
+    """The contents of a recovery kit.
+
+    Args:
+        parameters: The values that differ from the defaults, and ``cluster``.
+        files: Contents by path, below ``cluster/`` or ``notebooks/``.
+    """
+
+    parameters: Mapping[str, Any]
+    files: Mapping[str, bytes] = field(repr=False)
+
+    def for_new_cluster(self, name: str) -> Kit:
+        """Return the part of the kit from which a cluster with another name is built and restored."""
+        kept = {key: value for key, value in self.parameters.items() if not _RESET.fullmatch(key)}
+        files = {path: content for path, content in self.files.items() if _SURVIVES.fullmatch(path)}
+        return Kit({**kept, "cluster": name}, files)
+
+    def values(self, cluster: Cluster) -> dict[str, Any]:
+        """Return the parameters, with references to the files that :meth:`unpack` writes."""
+        folder = json.dumps(str(cluster.folder / "kit"))[1:-1]
+        return dict(json.loads(json.dumps(self.parameters).replace(_FILES, folder)))
+
+    def unpack(self, cluster: Cluster) -> None:
+        """Write the files. Existing notebooks are kept."""
+        # The inventory comes last, so an interrupted import can be repeated.
+        for path in sorted(self.files, key=lambda each: each == "cluster/cluster.json"):
+            top, _, rest = path.partition("/")
+            if top == "cluster":
+                write_private(cluster.folder / rest, self.files[path])
+            elif not (cluster.root / path).exists():
+                write_private(cluster.root / path, self.files[path])
+
+
+def export_kit(params: Params, repository: str, recipients: Sequence[str]) -> bytes:
+    """Return the encrypted kit, and record the export in the cluster's folder.
+
+    Args:
+        params: The parameters.
+        repository: The backup repository, as an address or an absolute path.
+        recipients: SSH or age public keys, or files of such keys.
+
+    Raises:
+        UsageError: A secret or file is missing, or a recipient is invalid.
+    """
+    cluster = Cluster(params.cluster)
+    files = {
+        f"cluster/{path}": content
+        for path, content in _below(cluster.folder)
+        if not path.endswith(("lock", "lock.json")) and not path.startswith("kit/")
+    }
+    for pattern in ("[4-8][0-9]_*.ipynb", "*.py"):
+        files |= {f"notebooks/{file.name}": file.read_bytes() for file in (cluster.root / "notebooks").glob(pattern)}
+
+    def include(name: str, source: str) -> str:
+        path = cluster.root / Path(source).expanduser()
+        if not path.exists():
+            raise UsageError(
+                f"{name} refers to a missing file", where=str(path), next="restore the file, and export the kit again"
+            )
+        found = (
+            {f"{name}/{each}": content for each, content in _below(path)}
+            if path.is_dir()
+            else {name: path.read_bytes()}
+        )
+        files.update({f"cluster/kit/{each}": content for each, content in found.items()})
+        return f"{_FILES}/{name}"
+
+    def embedded(name: str, value: Any) -> Any:
+        if isinstance(value, list):
+            return [embedded(f"{name}-{at}", each) for at, each in enumerate(value)]
+        if name in _PATHS:
+            return include(name, value)
+        if not isinstance(value, str) or not (found := _REFERENCE.search(value)):
+            return value
+        if found[1] == "env":
+            files[f"cluster/kit/{name}"] = f"{resolve(name, found[0], cluster.secrets_folder).reveal()}\n".encode()
+        else:
+            include(name, str(Path(found[2]).expanduser().absolute()))
+        return f"{value[: found.start()]}file:{_FILES}/{name}"
+
+    values = {name: embedded(name, value) for name, value in params.model_dump(exclude_defaults=True).items()}
+    parameters = {"cluster": params.cluster, **values, "backup_repository": repository}
+    files[_MANIFEST] = json.dumps({"format": 1, "parameters": parameters}).encode()
+    stream = io.BytesIO()
+    with tarfile.open(fileobj=stream, mode="w:gz") as tar:
+        for path, content in files.items():
+            entry = tarfile.TarInfo(path)
+            entry.size, entry.mode = len(content), 0o600
+            tar.addfile(entry, io.BytesIO(content))
+    options = [
+        word
+        for each in recipients
+        for word in ("-r" if each.startswith(("age1", "ssh-")) and not Path(each[:200]).exists() else "-R", each)
+    ]
+    encrypted = _age(
+        options, stream.getvalue(), "encrypted", "give an SSH (ed25519 or RSA) or age public key with --to"
+    )
+    write_private(cluster.folder / _EXPORTED, _digest(cluster))
+    return encrypted
+
+
+def is_exported(cluster: Cluster) -> bool:
+    """Tell whether a kit has been exported since the cluster's nodes, CAs or generated secrets last changed."""
+    file = cluster.folder / _EXPORTED
+    return file.exists() and file.read_text("utf-8") == _digest(cluster)
+
+
+def read_kit(file: Path, identity: Path) -> Kit:
+    """Decrypt a kit.
+
+    Raises:
+        UsageError: The key does not fit, or the file is damaged or is no kit.
+    """
+    hint = "use an undamaged kit, and pass the private key of one of its recipients with --identity"
+    data = _age(["--decrypt", "--identity", str(identity)], file.read_bytes(), "decrypted", hint)
+    try:
+        with tarfile.open(fileobj=io.BytesIO(data)) as tar:
+            files = {
+                entry.name: content.read() for entry in tar if entry.isfile() and (content := tar.extractfile(entry))
+            }
+        manifest = json.loads(files.pop(_MANIFEST))
+        _FORMAT.require(manifest["format"], str(file), UsageError)
+        for path in map(PurePosixPath, files):
+            if path.parts[0] not in ("cluster", "notebooks") or ".." in path.parts or "//" in str(path):
+                raise ValueError(f"unexpected file: {path}")
+        return Kit(dict(manifest["parameters"]), {str(PurePosixPath(path)): content for path, content in files.items()})
+    except (tarfile.TarError, LookupError, ValueError, TypeError) as error:
+        raise UsageError(
+            "the file is not a recovery kit",
+            where=str(file),
+            seen=str(error),
+            next="use a file written by swarmbook export-kit",
+        ) from None
+
+
+def _below(folder: Path) -> Iterator[tuple[str, bytes]]:
+    return ((str(file.relative_to(folder)), file.read_bytes()) for file in sorted(folder.rglob("*")) if file.is_file())
+
+
+def _digest(cluster: Cluster) -> str:
+    patterns = ("cluster.json", "secrets/*", "pki/*/ca.pem")
+    files = (file for pattern in patterns for file in sorted(cluster.folder.glob(pattern)))
+    return hashlib.sha256(b"\0".join(file.read_bytes() for file in files)).hexdigest()
+
+
+def _age(options: Sequence[str], data: bytes, done: str, hint: str) -> bytes:
+    """Run age. It has no timeout, because it may ask on the terminal for a key's passphrase."""
+    try:
+        process = subprocess.run(["age", *options], input=data, capture_output=True, check=False)
+    except FileNotFoundError:
+        raise WorldError(
+            "age is not installed on this computer", where="here", next="sudo apt-get install age"
+        ) from None
+    if process.returncode != 0:
+        # age repeats an invalid recipient, which may be a private key that was given by mistake.
+        said = re.sub("AGE-SECRET-KEY-[0-9A-Z]+", "a private key", process.stderr.decode(errors="replace"))
+        raise UsageError(f"the kit cannot be {done}; nothing was written", seen=said.partition("\n")[0], next=hint)
+    return process.stdout
