@@ -15,7 +15,11 @@ from swarmbook.components.backup.repository import contents_of, owner_of
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.consul.api import api
 from swarmbook.components.consul.version import MODERN
-from swarmbook.components.galera.members import endpoint_stack, rows_of, service_name, watch_stack
+from swarmbook.components.galera.members import endpoint_stack, rows_of, service_name, watch_service, watch_stack
+from swarmbook.components.backup.services import backup_stack
+from swarmbook.components.monitoring.alertmanager import deliveries
+from swarmbook.components.monitoring.api import whereabouts
+from swarmbook.state.kit import is_exported
 from swarmbook.components.galera.sizing import machine_of, sizes_for
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.ssh.hosts import Host
@@ -89,6 +93,18 @@ class Facts:
         with understood(node):
             return tuple(number(part) for part in agent["Config"]["Version"].split(".")[:2])
 
+    @cached_property
+    def receivers(self) -> list[str]:
+        """The receivers of the running Alertmanager."""
+        host = self.book.fleet[whereabouts(self.book)[0]]
+        counters, _ = host.ask(deliveries(watch_service(self.params, "prometheus")))
+        return sorted({name for name, _ in counters})
+
+    @cached_property
+    def exported(self) -> bool:
+        """Whether the latest recovery kit is current."""
+        return is_exported(self.book.cluster)
+
     def services(self, stack: str) -> list[str]:
         """List the deployed services of a stack."""
         return list(self.book.engine(require_swarm(self.book)).stack_services(stack))
@@ -140,8 +156,13 @@ def _recent(facts: Facts, times: Sequence[datetime], limit: timedelta) -> Result
     return facts.now - max(times) <= limit, f"newest from {max(times).astimezone(timezone.utc):%Y-%m-%d %H:%M} UTC"
 
 
+def _receiving(facts: Facts, *kinds: str) -> Result:
+    found = [name for name in facts.receivers if name in kinds] if facts.services(watch_stack(facts.params)) else []
+    return bool(found), ", ".join(found) or "no receiver"
+
+
 _RUN = "then: swarmbook run PARAMS"
-_SCHEDULE = "to repeat it automatically, see: swarmbook schedule --help"
+_SCHEDULE = "to repeat it automatically, set with_backups: true"
 
 REQUIREMENTS = (
     Requirement(
@@ -225,6 +246,30 @@ REQUIREMENTS = (
         "binary logs archived in the last hour",
         f"swarmbook archive PARAMS; {_SCHEDULE}",
         lambda facts: _recent(facts, [each.time for each in facts.backups.pieces], timedelta(hours=1)),
+    ),
+    Requirement(
+        "schedule",
+        "backups run inside the cluster, without this computer",
+        f"set with_backups: true and backup_node_login (see docs/scheduled-backups.md); {_RUN}",
+        lambda facts: _deployed(facts, backup_stack(facts.params), facts.params.with_backups),
+    ),
+    Requirement(
+        "alerts",
+        "alerts are sent to a person",
+        f"set alert_email or alert_webhook; {_RUN}; then: swarmbook alerts PARAMS --test",
+        lambda facts: _receiving(facts, "email", "webhook"),
+    ),
+    Requirement(
+        "heartbeat",
+        "an outside service notices when alerting stops",
+        f"set alert_heartbeat; {_RUN}",
+        lambda facts: _receiving(facts, "heartbeat"),
+    ),
+    Requirement(
+        "kit",
+        "a recovery kit has been exported since the nodes and secrets last changed",
+        "swarmbook export-kit PARAMS --to PUBLIC_KEY --out FILE",
+        lambda facts: (facts.exported, "exported" if facts.exported else "missing or outdated"),
     ),
 )
 

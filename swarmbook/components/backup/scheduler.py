@@ -137,7 +137,7 @@ class _Scheduler:
             work()
             self._status[key] = ""
         except (SwarmbookError, OSError, Broken, subprocess.SubprocessError) as error:
-            said = f"{error.what}: {error.seen[-600:]}" if isinstance(error, SwarmbookError) else str(error)
+            said = f"{error.what}: {(error.seen or '')[-600:]}" if isinstance(error, SwarmbookError) else str(error)
             self._status[key] = mask(said)
             print(mask(str(error)))  # noqa: T201 - the service's log
         _replace(Path(STATUS), json.dumps(self._status))
@@ -166,6 +166,7 @@ class _Scheduler:
         last = next((one for one in reversed(backups) if one.time <= now), None) if reaches or not log.on else None
         pieces = [one for one in reaches[-1].pieces if one.time <= now] if reaches else []
         self._publish(last, pieces[-1] if pieces else None)
+        stored = pieces[-1] if pieces else last
         gap = reaches[-1].gap if reaches else None
         needed = last is None or gap is not None or (now - last.time).total_seconds() >= schedule.backup_s
         self._overdue = self._overdue + 1 if needed and not self._anyone_busy() else 0
@@ -173,8 +174,7 @@ class _Scheduler:
             self._overdue = 0
             self._backup = threading.Thread(target=self._attempt, args=("backup_error", self._back_up), daemon=True)
             self._backup.start()
-        if reaches and (
-            archive_due(schedule, (*pieces[-1:], reaches[-1].base)[0], now) or (gap and log.oldest < gap[0])
+        if reaches and (archive_due(schedule, stored or reaches[-1].base, now) or (gap and log.oldest < gap[0])
         ):
             about = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
             run = ArchiveRun(self, self._restic, about, {schedule.node: Member("", log)}, reaches, log)

@@ -18,7 +18,7 @@ from swarmbook.params import load_params
 
 PARAMS = Path(__file__).parents[3] / "params"
 #: What a shipped file needs in addition to its production profile.
-COMPLETED = {"backup_repository": "s3:s3.example.com/backups"}
+COMPLETED = {"backup_repository": "s3:s3.example.com/backups", "with_backups": True}
 
 
 def facts_of(file: str = "generic", age: timedelta = timedelta(0), **changes: Any) -> Facts:
@@ -30,6 +30,8 @@ def facts_of(file: str = "generic", age: timedelta = timedelta(0), **changes: An
         "servers": {"sw1": Server(True, 2048, 2048)},
         "backups": Contents([Snapshot("a", facts.now - age)], [Segment("b", facts.now - age)]),
         "consul": (2, 0),
+        "receivers": ["email", "heartbeat"],
+        "exported": True,
         "services": lambda stack: ["service"],
     }
     vars(facts).update(healthy | changes)
@@ -56,7 +58,8 @@ def test_the_shipped_files_have_the_production_profile(file: str) -> None:
         ({"galera_nodes": ["sw1", "sw2"], "swarm_managers": 1}, ["members", "managers"]),
         ({"firewall": "never"}, ["firewall"]),
         ({"consul": (1, 8)}, ["consul"]),
-        ({"services": lambda stack: []}, ["endpoint", "monitoring"]),
+        ({"services": lambda stack: []}, ["endpoint", "monitoring", "schedule", "alerts", "heartbeat"]),
+        ({"receivers": ["heartbeat"], "exported": False}, ["alerts", "kit"]),
         ({"with_endpoint": False}, ["endpoint"]),
         ({"servers": {"sw1": Server(False, 128, 2048, shared=True)}}, ["machines", "sizing", "binary-logs"]),
         ({"servers": {"sw1": Server(True, 128, 128)}}, []),
