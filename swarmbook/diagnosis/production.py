@@ -13,17 +13,17 @@ from swarmbook.base.text import many
 from swarmbook.book.book import Book
 from swarmbook.components.backup.repository import contents_of, owner_of
 from swarmbook.components.backup.restic import Contents
+from swarmbook.components.backup.services import backup_stack
 from swarmbook.components.consul.api import api
 from swarmbook.components.consul.version import MODERN
 from swarmbook.components.galera.members import endpoint_stack, rows_of, service_name, watch_service, watch_stack
-from swarmbook.components.backup.services import backup_stack
+from swarmbook.components.galera.sizing import machine_of, sizes_for
 from swarmbook.components.monitoring.alertmanager import deliveries
 from swarmbook.components.monitoring.api import whereabouts
-from swarmbook.state.kit import is_exported
-from swarmbook.components.galera.sizing import machine_of, sizes_for
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import number, understood
+from swarmbook.state.kit import is_exported
 
 __all__ = ["REQUIREMENTS", "Facts", "Finding", "Requirement", "Server", "assess", "report"]
 

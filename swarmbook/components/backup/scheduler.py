@@ -174,8 +174,7 @@ class _Scheduler:
             self._overdue = 0
             self._backup = threading.Thread(target=self._attempt, args=("backup_error", self._back_up), daemon=True)
             self._backup.start()
-        if reaches and (archive_due(schedule, stored or reaches[-1].base, now) or (gap and log.oldest < gap[0])
-        ):
+        if reaches and (archive_due(schedule, stored or reaches[-1].base, now) or (gap and log.oldest < gap[0])):
             about = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
             run = ArchiveRun(self, self._restic, about, {schedule.node: Member("", log)}, reaches, log)
             run.archive()
