@@ -56,19 +56,20 @@ PYTEST := SWARMBOOK_NO_SKIPS=1 $(BIN)/pytest
 
 .PHONY: test
 test: $(DEV) ## run the unit tests, and build a temporary lab cluster
-	@tools/needs.sh restic ssh sshd fish tcsh zsh ps gpg gpgv curl unzip zstd systemd-analyze promtool
+	@tools/needs.sh restic ssh sshd fish tcsh zsh ps gpg gpgv curl unzip zstd systemd-analyze promtool age
 	@$(PYTEST) -n $(WORKERS) --dist loadfile --no-loadscope-reorder -m 'not long' tests/live/test_main_job.py tests/runbook tests/unit
 
 .PHONY: test-live
 test-live: $(DEV) ## run the live tests of the safety-critical paths (requires root)
-	@tools/needs.sh root restic ssh sshd ps docker mmdebstrap
+	@tools/needs.sh root restic rclone age ssh sshd ps docker mmdebstrap
 	@$(PYTEST) -n $(AT_ONCE) --dist loadfile -m 'not (long or systems or vm)' tests/live --ignore=tests/live/test_main_job.py --durations=20
 
 .PHONY: test-long
 test-long: $(DEV) $(BOOK) ## run the slow unit tests and the remaining live tests (over 2 hours; requires root)
-	@tools/needs.sh root restic ssh sshd ps docker mmdebstrap linux.uml mkfs.ext4 cc chromium mariadb sysbench mydumper pt-table-checksum npm rclone php javac my_print_defaults ansible-inventory
+	@tools/needs.sh root restic ssh sshd ps docker mmdebstrap linux.uml mkfs.ext4 cc chromium mariadb sysbench mydumper pt-table-checksum npm rclone php javac my_print_defaults ansible-inventory age
+	@command -v weed > /dev/null || [ -x .venv-s3/bin/weed ] || micromamba create -q -y -p .venv-s3 -c conda-forge seaweedfs
 	@$(PYTEST) -n $(WORKERS) -m long tests/runbook tests/unit
-	@$(PYTEST) -n $(AT_ONCE) --dist loadfile -m long tests/live --ignore=tests/live/test_standby.py --durations=20
+	@PATH="$$PATH:$(CURDIR)/.venv-s3/bin" $(PYTEST) -n $(AT_ONCE) --dist loadfile -m long tests/live --ignore=tests/live/test_standby.py --durations=20
 	@# Alone: its two clusters beside a third bring two cores to load 100, and no writer answers in time.
 	@$(PYTEST) tests/live/test_standby.py
 
@@ -167,7 +168,7 @@ prune: $(READY) ## remove the images that swarmbook built
 
 .PHONY: clean
 clean: ## remove the virtual environments, site/ and caches; keeps clusters/ and runs/
-	@rm -rf .venv .venv-book .venv-docs .venv-crate .venv-pythons site test-results build dist *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import-linter.log
+	@rm -rf .venv .venv-book .venv-docs .venv-crate .venv-pythons .venv-s3 site test-results build dist *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import-linter.log
 	@find swarmbook tests tools benchmarks -name __pycache__ -type d -prune -exec rm -rf {} +
 
 .PHONY: release

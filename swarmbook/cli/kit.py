@@ -37,7 +37,7 @@ from swarmbook.state.cluster import Cluster
 
 __all__ = ["export_kit", "import_kit", "restore_kit"]
 
-_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+_FILE = click.Path(dir_okay=False, path_type=Path)
 _kit = click.argument("file", type=_FILE, metavar="KIT")
 _identity = click.option(
     "--identity", "-i", type=_FILE, required=True, metavar="KEY", help="SSH or age private key that decrypts the kit."

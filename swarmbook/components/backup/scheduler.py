@@ -107,8 +107,8 @@ def archive_due(schedule: Schedule, last: Segment | Snapshot, now: datetime) -> 
 
 def backup_due(schedule: Schedule, overdue_rounds: int, *, writable: bool) -> bool:
     """Tell whether this scheduler starts a backup that has been overdue for some rounds. The writer waits longest."""
-    others = len(schedule.services) - 1
-    return overdue_rounds > schedule.services.index(schedule.service) + (others if writable else 0)
+    rounds_of_writer = len(schedule.services) if writable and len(schedule.services) > 1 else 0
+    return overdue_rounds > schedule.services.index(schedule.service) + rounds_of_writer
 
 
 class _Scheduler:

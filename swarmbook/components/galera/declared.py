@@ -84,7 +84,10 @@ def declared_by(book: Book, catalog: Catalog) -> Declared:
         privileges |= grants[user].get(stored(database), frozenset())
         grants[user][stored(database)] = frozenset({ALL}) if ALL in privileges else privileges
     if params.mariadb_user:
-        grants[params.mariadb_user].setdefault(stored(params.mariadb_database), frozenset({ALL}))
+        database = stored(params.mariadb_database)
+        # Without declarations, privileges that an operator narrowed by hand must not be widened again.
+        held = None if params.mariadb_grants else catalog.grants.get(params.mariadb_user, {}).get(database)
+        grants[params.mariadb_user].setdefault(database, held if held and held < PRIVILEGES else frozenset({ALL}))
     databases = tuple(dict.fromkeys(map(stored, databases_of(params))))
     return Declared(databases, logins, grants, params.mariadb_user, params.mariadb_admin, standby)
 

@@ -81,4 +81,4 @@ def test_a_requirement_that_cannot_be_checked_is_not_met() -> None:
     assert "actual    could not check: no manager responds\n  fix       swarmbook logs PARAMS" in report(
         "own", findings
     )
-    assert report("own", findings, brief=True).endswith("unmet: endpoint, monitoring")
+    assert report("own", findings, brief=True).endswith("unmet: endpoint, monitoring, schedule, alerts, heartbeat")

@@ -361,7 +361,7 @@ READERS = {
 }  # fmt: skip
 #: Of them, those that no notebook calls.
 SHARED = {"planner", "provision"}
-COMPONENTS = {"engine": "03", "consul": "04", "galera": "07 08 20", "endpoint": "20 09", "monitoring": "24", "backup": "26 27", "workload": "09"}  # fmt: skip
+COMPONENTS = {"engine": "03", "consul": "04", "galera": "07 08 20", "endpoint": "20 09", "monitoring": "24", "backup": "26 27 11", "workload": "09"}  # fmt: skip
 
 
 @pytest.mark.parametrize(

@@ -35,7 +35,7 @@ from swarmbook.testing.errors import raises
 
 RULES = Path(__file__).parents[1] / "rules"
 SHOP = Params(nodes=["n1", "n2", "n3", "n4"], swarm_managers=3, mariadb_cluster_name="shop", galera_nodes=["n1", "n4"])
-NAMES = {"reads": "r-1", "registers": "w-1", "my-cnf": "m-1"}
+NAMES = {"reads": "r-1", "registers": "w-1", "my-cnf": "m-1", "alertmanager": "a-1"}
 CONFIGS = {"prometheus": "p-1", "rules": "u-1", "ca": "c-1"}
 
 

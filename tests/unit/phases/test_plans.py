@@ -447,7 +447,7 @@ def test_watch(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = dict(case["observed"])
         tags = {name: f"swarmbook/{name}:1-2" for name in ("exporters", "prometheus")}
-        secrets = {part: f"galera-watch-{part}-aaaaaaaaaa" for part in ("reads", "registers", "my-cnf")}
+        secrets = {part: f"galera-watch-{part}-aaaaaaaaaa" for part in ("reads", "registers", "my-cnf", "alertmanager")}
         configs = {part: f"galera-watch-{part}-0" for part in ("prometheus", "rules", "ca")}
         wanted = services.DesiredMonitoring(
             params,

@@ -1,0 +1,115 @@
+"""Exporting and importing recovery kits, with the real age program."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from swarmbook.cli import main
+from swarmbook.model.node import Endpoint, Node
+from swarmbook.params import load_params
+from swarmbook.state.cluster import Cluster
+from swarmbook.state.kit import is_exported, read_kit
+
+PASSWORD = "Vo4ieghu8eeNgei"
+PARAMS = {
+    "cluster": "prod", "nodes": ["db1"], "swarm_managers": 1, "provider": "generic", "hosts": ["db1=root@192.0.2.1"],
+    "ssh_key_file": "key", "backup_password": "env:KIT_PASSWORD", "mariadb_settings": ["max_connections=9", "file:my.cnf"],
+    "mariadb_users": ["report=env:KIT_PASSWORD"], "alert_heartbeat": "https://watch.example/prod",
+}  # fmt: skip
+
+
+def swarmbook(*arguments):
+    return CliRunner().invoke(main, [str(each) for each in arguments])
+
+
+@pytest.fixture
+def move_to(tmp_path, monkeypatch):
+    def move(name):
+        (tmp_path / name).mkdir()
+        monkeypatch.chdir(tmp_path / name)
+        monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path / name))
+
+    return move
+
+
+@pytest.fixture
+def kit(tmp_path, monkeypatch, move_to):
+    """A kit for an SSH key and an age key."""
+    for name in ("alice", "stranger"):
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / name], check=True)
+    made = subprocess.run(["age-keygen", "-o", tmp_path / "bob"], check=True, capture_output=True, text=True)
+    move_to("laptop")
+    monkeypatch.setenv("KIT_PASSWORD", PASSWORD)
+    Path("prod.yaml").write_text(yaml.safe_dump(PARAMS))
+    Path("key").write_text("a private key")
+    Path("my.cnf").write_text("[mysqld]\nwait_timeout=5\n")
+    Path("notebooks").mkdir()
+    Path("notebooks/40_own.ipynb").write_text("{}")
+    cluster = Cluster("prod")
+    cluster.save_nodes(
+        [Node("db1", "", "192.0.2.1", "192.0.2.1", Endpoint("192.0.2.1", 22), "ssh-ed25519 AAAA")], "generic"
+    )
+    cluster.secret("galera-password")
+    cluster.secret("consul-management-token")
+    assert not is_exported(cluster)
+    to = ["--to", tmp_path / "alice.pub", "--to", made.stderr.split()[-1]]
+    result = swarmbook("export-kit", "prod.yaml", *to, "--out", tmp_path / "prod.kit")
+    assert result.exit_code == 0, result.output
+    monkeypatch.delenv("KIT_PASSWORD")
+    return tmp_path / "prod.kit"
+
+
+@pytest.mark.parametrize("who", ["alice", "bob"])
+def test_each_recipient_gets_a_working_project(kit, move_to, who):
+    password = Cluster("prod").secret("galera-password")
+    move_to("colleague")
+    assert swarmbook("import-kit", kit, "-i", kit.parent / who).exit_code == 0
+    params, cluster = load_params("params/prod.yaml"), Cluster("prod")
+    assert cluster.secret("galera-password") == password and [node.name for node in cluster.nodes] == ["db1"]
+    assert cluster.secret("backup-password", params.backup_password).reveal() == PASSWORD
+    assert cluster.secret("report", params.mariadb_users[0].partition("=")[2]).reveal() == PASSWORD
+    assert Path(params.mariadb_settings[1].removeprefix("file:")).read_text().endswith("wait_timeout=5\n")
+    assert Path(params.ssh_key_file).read_text() == "a private key" and Path("notebooks/40_own.ipynb").exists()
+    assert PASSWORD not in Path("params/prod.yaml").read_text()
+    assert not any(file.stat().st_mode & 0o077 for file in cluster.folder.rglob("*") if file.is_file())
+
+
+def test_a_new_secret_outdates_the_kit(kit):
+    assert is_exported(Cluster("prod"))
+    Cluster("prod").secret("another-password")
+    assert not is_exported(Cluster("prod"))
+
+
+@pytest.mark.parametrize(("who", "cut"), [("stranger", 0), ("alice", 20)])
+def test_a_wrong_key_or_a_truncated_kit_writes_nothing(kit, move_to, who, cut):
+    kit.write_bytes(kit.read_bytes()[: -cut or None])
+    move_to("colleague")
+    result = swarmbook("import-kit", kit, "-i", kit.parent / who)
+    assert result.exit_code == 2 and "--identity" in result.output and not list(Path().iterdir())
+
+
+def test_an_existing_cluster_is_not_overwritten(kit):
+    Cluster("prod").replace_secret("galera-password", lambda: "a-newer-password")
+    assert swarmbook("import-kit", kit, "-i", kit.parent / "alice").exit_code == 2
+    assert Cluster("prod").secret("galera-password").reveal() == "a-newer-password"
+
+
+def test_a_new_cluster_gets_the_passwords_but_not_the_machines_or_the_heartbeat(kit):
+    new = read_kit(kit, kit.parent / "alice").for_new_cluster("prod2")
+    assert not {"hosts", "alert_heartbeat"} & set(new.parameters)
+    assert [path for path in new.files if path.startswith("cluster/") and "/kit/" not in path] == [
+        "cluster/secrets/galera-password"
+    ]
+
+
+def test_a_recovery_needs_a_new_name_and_new_hosts(kit, move_to):
+    move_to("colleague")
+    for name, part in (("prod", "--as prod2"), ("prod2", "hosts")):
+        result = swarmbook("restore-kit", kit, "-i", kit.parent / "alice", "--as", name)
+        assert result.exit_code == 2 and part in result.output
+    assert not list(Path().iterdir())

@@ -1,0 +1,80 @@
+"""The schedule of in-cluster backups, and retention by age."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from dataclasses import replace
+from datetime import datetime, timedelta, timezone
+
+import pytest
+
+from swarmbook.components.backup.scheduler import Schedule, archive_due, backup_due
+from swarmbook.images import _context
+from swarmbook.model.archive import Segment
+from swarmbook.model.change import Action
+from swarmbook.model.pitr import expired_by_age
+from swarmbook.model.snapshots import Snapshot
+from swarmbook.params import Params
+from swarmbook.phases.backup.step import Backups, TakeBackup
+
+NOW = datetime(2030, 3, 1, tzinfo=timezone.utc)
+NODES = ["sw3", "sw2", "sw1"]
+
+
+def schedule(node):
+    return Schedule("lab", "galera", node, "rest:http://nas/", node, NODES, 86400, 60, 7, 3600, 300)
+
+
+def backup(name, days, complete=True):
+    return Snapshot(name * 64, NOW - timedelta(days=days), "lab", "galera", complete=complete)
+
+
+def segment(name, days):
+    return Segment(name * 64, NOW - timedelta(days=days), "lab", "galera")
+
+
+@pytest.mark.parametrize(("age_s", "due"), [(60, ["sw2"]), (91, ["sw3", "sw2"]), (211, NODES)])
+def test_the_last_archiver_continues_and_the_others_take_over_in_turn(age_s, due):
+    last = Segment("", NOW - timedelta(seconds=age_s), member="galera-sw2")
+    assert [node for node in NODES if archive_due(schedule(node), last, NOW)] == due
+
+
+def test_the_writer_backs_up_last():
+    def first_round(node):
+        return next(rounds for rounds in range(10) if backup_due(schedule(node), rounds, writable=node == "sw3"))
+
+    assert [first_round(node) for node in NODES] == [4, 2, 3]
+
+
+def test_a_single_member_backs_up_at_once():
+    alone = replace(schedule("sw1"), services=["sw1"])
+    assert backup_due(alone, 1, writable=True) and not backup_due(alone, 0, writable=True)
+
+
+def test_forged_snapshots_displace_nothing():
+    real = (backup("a", 31), backup("b", 29), backup("c", 1), backup("d", 0, complete=False))
+    forged = tuple(backup("f", days) for days in range(-400, 25))
+    pieces = (segment("1", 10), segment("2", 8), replace(segment("3", 0), merged=True))
+    params = Params(with_backups=True, backup_maintain=True)
+    for snapshots in (real, real + forged):
+        seen = Backups("repository", True, NOW, snapshots, pieces, owner="lab/galera", takes=False)
+        (change,) = TakeBackup().plan(params, seen)
+        assert (change.action, change.things) == (Action.EXPIRE_BACKUPS, ("1", "aaaaaaaa"))
+
+
+def test_the_latest_backup_and_its_segments_never_expire():
+    backups, pieces = [backup("a", 90), backup("b", 80)], [segment("1", 85), segment("2", 70)]
+    assert expired_by_age(backups, pieces, NOW, NOW) == (backups[:1], pieces[:1])
+    assert expired_by_age([backup("a", 90, complete=False)], pieces, NOW, NOW) == ([], [])
+
+
+def test_the_image_has_every_module_that_the_scheduler_imports(tmp_path):
+    for name, content in _context("backup").items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(content)
+    code = "import sys; sys.path.insert(0, '.'); import swarmbook.components.backup.scheduler as s; print(s.__file__)"
+    done = subprocess.run(
+        [sys.executable, "-IS", "-c", code], cwd=tmp_path, capture_output=True, text=True, check=False
+    )
+    assert done.stdout.startswith(str(tmp_path)), done.stderr
