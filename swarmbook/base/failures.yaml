@@ -41,7 +41,7 @@ notebook-invalid:
 secret-not-there:
   title: A secret was not found
   codes: [secret-not-there]
-  means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. swarmbook needs the value to mask it, so it does not start a run or collect logs.
+  means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. Without the value, swarmbook cannot mask the secret, so it does not start a run or collect logs.
   fix: |
     Set the variable with `export NAME=...`, or create the file with mode 0600. Alternatively, set the parameter to `generate`, which creates a secret and stores it in the cluster directory.
   test: tests/live/test_canaries.py::test_logs_refuses_what_it_could_not_mask
@@ -51,7 +51,7 @@ secret-lost:
   codes: [secret-lost]
   means: A file that swarmbook generated for this cluster is no longer in the cluster directory. swarmbook does not replace it automatically, because applications and running services still use the old value.
   fix: |
-    Restore the file from a copy of `clusters/NAME/`.
+    Restore the file from a copy of `clusters/NAME/`, or import a recovery kit into a new project directory.
 
     If there is no copy, delete the file's line from `clusters/NAME/generated`. For a CA, also delete its directory under `pki/`. Then run `swarmbook run PARAMS`, which generates and deploys a replacement. Expect an outage, and give your applications the new password or CA certificate.
   test: tests/unit/state/test_lost_files.py::test_a_lost_secret_is_not_replaced
@@ -177,7 +177,7 @@ mount-point-taken:
 engine-in-a-swarm:
   title: A host already belongs to another swarm
   codes: [engine-in-a-swarm]
-  means: The host's Docker Engine is in a swarm that swarmbook did not create. An engine can belong to only one swarm, and swarmbook requires its own.
+  means: The host's Docker Engine is in a swarm that swarmbook did not create. An engine can belong to only one swarm, and swarmbook must create that swarm.
   fix: |
     If you no longer need that swarm, run `swarmbook ssh NODE docker swarm leave --force`. Otherwise, use a different host.
   test: tests/live/test_attacks.py::test_what_belongs_to_the_owner_is_left_alone
@@ -193,7 +193,7 @@ swarm-locked:
 cluster-still-there:
   title: The cluster is still installed on your hosts
   codes: [cluster-still-there]
-  means: On your own hosts, `cancel` (notebook 91) deletes the cluster's keys and inventory but uninstalls nothing. Running it now would leave the cluster on the hosts without its keys.
+  means: On your own hosts, `cancel` (notebook 91) deletes the cluster's keys and inventory but uninstalls nothing. The cluster would keep running, and you would no longer have its keys.
   fix: |
     Run `swarmbook destroy PARAMS` to remove the cluster and its data from the hosts. Then run `swarmbook cancel PARAMS`.
   test: tests/live/test_generic.py::test_a_cluster_that_runs_is_not_forgotten
@@ -233,7 +233,7 @@ gate-closed:
 nobody-serves:
   title: All members are down
   codes: [nobody-serves]
-  means: The members have data, and bootstrapping from the wrong member would lose transactions. The cluster resumes by itself once every configured member is running and has reported its position. `swarmbook status` shows which members are missing. If no member has any data although the database has served before, check that the data disks are mounted.
+  means: The members have data, and bootstrapping from the wrong member would lose transactions. The cluster resumes by itself once every configured member is running and has reported its position. `swarmbook status` shows which members are missing. If an existing database appears to have no data on any member, check that the data disks are mounted.
   fix: |
     Start all machines. In a lab, use `swarmbook run PARAMS --only 01`. Then run `swarmbook recover PARAMS`, which bootstraps the cluster from the most advanced member.
   test: tests/live/test_recovery.py::test_recover_continues_without_loss_and_can_be_repeated_after_a_kill
@@ -376,7 +376,7 @@ key-gone:
   codes: [key-gone]
   means: The private key file was moved or deleted, so swarmbook cannot log in to the nodes.
   fix: |
-    Restore the file from a backup. If that is impossible, `swarmbook cancel PARAMS` deletes the cluster and its data.
+    Restore the file from a backup or a recovery kit. If that is impossible, `swarmbook cancel PARAMS` deletes the cluster and its data.
   test: tests/live/test_hardship.py::test_no_ssh_key
 
 sudo-asks:
@@ -417,7 +417,7 @@ provider-says-no:
   codes: [provider-says-no]
   means: Common causes are an exceeded quota, an option that is not available to your account, or missing permissions. The error quotes the response from SoftLayer or EC2.
   fix: |
-    Fix the reported problem. Then run `swarmbook plan PARAMS --only 01`, which checks the request without ordering anything. [docs/rehearsal.md](rehearsal.md) lists known rejections.
+    Fix the reported problem. Then run `swarmbook plan PARAMS --only 01`, which checks the request without ordering anything.
   test: tests/live/test_rehearsal.py::test_what_the_service_refuses_is_told_in_its_words
 
 name-differs:
@@ -574,9 +574,9 @@ member-down:
 members-differ:
   title: The members have different schemas or rows
   codes: [members-differ]
-  means: The named objects on the named members differ from those on the majority of members. Without a majority, every member is named. Typical causes are a statement run with `wsrep_on=OFF`, and a schema change that failed on one member under swarmbook 0.1.0.
+  means: The error lists each member and object that differs from the majority. If there is no majority, it lists every member. Typical causes are a statement run with `wsrep_on=OFF`, and a schema change that failed on one member under swarmbook 0.1.0.
   fix: |
-    Compare the object on the members, and decide which version is correct. Save any rows that exist only on the member that is wrong.
+    Compare the object on the members, and decide which version is correct. Save any rows that exist only on the incorrect member.
 
     Then replace that member's data with a full state transfer, as `docs/divergence.md` describes, and run `swarmbook verify PARAMS --deep`.
   test: tests/live/test_divergence.py::test_verify_names_the_member_and_the_object_that_differ
@@ -604,7 +604,7 @@ tables-not-replicated:
 events-not-running:
   title: A scheduled event runs on no member, or on several
   codes: [events-not-running]
-  means: The writer cannot tell whether the event should be enabled. The event was created under version 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before the previous writer failed. Without the endpoint, a state transfer can also enable an event on a second member.
+  means: The writer has no record of whether the event is enabled. The event was created under version 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before the previous writer failed. Without the endpoint, a state transfer can also enable an event on a second member.
   fix: |
     Deploy the endpoint if you have not done so: `swarmbook run PARAMS --only 20`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
   test: tests/live/test_schema_objects.py::test_an_event_with_an_unknown_status_fails_verify
@@ -612,11 +612,11 @@ events-not-running:
 too-many-connections:
   title: A member has reached max_connections
   codes: [too-many-connections]
-  means: The member is healthy, but refuses new clients with error 1040. swarmbook does not change the writer for this, because the same clients would fill the next one.
+  means: The member is healthy, but refuses new clients with error 1040. swarmbook does not change the writer for this, because the same clients would use up the next writer's connections.
   fix: |
     Run `SHOW PROCESSLIST` as root on the member to find the clients, and reduce the size of their connection pools.
 
-    Or raise `max_connections` in `mariadb_settings`, and run `swarmbook run PARAMS --only 07`.
+    Alternatively, raise `max_connections` in `mariadb_settings`, and run `swarmbook run PARAMS --only 07`.
   test: tests/live/test_schema_objects.py::test_a_writer_without_free_connections_shows_in_status
 
 writer-not-synced:
@@ -640,7 +640,7 @@ no-writer:
 restic-not-here:
   title: Backups require restic on the control host
   codes: [restic-not-here]
-  means: swarmbook uses restic to encrypt and store backups, but restic is not installed on the control host. The nodes do not need it.
+  means: swarmbook uses restic to encrypt and store backups, but restic is not installed on the control host.
   fix: |
     Install restic 0.14 or later, for example with `sudo apt-get install restic`, and repeat the command.
   test: tests/live/test_backup.py::test_restic_is_not_here
@@ -718,7 +718,7 @@ standby-cannot-read:
 standby-diverged:
   title: The standby's source has started a new history
   codes: [standby-diverged]
-  means: The source cluster was restored, rebuilt, or recovered with the loss of commits, and now reuses GTIDs. The standby may have transactions that the source has given up, so it has stopped replicating. It still serves reads.
+  means: The source cluster was restored, rebuilt, or recovered with the loss of commits, and now reuses GTIDs. The standby may have transactions that the source has discarded, so it has stopped replicating. It still serves reads.
   fix: |
     The standby may hold the only copy of those transactions, so first save any data that you need from it.
 
@@ -728,7 +728,7 @@ standby-diverged:
 standby-lags:
   title: The standby is too far behind, or its source still accepts writes
   codes: [standby-lags]
-  means: "`--take-over switch` blocks writes on the source until the standby catches up, so it requires low replication lag. `--take-over lost` is refused while the source accepts writes, because the two clusters would diverge. The source keeps accepting writes."
+  means: "`--take-over switch` blocks writes on the source until the standby catches up, so it requires low replication lag. `--take-over lost` is refused while the source accepts writes, because the two clusters would diverge. The standby was not promoted."
   fix: |
     Wait until the first step of notebook 28 shows low lag, then run `swarmbook standby PARAMS --take-over switch`. Long transactions and schema changes increase the lag.
   test: tests/live/test_standby.py::test_a_source_that_serves_is_not_lost
@@ -768,7 +768,7 @@ snapshot-damaged:
 moment-outside:
   title: The point in time is outside the archive
   codes: [moment-outside]
-  means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. One of these is missing, no member recorded that second, or the cluster was a standby since the backup. Nothing was changed.
+  means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. The backup or the logs are missing, no member recorded its position at that second, or the cluster has been a standby since the backup. Nothing was changed.
   fix: |
     The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. A restored cluster starts a new history, so run `swarmbook backup PARAMS` after every restore.
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
@@ -776,7 +776,7 @@ moment-outside:
 moment-behind-gap:
   title: The point in time is after a gap in the archive
   codes: [moment-behind-gap]
-  means: Some transactions between the preceding backup and the requested time were never archived, came from standby replication, or were given up in a recovery, so later transactions cannot be replayed. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
+  means: Some transactions between the preceding backup and the requested time cannot be replayed. They were never archived, came from standby replication, or were discarded in a recovery. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
   fix: |
     Restore to a point before the gap, or to a point after the next backup. Then take a new backup with `swarmbook backup PARAMS`. Gaps occur when `swarmbook archive PARAMS` does not run for longer than `mariadb_binlog_days`.
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing

@@ -32,7 +32,7 @@ _PATIENCE_S = 50
 @click.option(
     "--verify", is_flag=True, help="Run a test restore and read every table.  [default: the backup_verify parameter]"
 )
-@click.option("--maintain", is_flag=True, help="Take no new backup. With with_backups, remove the expired backups.")
+@click.option("--maintain", is_flag=True, help="Take no new backup. Remove expired backups if with_backups is set.")
 @record_options
 @with_json
 def backup(params: Params, verify: bool, maintain: bool, **options: Any) -> None:

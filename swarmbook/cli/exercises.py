@@ -33,8 +33,12 @@ Diagnose and repair the lab in notebooks/exercises/challenge.ipynb, or in a term
 @click.option("--seed", type=click.IntRange(0), metavar="N", help="Start the challenge that this number selects.")
 @click.option("--hint", is_flag=True, help="Show the next hint.")
 @click.option("--check", is_flag=True, help="Check your repair, and write the result to a signed run record.")
-@click.option("--wait", is_flag=True, help="With --check: first wait up to wait_timeout for the service to return.")
-@click.option("--debrief", is_flag=True, help="Show the cause and the best fix. Reading it early is recorded.")
+@click.option("--wait", is_flag=True, help="With --check: first wait up to wait_timeout for the database to recover.")
+@click.option(
+    "--debrief",
+    is_flag=True,
+    help="Show the cause and the best fix. Your result records whether you read it before solving the challenge.",
+)
 @click.option("--reset", is_flag=True, help="End the challenge and repair the lab, by rebuilding it if necessary.")
 @click.option("--yes", is_flag=True, help="With --reset: do not ask before the lab's data is discarded.")
 @signing_key_option
@@ -102,7 +106,7 @@ def challenge(
 def grades(folder: Path, allowed_signers: str | None, as_json: bool) -> None:
     """Show which learner solved which exercise.
 
-    FOLDER has one subfolder per learner, with a copy of that learner's runs directory. Each row shows the first
+    FOLDER has one subdirectory per learner, with a copy of that learner's runs directory. Each row shows the first
     solution, or else the latest attempt.
 
     Every record is audited. A record that fails the audit is not counted, and the command then exits with code 1.

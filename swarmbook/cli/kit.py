@@ -54,8 +54,8 @@ _identity = click.option(
 def export_kit(params: Params, recipients: tuple[str, ...], out: Path) -> None:
     """Export a cluster's keys and settings, encrypted.
 
-    The recovery kit contains the cluster's directory, the parameters, the secrets and files that they refer to, and
-    your own notebooks. Each recipient can decrypt it, and then has full control of the cluster and its backups.
+    The recovery kit contains the cluster's directory, the parameters, the secrets and files that the parameters name, and
+    your own notebooks. Each recipient can decrypt the kit, and then has full control of the cluster and its backups.
     """
     require_machines(params, "export-kit")
     with open_book(params) as book, book.cluster.lock("export-kit"):

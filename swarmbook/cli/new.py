@@ -40,7 +40,7 @@ load(book)"""
 def new(name: str, as_json: bool) -> None:
     """Create a notebook of your own from a template.
 
-    A plain NAME becomes the next free phase, from notebooks/40_NAME.ipynb to notebooks/89_NAME.ipynb. A NAME that ends
+    A plain NAME gets the next free number, from notebooks/40_NAME.ipynb to notebooks/89_NAME.ipynb. A NAME that ends
     in .ipynb is used as the path.
     """
     from nbformat import v4, writes

@@ -35,7 +35,7 @@ __all__ = ["rotate"]
     "users",
     multiple=True,
     metavar="NAME",
-    help="With `password`, rotate this user's password instead of mariadb_user's. Repeatable.",
+    help="User whose password is rotated, instead of mariadb_user. Repeatable.",
 )
 @approvals
 @record_options

@@ -54,7 +54,7 @@ _last = click.option(
     "--to",
     "last",
     type=_phase,
-    help="Last notebook to run.  [default: 08, followed by 20 if with_endpoint is set, 24 if with_watch is set, and with_notebooks]",
+    help="Last notebook to run.  [default: 08, followed by any notebooks that the with_* parameters enable]",
 )
 only_option = click.option(
     "--only", metavar="NOTEBOOK", help="Run only this notebook. Give its number, or the path of your own notebook."
@@ -69,7 +69,7 @@ signing_key_option = click.option(
 )
 
 
-reason_option = click.option("--reason", metavar="TEXT", help="Ticket or sentence to store in the run record.")
+reason_option = click.option("--reason", metavar="TEXT", help="Ticket number or comment to store in the run record.")
 
 
 def record_options(command: Callable[..., Any]) -> Callable[..., Any]:

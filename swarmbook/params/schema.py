@@ -38,12 +38,12 @@ class Params(BaseModel):
 
     model_config = ConfigDict(frozen=True, strict=True, extra="forbid")
 
-    cluster: Name = _p("lab", _ALL, "name of the cluster; also used for its folder and its labels")
+    cluster: Name = _p("lab", _ALL, "name of the cluster; also used for its directory and its labels")
     nodes: list[Name] = _p(["sw1", "sw2", "sw3"], _ALL, "names of the nodes, in order", min_length=1, max_length=100)
     without: list[Name] = _p(
         [],
         "02 03 04 05 06 07 08 09 11 12 13 20 21 22 23 24 25 26 27 28 29 30 90",
-        "unavailable nodes to skip; their data is left untouched; set by --without, which also removes them from nodes",
+        "unavailable nodes to skip without changing them; set by --without",
     )
     provider: Literal["lab", "generic", "softlayer", "ec2"] = _p(
         "lab",
@@ -73,7 +73,7 @@ class Params(BaseModel):
     ssh_key_file: LocalPath = _p(
         "",
         "00 01",
-        "private SSH key for the nodes, without a passphrase, relative to the project folder; empty: generate a key",
+        "private SSH key for the nodes, without a passphrase, relative to the project directory; empty: generate a key",
     )
     hosts: list[HostEntry] = _p(
         [],
@@ -171,7 +171,7 @@ class Params(BaseModel):
     swarm_autolock: bool = _p(
         False,
         "03 05 22 25 27 29",
-        "require an unlock key whenever Docker starts on a manager; the key is stored in the cluster's folder",
+        "require an unlock key whenever Docker starts on a manager; the key is stored in the cluster directory",
     )
     swarm_address_pool: Network = _p("10.201.0.0/16", "03", "address pool for swarm networks that specify no subnet")
     certificate_days: int = _p(365, "03 04 05 07 08", "validity of new certificates, in days", ge=1, le=365)
@@ -236,7 +236,7 @@ class Params(BaseModel):
     mariadb_init_scripts: LocalPath = _p(
         "",
         "07",
-        "local folder of *.sql (also .gz, .xz, .zst, .bz2) and *.sh scripts and the files they source; run once on the first member",
+        "local directory of *.sql (also .gz, .xz, .zst, .bz2) and *.sh scripts and the files they source; run once on the first member",
     )
     mariadb_unreplicated: list[Table] = _p(
         [],
@@ -311,12 +311,12 @@ class Params(BaseModel):
     recover_member: NameOrNone = _p(
         "",
         "25",
-        "node to bootstrap from after a full outage; later transactions on other members are lost; empty: choose only if provably safe",
+        "node to bootstrap from after a full outage; later transactions on other members are lost; empty: choose a node only if nothing can be lost",
     )
     backup_repository: Repository = _p(
         "",
         "11 12 26 27",
-        "restic repository: a local folder, or an sftp:, rest: or s3: address; empty: backups/CLUSTER in the project folder",
+        "restic repository: a local directory, or an sftp:, rest: or s3: address; empty: backups/CLUSTER in the project directory",
     )
     backup_password: SecretReference = _p(
         "generate",
@@ -332,15 +332,15 @@ class Params(BaseModel):
     archive_days: int = _p(7, "11 26", "number of days for which point-in-time restore remains possible", ge=1, le=99)
     backup_timeout: int = _p(14400, "11 12 26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800)
     backup_maintain: bool = _p(
-        False, "26", "take no new backup; only check the repository and, with with_backups, remove expired backups"
+        False, "26", "take no new backup; check the repository, and remove expired backups if with_backups is set"
     )
     with_backups: bool = _p(
-        False, "24 26", "make swarmbook run schedule backups and archiving inside the cluster (notebook 11)"
+        False, "24 26", "schedule backups and archiving inside the cluster (adds notebook 11 to every run)"
     )
     backup_node_repository: Repository = _p(
         "",
         "11",
-        "append-only rest: or versioned s3: address at which the nodes reach the repository; empty: backup_repository",
+        "repository address for the nodes: an append-only REST server or a versioned S3 bucket; empty: backup_repository",
     )
     backup_node_login: GivenSecret = _p(
         "", "11", "the nodes' login, USER:PASSWORD or KEY_ID:SECRET_KEY, as env:NAME or file:PATH"
@@ -349,7 +349,7 @@ class Params(BaseModel):
     archive_seconds: int = _p(60, "11", "seconds between scheduled archive runs", ge=5, le=120)
     backup_days: int = _p(30, "26", "days to keep backups; replaces backup_keep if with_backups is set", ge=1, le=3650)
     restore_only: DatabaseOrTable = _p("", "12", "DATABASE or DATABASE.TABLE to restore beside the live data")
-    restore_into: Database = _p("", "12", "new database that receives restore_only; empty: DATABASE_restored")
+    restore_into: Database = _p("", "12", "name of the new database for restore_only; empty: DATABASE_restored")
     recovery_began: int = _p(
         0, "13", "start of a disaster recovery, in seconds since 1970; set by swarmbook restore-kit", ge=0
     )
@@ -365,10 +365,10 @@ class Params(BaseModel):
         "name of another cluster whose snapshots may be restored here; empty: only this cluster's snapshots",
     )
     standby_of: LocalPath = _p(
-        "", "07 08 28", "parameter file of the primary cluster that this standby replicates from; empty: not a standby"
+        "", "07 08 28", "parameter file of the source cluster that this standby replicates from; empty: not a standby"
     )
     takeover: Literal["no", "switch", "lost"] = _p(
-        "no", "28", "promote this standby: no, switch (planned switchover), or lost (the primary is gone)"
+        "no", "28", "promote this standby: no, switch (planned switchover), or lost (the source is gone)"
     )
     rotate: list[Rotates] = _p(
         [],
@@ -389,10 +389,10 @@ class Params(BaseModel):
     with_endpoint: bool = _p(
         False,
         "20",
-        "make swarmbook run deploy the application endpoints MARIADB_CLUSTER_NAME-writer and -reader (notebook 20)",
+        "deploy the writer and reader endpoints (adds notebook 20 to every run)",
     )
     with_notebooks: list[Annotated[int, Field(ge=40, le=89)]] = _p(
-        [], "00", "numbers of your own notebooks that swarmbook run and swarmbook verify run last, such as [40, 41]"
+        [], "00", "your own notebooks to include in every run and verification, such as [40, 41]"
     )
     endpoint_writer_port: int = _p(
         0,
@@ -410,7 +410,11 @@ class Params(BaseModel):
     )
     use_seconds: int = _p(10, "09", "run time of the sample application, in seconds", ge=1, le=3600)
     use_connections: int = _p(
-        4, "09 30", "number of write connections of the sample application; half as many connections read", ge=1, le=64
+        4,
+        "09 30",
+        "number of write connections of the sample application; it also opens half as many read connections",
+        ge=1,
+        le=64,
     )
     use_keep: bool = _p(False, "09", "keep the sample application's tables after it exits")
     drill_fault: Literal[
@@ -421,7 +425,7 @@ class Params(BaseModel):
     with_watch: bool = _p(
         False,
         "24 29",
-        "make swarmbook run deploy monitoring with Prometheus and alerts (notebook 24)",
+        "deploy monitoring and alerts (adds notebook 24 to every run)",
     )
     watch_interval: int = _p(10, "24", "Prometheus scrape interval, in seconds", ge=1, le=60)
     watch_alert_for: int = _p(
@@ -432,15 +436,15 @@ class Params(BaseModel):
     alert_smtp_password: GivenSecret = _p("", "24", "password of the user in alert_smtp: env:NAME or file:PATH")
     alert_smtp_tls: bool = _p(True, "24", "require TLS from the mail server")
     alert_webhook: UrlOrSecret = _p(
-        "", "24", "URL that receives alerts in Alertmanager's JSON format, or env:NAME or file:PATH of one"
+        "", "24", "URL that receives alerts in Alertmanager's JSON format, or env:NAME or file:PATH containing the URL"
     )
     alert_heartbeat: UrlOrSecret = _p(
-        "", "24", "URL that is called every minute while alerting works, or env:NAME or file:PATH of one"
+        "", "24", "URL that is called every minute while alerting works, or env:NAME or file:PATH containing the URL"
     )
     on_finish: HookTarget = _p(
         "",
         "",
-        "hook that receives a JSON summary after each command-line run: a program, a webhook URL, or env:NAME or file:PATH of a URL; empty: none",
+        "hook that receives a JSON summary after each command-line run: a program, a webhook URL, or env:NAME or file:PATH containing a URL; empty: none",
     )
     on_failure: HookTarget = _p("", "", "like on_finish, but called only when a run does not succeed")
     runs_store: StoreAddress = _p(
