@@ -33,8 +33,19 @@ instance_type: vs
 mariadb_cluster_name: galera
 mariadb_password: generate
 
-# The production profile. To list what else production requires: swarmbook verify PARAMS --production
+# The production profile. To list what else production requires: swarmbook verify params/softlayer.yaml --production
 with_endpoint: true
 mariadb_binlog_days: 7
 with_watch: true
 mariadb_sizing: auto
+
+# Backups that run inside the cluster. They require an append-only repository; see docs/scheduled-backups.md.
+# with_backups: true
+# backup_repository: sftp:backup@nas.example:/srv/restic/prod
+# backup_node_repository: rest:https://nas.example:8000/prod/
+# backup_node_login: file:~/secrets/prod-nodes
+
+# Alerts by email, and a heartbeat for an outside service; see docs/watching.md.
+# alert_email: [ops@example.com]
+# alert_smtp: mail.example.com:587
+# alert_heartbeat: env:HEARTBEAT_URL

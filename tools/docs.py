@@ -11,61 +11,52 @@ import json
 import re
 import sys
 from pathlib import Path
+from typing import Literal, get_args, get_origin
 
 from swarmbook.base.catalog import known
-from swarmbook.model.phases import PHASES
-from swarmbook.params import Params, phase_params
+from swarmbook.params import Params
 
 ROOT = Path(__file__).resolve().parents[1]
 DOCS = ROOT / "docs"
-_GROUPS = {"sl_": "Rented machines", "ec2_": "Rented machines", "lab_": "Machines of the lab", "mariadb_": "The database", "galera_": "The database", "consul_": "Consul", "overlay_": "The network"}  # fmt: skip
+_GROUPS = {"sl_": "Cloud providers", "ec2_": "Cloud providers", "lab_": "Lab", "backup_": "Backup and restore", "archive_": "Backup and restore", "restore_": "Backup and restore", "with_backups": "Backup and restore", "watch_": "Monitoring", "alert_": "Monitoring", "with_watch": "Monitoring", "mariadb_": "Database", "galera_": "Database", "consul_": "Consul", "overlay_": "Overlay network"}  # fmt: skip
 
 
 def parameters() -> str:
-    """Render the page of every parameter: type, default, notebooks, meaning."""
+    """Render the page of every parameter, with its default and description."""
     rows: dict[str, list[str]] = {}
     for name, field in Params.model_fields.items():
         group = next((title for prefix, title in _GROUPS.items() if name.startswith(prefix)), "General")
-        kind = str(field.annotation).replace("typing.", "")
-        if kind.startswith("Literal"):
-            kind = " or ".join(f"`{value}`" for value in field.annotation.__args__)  # type: ignore[union-attr]
-        else:
-            kind = next(word for word in ("list", "bool", "float", "int", "str") if word in kind or word == "str")
-        used = [number for number in PHASES if name in phase_params(number)]
-        meaning = (field.description or "").replace("|", "\\|").replace("<", "&lt;")
-        rows.setdefault(group, []).append(
-            f"| `{name}` | {kind} | `{json.dumps(field.default)}` | {'all' if len(used) == len(PHASES) else ' '.join(used) or 'none: the command'} | {meaning} |"
-        )
+        text = (field.description or "").replace("|", "\\|").replace("<", "&lt;")
+        choices = get_args(field.annotation) if get_origin(field.annotation) is Literal else ()
+        if not all(re.search(rf"(?<![\w-]){re.escape(choice)}(?![\w-])", text) for choice in choices if choice):
+            text += f". Values: {', '.join(f'`{choice}`' for choice in choices)}"
+        rows.setdefault(group, []).append(f"| `{name}` | `{json.dumps(field.default)}` | {text} |")
     order = ["General", *[title for title in dict.fromkeys(_GROUPS.values()) if title in rows]]
     tables = "\n".join(
-        f"## {title}\n\n| name | type | default | notebooks | meaning |\n|---|---|---|---|---|\n"
-        + "\n".join(rows[title])
-        + "\n"
+        f"## {title}\n\n| Name | Default | Description |\n|---|---|---|\n" + "\n".join(rows[title]) + "\n"
         for title in order
     )
     return (
-        "# Parameters\n\nGenerated from `swarmbook/params/schema.py` by `tools/docs.py`; `swarmbook params` prints the same.\n"
-        "A parameter file is flat YAML; a parameter that it does not name has its default.\n"
-        "Unknown keys, wrong types, duplicates and contradicting values are all reported together, before anything is touched.\n\n"
-        + tables
+        "<!-- Generated from swarmbook/params/schema.py by tools/docs.py. -->\n# Parameters\n\n"
+        "A parameter file is a flat YAML mapping. Omitted parameters have their defaults.\n"
+        "`swarmbook params` also shows each parameter's type and the notebooks that use it.\n\n" + tables
     )
 
 
 def troubleshooting() -> str:
-    """Render the page of every known failure: what it means, how to fix it, and the test that makes it happen."""
+    """Render the page of every known failure, with its cause and its fix."""
     head = (
-        "# Troubleshooting\n\nGenerated from `swarmbook/base/failures.yaml` by `tools/docs.py`. A known error names its section here; `swarmbook explain NAME` prints\n"
-        "it. A test causes each of these failures for real and checks its message.\n\n| failure | codes |\n|---|---|\n"
+        "<!-- Generated from swarmbook/base/failures.yaml by tools/docs.py. -->\n# Troubleshooting\n\n"
+        "Search this page for your error, or run the `swarmbook explain` command that the error prints.\n"
+        "`PARAMS` stands for your parameter file.\n\n"
     )
-    table = "\n".join(
-        f"| [{failure.title}](#{failure.name}) | {', '.join(f'`{code}`' for code in failure.codes)} |"
-        for failure in known()
-    )
-    parts = [
-        f'<a id="{failure.name}"></a>\n## {failure.title}\n\n{failure.means}\n\n**Fix.** {failure.fix}\n\n*Test:* `{failure.test}`.\n'
-        for failure in known()
-    ]
-    return f"{head}{table}\n\n" + "\n".join(parts)
+    parts = []
+    for failure in known():
+        codes = ", ".join(f"`{code}`" for code in failure.codes)
+        parts.append(
+            f'<a id="{failure.name}"></a>\n## {failure.title}\n\n{codes}: {failure.means}\n\n**Fix.** {failure.fix}\n'
+        )
+    return head + "\n".join(parts)
 
 
 PAGES = {

@@ -36,6 +36,8 @@ Measured with {machine}
 
 ## Faults in detail
 
+The cluster recovers by itself unless an action is given.
+
 {faults}## Faults not covered
 
 {not_here}{not_yet}
@@ -115,9 +117,11 @@ def _line(cells: Sequence[str]) -> str:
 def _section(fault: Fault, tries: Sequence[Result]) -> str:
     if not tries:
         return ""
-    lines = [f"- Symptoms: {fault.seen}", f"- Automatic response: {fault.book}", f"- Your action: {fault.you}"]
+    lines = [fault.seen, fault.book]
+    if fault.you != "None.":
+        lines.append(f"**Action:** {fault.you.removeprefix('None. ')}")
     if not all(one.kept for one in tries):
-        lines.append(f"- **Data lost:** {'; '.join(word for one in tries for word in one.wrong)}")
+        lines.append(f"**Data lost:** {'; '.join(word for one in tries for word in one.wrong)}")
     if double := max(one.double_s for one in tries):
-        lines.append(f"- **Two members accepted writes at the same time for {double:.1f} s.**")
+        lines.append(f"**Two members accepted writes at the same time for {double:.1f} s.**")
     return "\n".join([f"### {fault.what}", "", *lines, "", ""])

@@ -182,7 +182,7 @@ def _big(stage: DrillLab) -> list[str]:
 FAULTS: Mapping[str, Fault] = {
     "switch": Fault(
         "Planned writer switchover", _switch, 20,
-        "Writes pause for less than half a second. Clients of the old writer are disconnected and must reconnect.",
+        "Writes pause briefly. Clients of the old writer are disconnected and must reconnect.",
         "`swarmbook switch-writer` waits for the chosen member to catch up, and then makes it the writer.",
         wanted_s=0.5,
     ),

@@ -101,12 +101,12 @@ def test_one_version_is_locked_on_each_python_and_in_each_environment(
 def test_the_page_on_compatibility_has_the_formats_that_are_written(root: Path) -> None:
     from swarmbook.model import ledger, plan, step_output
     from swarmbook.runner import hooks
-    from swarmbook.state import cluster
+    from swarmbook.state import cluster, kit
 
     page = (root / "docs" / "compatibility.md").read_text()
     said = re.findall(r"^\| (.*?) \| (\d+) \| (\d+) \|$", page, re.MULTILINE)
     # The manifest has the ledger's.
-    formats = [ledger.RUN_FORMAT, ledger.RUN_FORMAT, step_output.FORMAT, plan._FORMAT, cluster._FORMAT]
+    formats = [ledger.RUN_FORMAT, ledger.RUN_FORMAT, step_output.FORMAT, plan._FORMAT, cluster._FORMAT, kit._FORMAT]
     wanted = [(each.newest, each.oldest) for each in formats] + [(hooks.FORMAT, hooks.FORMAT)]
     assert [(int(newest), int(oldest)) for _, newest, oldest in said] == wanted
 
