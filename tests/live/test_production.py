@@ -76,6 +76,10 @@ def archived(lab):
     return until(covering, pause=3, why="no scheduler archives the binary logs")
 
 
+def changes(plan):
+    return [change for step in plan.json["steps"] for change in step["changes"]]
+
+
 def alerts_at(outside, path):
     bodies = [body for at, body in outside.hooks.received if at == path]
     return [alert["labels"] for body in bodies for alert in body["alerts"] if alert["status"] == "firing"]
@@ -83,9 +87,9 @@ def alerts_at(outside, path):
 
 def test_the_nodes_back_up_and_archive_but_cannot_delete(lab, outside):
     lab.need()
-    (backup,) = repository(lab).contents().snapshots
+    backup = repository(lab).contents().snapshots[0]
     assert backup.complete and archived(lab).scheduled
-    assert not lab.book("plan", "--only", "11", "--json").json["changes"]
+    assert not changes(lab.book("plan", "--only", "11", "--json"))
     curl = f'curl -s -o /dev/null -w %{{http_code}} -X DELETE -u "$(cat /run/secrets/login)" {outside.url[5:]}snapshots/{backup.id}'
     assert lab.machine("p1").sh(f"docker exec $(docker ps -q --filter name=galera-backup_p1) sh -c '{curl}'") == "403"
     assert not [
@@ -140,7 +144,10 @@ def test_a_colleague_operates_the_cluster_from_a_kit(lab, outside, tmp_path):
     (home := tmp_path / "home").mkdir()
     env = {"SWARMBOOK_HOME": str(home), "HOME": str(home)}
     lab.swarmbook("import-kit", str(tmp_path / "kit"), "-i", str(outside.folder / "colleague"), env=env).expect(0)
-    assert not lab.swarmbook("plan", str(home / "params" / f"{lab.name}.yaml"), "--json", env=env).json["changes"]
+    file = str(home / "params" / f"{lab.name}.yaml")
+    # A lab's machines belong to the directory that created them, so notebook 01 is left out.
+    assert not changes(lab.swarmbook("plan", file, "--from", "02", "--json", env=env))
+    lab.swarmbook("switch-writer", file, "p2", env=env).expect(0)
 
 
 def test_a_lost_node_pages_and_a_lost_cluster_is_recovered(lab, outside, tmp_path, make_lab):

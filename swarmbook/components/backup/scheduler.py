@@ -144,6 +144,7 @@ class _Scheduler:
 
     def _round(self) -> None:
         schedule, now = self.schedule, datetime.now(timezone.utc)
+        busy = self._backup.is_alive()  # a backup that ends during the listing may be missing from it
         found = self._listing.contents()
         if found is None:
             raise WorldError(
@@ -169,7 +170,7 @@ class _Scheduler:
         stored = pieces[-1] if pieces else last
         gap = reaches[-1].gap if reaches else None
         needed = last is None or gap is not None or (now - last.time).total_seconds() >= schedule.backup_s
-        self._overdue = self._overdue + 1 if needed and not self._anyone_busy() else 0
+        self._overdue = self._overdue + 1 if needed and not busy and not self._anyone_busy() else 0
         if backup_due(schedule, self._overdue, writable=writable == "1"):
             self._overdue = 0
             self._backup = threading.Thread(target=self._attempt, args=("backup_error", self._back_up), daemon=True)
@@ -188,7 +189,7 @@ class _Scheduler:
         for service in self.schedule.services:
             with contextlib.suppress(OSError), socket.create_connection((service, _BUSY_PORT), 2):
                 return True
-        return self._backup.is_alive()
+        return False
 
     def _back_up(self) -> None:
         schedule = self.schedule

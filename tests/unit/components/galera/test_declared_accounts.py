@@ -95,6 +95,12 @@ def test_a_changed_application_database_is_created_and_the_old_grants_stay(decla
     assert sql(wanted, catalog) == ["CREATE DATABASE IF NOT EXISTS `next`;", "GRANT ALL ON `next`.* TO 'app'@'%';"]
 
 
+def test_privileges_that_were_narrowed_by_hand_stay_until_grants_are_declared(declare: Declare) -> None:
+    narrowed = replace(DONE, grants={**DONE.grants, "app": {"app": SELECT}})
+    assert declare(narrowed, mariadb_grants=[]).grants["app"] == {"app": SELECT}
+    assert sql(declare(narrowed), narrowed) == ["GRANT ALL ON `app`.* TO 'app'@'%';"]
+
+
 def test_a_grant_narrows_the_application_user(declare: Declare) -> None:
     wanted = declare(mariadb_grants=["SELECT on app to app", "INSERT on app to app"])
     assert wanted.grants["app"] == {"app": {"SELECT", "INSERT"}}

@@ -17,6 +17,7 @@ changes:
 - {host: cluster, action: secret, things: [galera-watch-reads]}
 - {host: cluster, action: secret, things: [galera-watch-registers]}
 - {host: cluster, action: secret, things: [galera-watch-my-cnf]}
+- {host: cluster, action: secret, things: [galera-watch-alertmanager]}
 - {host: cluster, action: config, things: [galera-watch-prometheus-0]}
 - {host: cluster, action: config, things: [galera-watch-rules-0]}
 - {host: cluster, action: config, things: [galera-watch-ca-0]}
