@@ -97,6 +97,7 @@ class _Seen:
     specs: Mapping[str, str] = field(default_factory=dict)
     prepared: frozenset[str] = frozenset()
     reports: Mapping[str, Report] = field(default_factory=dict)
+    backups: int = 0
 
 
 @dataclass(frozen=True)
@@ -137,6 +138,7 @@ class ScheduleBackups(Step[_Seen, _Wanted]):
             stack.specs(engine, name),
             nodes_with(engine, name),
             _reports(book),
+            sum(one.complete for one in found.snapshots) if found else 0,
         )
 
     def want(self, book: Book, seen: _Seen) -> _Wanted:
@@ -229,6 +231,8 @@ class ScheduleBackups(Step[_Seen, _Wanted]):
             rows.append(equal(node, "access to the repository", APPEND_ONLY, report.protection))
         backup = max((report.backup for report in seen.reports.values()), default="")
         rows.append(Check("cluster", "latest backup", "complete", backup or "none", bool(backup)))
+        # The nodes and the operator may use different addresses, which must lead to the same repository.
+        rows.append(Check("here", "backups in backup_repository", "1 or more", str(seen.backups), seen.backups > 0))
         if wanted.params.mariadb_binlog_days:
             archive = max((report.archive for report in seen.reports.values()), default="")
             rows.append(Check("cluster", "latest archive segment", "stored", archive or "none", bool(archive)))

@@ -33,7 +33,7 @@ _PATHS = ("ssh_key_file", "mariadb_init_scripts")
 #: A new cluster keeps the passwords and the CA that applications use. Everything else belongs to the lost machines.
 _SURVIVES = re.compile(r"cluster/(secrets/.*password.*|pki/database/.*|kit/.*)|notebooks/.*")
 #: A new cluster must not touch the old machines, write to the old repository, or send the old cluster's alerts.
-_RESET = re.compile(r"hosts|private_addresses|with_backups|standby_of|alert_.*|sl_ssh_key_label")
+_RESET = re.compile(r"hosts|private_addresses|with_backups|backup_node_.*|standby_of|alert_.*|sl_ssh_key_label")
 
 
 @dataclass(frozen=True)

@@ -150,35 +150,45 @@ def test_a_colleague_operates_the_cluster_from_a_kit(lab, outside, tmp_path):
     lab.swarmbook("switch-writer", file, "p2", env=env).expect(0)
 
 
+def lose(lab, outside, victim):
+    """Kill a node, and expect a page. Return the other nodes."""
+    outside.hooks.received.clear()
+    outside.mail.received.clear()
+    lab.docker.api.kill(lab.machine(victim).container)
+    until(lambda: any(labels["severity"] == "page" for labels in alerts_at(outside, "/page")), pause=1, why="no page")
+    until(lambda: any("[firing]" in message["Subject"] for message in outside.mail.received), why="no email")
+    return [node for node in NODES if node != victim]
+
+
+@pytest.mark.long
+def test_losing_the_node_that_sends_alerts_still_pages(lab, outside):
+    lab.need()
+    lose(
+        lab,
+        outside,
+        next(node for node in NODES if lab.machine(node).sh("docker ps -q --filter name=watch_prometheus")),
+    )
+    lab.book("run").expect(0)
+    until(lambda: lab.book("alerts").code == 0, pause=2)
+
+
 def test_a_lost_node_pages_and_a_lost_cluster_is_recovered(lab, outside, tmp_path, make_lab):
     lab.need()
     kit, key = str(tmp_path / "kit"), str(outside.folder / "colleague")
     lab.book("export-kit", "--to", f"{key}.pub", "--out", kit).expect(0)
-    # Lose the node that archives, and then check the node that runs Prometheus and Alertmanager, if it is another one.
-    archiver = archived(lab).member.partition("-")[2]
-    pager = next(node for node in NODES if lab.machine(node).sh("docker ps -q --filter name=watch_prometheus"))
-    for victim in dict.fromkeys([pager, archiver]):
-        survivors = [node for node in NODES if node != victim]
-        outside.hooks.received.clear()
-        outside.mail.received.clear()
-        lab.docker.api.kill(lab.machine(victim).container)
-        until(
-            lambda: any(labels["severity"] == "page" for labels in alerts_at(outside, "/page")), pause=1, why="no page"
-        )
-        until(lambda: any("[firing]" in message["Subject"] for message in outside.mail.received), why="no email")
-        with Writer(lab, survivors, WRITER) as journal:
-            until(lambda: len(journal.acknowledged) >= 20)
-        assert archived(lab).member != f"galera-{victim}"
-        if victim != archiver:
-            lab.book("run").expect(0)
-            until(lambda: lab.book("alerts").code == 0, pause=2)
+    archiver = archived(lab).member
+    survivors = lose(lab, outside, archiver.partition("-")[2])
+    with Writer(lab, survivors, WRITER) as journal:
+        until(lambda: len(journal.acknowledged) >= 20)
+    assert archived(lab).member != archiver
     certain = set(journal.acknowledged)
     # Commits continue until the machines die. Those after the last archive run may be lost, but only from the end.
     later = []
     for number in range(10**6, 10**6 + 30):
         ask(lab, survivors[0], "INSERT INTO rows_written VALUES (%s)", number, at=WRITER)
         later.append((number, ask(lab, survivors[0], "SELECT @@gtid_binlog_pos", at=WRITER)[0][0]))
-        time.sleep(0.5)
+        if number == 10**6 + 9:
+            archived(lab)
     for node in survivors:
         lab.docker.api.kill(lab.machine(node).container)
     password, ca = lab.secret("galera-password"), lab.ca("database").read_bytes()
@@ -197,12 +207,9 @@ def test_a_lost_node_pages_and_a_lost_cluster_is_recovered(lab, outside, tmp_pat
     assert certain <= rows
     new.swarmbook("audit", str(new.runs[-1])).expect(0)
     ledger = (new.runs[-1] / "ledger.jsonl").read_text()
-    entries = [json.loads(line) for line in ledger.splitlines() if "last commit recovered" in line]
-    (recorded,) = [
-        check["seen"] for entry in entries for check in entry["checks"] if check["name"] == "last commit recovered"
-    ]
+    (recorded,) = [json.loads(line)["seen"] for line in ledger.splitlines() if '"name":"last commit recovered"' in line]
     last = int(recorded.split(",")[0].rpartition("-")[2])
     assert {number for number, gtid in later if int(gtid.rpartition("-")[2]) <= last} == {
         row for row in rows if row >= 10**6
     }
-    assert later[0][0] in rows
+    assert later[9][0] in rows

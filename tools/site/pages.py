@@ -56,6 +56,8 @@ def _pages(runs: Sequence[Path]) -> Iterator[tuple[str, bytes]]:
     yield "run.md", run_page(runs).encode()
     for path in sorted((ROOT / "notebooks").glob("*.ipynb")):
         yield f"notebooks/{path.name}", notebook(path, runs).encode()
+    for path in sorted([*ROOT.glob("notebooks/exercises/*.ipynb"), *ROOT.glob("examples/*.ipynb")]):
+        yield str(path.relative_to(ROOT)), notebook(path, ()).encode()
     yield "reference/commands.md", _commands().encode()
     yield "reference/api.md", _api().encode()
 
