@@ -59,7 +59,7 @@ secret-lost:
 secret-unfit:
   title: A secret is too weak or has the wrong format
   codes: [secret-unfit]
-  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Names that appear in the output, such as `galera` or a node name, are also rejected, because masking them would reveal the secret. Nothing was changed.
+  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Names that appear in the output, such as `galera` or a node name, are also rejected, because readers could guess the secret from where it is masked. Nothing was changed.
   fix: |
     Choose a different value, or set the parameter to `generate`. The next run applies a new password without restarting the servers.
   test: tests/live/test_no_lab.py::test_a_secret_that_may_not_be_one
@@ -77,7 +77,7 @@ init-scripts-refused:
   codes: [init-scripts-refused]
   means: The scripts in `mariadb_init_scripts` run only once, when the cluster is bootstrapped. swarmbook refuses to bootstrap if any file in the directory is unreadable or would be skipped.
   fix: |
-    Unpack archives, give SQL files the extension `.sql`, and move unrelated files out of the directory. You can keep files that a script reads, either with `source FILE` in SQL or by name in a `.sh` script.
+    Unpack archives, give SQL files the extension `.sql`, and move unrelated files out of the directory. A helper file can stay if an SQL script reads it with `source FILE`, or a `.sh` script mentions its name.
   test: tests/live/test_no_lab.py::test_init_scripts_that_would_not_be_loaded
 
 settings-refused:
@@ -117,7 +117,7 @@ not-confirmed:
 record-not-believed:
   title: A plan or run record is not trusted
   codes: [record-not-vouched, record-unsigned, record-foreign-key, record-changed, record-replayed, record-of-another-cluster]
-  means: Plan files and run records contain parameters that are applied to the nodes as root. swarmbook trusts them only if an allowed signer signed them, this control host recorded them, or you pass the plan's digest. Nothing was changed.
+  means: Plan files and run records contain parameters that are applied to the nodes as root. swarmbook trusts such a file only if a trusted key signed it, this computer recorded it, or you pass the plan's checksum (digest). Nothing was changed.
   fix: |
     To apply your own plan, pass its parameter file too: `swarmbook run PARAMS --plan FILE`. Alternatively, review the plan and pass `--approve DIGEST`.
 
@@ -129,7 +129,7 @@ record-not-believed:
 approved-another-plan:
   title: The approval is for a different plan
   codes: [approved-another-plan]
-  means: The digest does not match the current plan. Usually the parameters or the cluster changed after the plan was approved.
+  means: The checksum given with `--approve` does not match the current plan. Usually the parameters or the cluster changed after the plan was approved.
   fix: |
     Run `swarmbook plan PARAMS`, review the new plan, and approve its digest.
   test: tests/live/test_hardship.py::test_rebuild_by_an_approved_plan
@@ -137,9 +137,9 @@ approved-another-plan:
 approval-missing:
   title: The run was not approved by a second person
   codes: [approval-missing]
-  means: The audit requires a signature on the run's plan from an allowed signer who is not the operator.
+  means: The audit requires that a trusted person other than the operator signed the run's plan.
   fix: |
-    A finished run cannot be approved afterwards. For future runs, save the plan with `swarmbook plan PARAMS --out plan.json`, have a colleague run `swarmbook approve plan.json --signing-key KEY`, and apply it with `swarmbook run --plan plan.json --signing-key KEY`, using your own key.
+    A finished run cannot be approved afterwards. For future runs, save the plan with `swarmbook plan PARAMS --out plan.json`. Have a colleague run `swarmbook approve plan.json --signing-key KEY`. Then run `swarmbook run --plan plan.json --signing-key KEY` with your own key.
   test: tests/runbook/test_runbook_own_notebooks.py::test_a_second_person_approves_a_destructive_plan
 
 plan-no-longer-holds:
@@ -171,7 +171,7 @@ mount-point-taken:
   codes: [mount-point-taken]
   means: A file system that swarmbook did not create is mounted at `/var/lib/docker`, or is listed for that path in `/etc/fstab`. swarmbook does not mount over it or edit your fstab entries.
   fix: |
-    To keep the file system, set `storage_layout: existing`. Otherwise, unmount it with `swarmbook ssh NODE umount /var/lib/docker` and remove its entry from `/etc/fstab`.
+    To keep the file system, set `storage_layout: existing`. To use the second disk instead, unmount the file system with `swarmbook ssh NODE umount /var/lib/docker` and remove its entry from `/etc/fstab`.
   test: tests/live/test_attacks.py::test_what_belongs_to_the_owner_is_left_alone
 
 engine-in-a-swarm:
@@ -203,7 +203,7 @@ somebody-works-on-it:
   codes: [lock-held]
   means: Only one run at a time can change a cluster. The lock is released when that run's process exits, even after a crash. A lock held from another computer expires 90 seconds after that run loses contact.
   fix: |
-    Wait for the other run to finish. To inspect the process named in the error, run `ps -fwwp PID`.
+    Wait for the other run to finish.
   test: tests/live/test_book.py::test_second_run_changes_nothing_and_nobody_else_runs
 
 node-unknown:
@@ -217,7 +217,7 @@ node-unknown:
 node-taken-out:
   title: A node was removed from the parameters but is still in the cluster
   codes: [node-taken-out]
-  means: Deleting a name from `nodes` or `galera_nodes` does not remove the node or its member. They must leave Galera, Consul and the swarm in the right order.
+  means: Deleting a name from `nodes` or `galera_nodes` does not remove the node or its member. The node must leave Galera, Consul and the swarm in the right order.
   fix: |
     Run `swarmbook scale PARAMS`, which asks for confirmation before it deletes a machine. `swarmbook run PARAMS` also removes nodes that are no longer in `nodes`. To keep the node, put its name back.
   test: tests/live/test_scale.py::test_a_node_that_is_named_no_longer_is_not_forgotten
@@ -225,7 +225,7 @@ node-taken-out:
 gate-closed:
   title: A rolling change stopped at a health check
   codes: [gate-closed]
-  means: Before each node is changed, all nodes must be ready, all members must be Synced without flow control, and the swarm and Consul Raft clusters must be healthy. This did not happen within `wait_timeout`. The next node was not changed.
+  means: Before each node is changed, all nodes must be ready, all members must be Synced without flow control, and the swarm and Consul Raft clusters must be healthy. These conditions were not met within `wait_timeout`. The next node was not changed.
   fix: |
     Find the problem with `swarmbook status PARAMS` and fix it. Then repeat the command, which resumes where it stopped.
   test: tests/live/test_rolling.py::test_a_gate_that_does_not_open_stops_it_and_it_goes_on_from_there
@@ -233,7 +233,7 @@ gate-closed:
 nobody-serves:
   title: All members are down
   codes: [nobody-serves]
-  means: The members have data, and bootstrapping from the wrong member would lose transactions. The cluster resumes by itself once every configured member is running and has reported its position. `swarmbook status` shows which members are missing. If an existing database appears to have no data on any member, check that the data disks are mounted.
+  means: swarmbook does not bootstrap, because starting from the wrong member's data would lose transactions. The cluster resumes by itself once every configured member is running. `swarmbook status` shows which members are missing. If an existing database appears to have no data on any member, check that the data disks are mounted.
   fix: |
     Start all machines. In a lab, use `swarmbook run PARAMS --only 01`. Then run `swarmbook recover PARAMS`, which bootstraps the cluster from the most advanced member.
   test: tests/live/test_recovery.py::test_recover_continues_without_loss_and_can_be_repeated_after_a_kill
@@ -241,7 +241,7 @@ nobody-serves:
 recovery-undecided:
   title: Recovery cannot safely choose a member to bootstrap from
   codes: [recovery-undecided]
-  means: Recovery without loss requires that all members report their positions and share one history, and that the most advanced data is safe to use. The error lists each member's position and what each choice would lose.
+  means: To recover without loss, every member must report its position (cluster UUID and seqno). The members must not have diverged, and the most advanced data must be safe to use. The error lists each member's position and what each choice would lose.
   fix: |
     Bring the missing members back and run the command again. If a member is permanently lost, choose the bootstrap member yourself: `swarmbook recover PARAMS --member NODE`. The command shows what will be lost and asks you to type LOSE and the number of transactions.
 
@@ -251,11 +251,11 @@ recovery-undecided:
   test: tests/live/test_recovery.py::test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside
 
 drill-needs-lab:
-  title: Drills run only on lab clusters
+  title: Drills and challenges run only on lab clusters
   codes: [drill-needs-lab]
-  means: "A drill kills members and machines, cuts network links and fills disks, so it requires `provider: lab`."
+  means: "Drills and challenges kill members, cut network links and fill disks, so they require `provider: lab`. A challenge also requires exactly three members."
   fix: |
-    Build a lab with the same topology and run the drill there: `swarmbook run params/lab.yaml`, then `swarmbook drill params/lab.yaml`.
+    Build a lab with `swarmbook run params/lab.yaml`. Then run `swarmbook drill params/lab.yaml` or `swarmbook challenge params/lab.yaml`.
   test: tests/live/test_no_lab.py::test_a_drill_is_for_labs_only
 
 rolling-under-way:
@@ -319,7 +319,7 @@ host-key-changed:
 login-refused:
   title: A node rejects the SSH key
   codes: [login-refused]
-  means: The public key is missing from the user's `authorized_keys`, the key in the cluster directory was replaced, or sshd does not allow this user to log in. sshd does not report the reason to the client.
+  means: The public key is missing from the user's `authorized_keys`, the key in the cluster directory was replaced, or sshd does not allow this user to log in.
   fix: |
     Install the public key with the `ssh-copy-id` command shown in the error, or restore the original key file. In a lab, `swarmbook run PARAMS --only 01` reinstalls the key.
 
@@ -342,7 +342,7 @@ ssh-agent-lacks-key:
 ssh-config-unclear:
   title: A host cannot be resolved from the SSH configuration
   codes: [ssh-config-unclear]
-  means: "The file set in `ssh_config` has no address for the host, or uses a feature that swarmbook does not support: `Match exec`, `ProxyCommand`, or a token that is expanded at connection time. The error shows the file and line. Nothing was changed."
+  means: "The file set in `ssh_config` has no address for the host, or uses a feature that swarmbook does not support: `Match exec`, `ProxyCommand`, or a token that is expanded at connection time. Nothing was changed."
   fix: |
     Print the effective settings with `ssh -G -F FILE HOST`. Copy `HostName`, `User`, `Port`, `IdentityFile` and `ProxyJump` into a `Host HOST` block above the reported line. Alternatively, put the address in `hosts`.
   test: tests/live/test_generic.py::test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent
@@ -350,9 +350,9 @@ ssh-config-unclear:
 login-runs-nothing:
   title: SSH connects but cannot run commands
   codes: [login-runs-nothing]
-  means: The account or its password has expired, the user has no login shell, a forced command is configured, or client and server have no algorithm in common. Cloud images often use a forced command to block root logins. The error quotes the server's response.
+  means: The account or its password has expired, the user has no login shell, a forced command is configured, or client and server have no algorithm in common. Cloud images often use a forced command to block root logins.
   fix: |
-    Depending on the cause, set a different user in `hosts`, set a shell with `chsh -s /bin/sh USER`, renew the password, or remove the account's expiry date with `chage -E -1 USER`. For a forced command, look for `command="..."` in `authorized_keys` and `ForceCommand` in `sshd_config`.
+    Set a different user in `hosts`, or repair the account: set a shell (`chsh -s /bin/sh USER`), renew the password, or remove the expiry date (`chage -E -1 USER`). For a forced command, look for `command="..."` in `authorized_keys` and `ForceCommand` in `sshd_config`.
   test: tests/live/test_generic.py::test_logins_that_run_nothing_are_named_for_what_they_are
 
 login-not-yet:
@@ -360,7 +360,7 @@ login-not-yet:
   codes: [login-not-yet]
   means: While a machine boots or shuts down, `pam_nologin` rejects all users except root. sshd also drops connections while it starts, or after too many attempts (`MaxStartups`, `PerSourcePenalties`). Both conditions are temporary, and notebook 01 waits up to `wait_timeout`.
   fix: |
-    Run the command again. If the error persists, open the node's console and check `journalctl -u ssh -u sshd`. `systemctl list-jobs` shows what is delaying the boot. Remove `/run/nologin` or `/etc/nologin` if either was left behind.
+    Run the command again. If the error persists, open the node's console and check `journalctl -u ssh -u sshd`. Remove `/run/nologin` or `/etc/nologin` if either was left behind.
   test: tests/live/test_generic.py::test_logins_that_run_nothing_are_named_for_what_they_are
 
 forwarding-refused:
@@ -390,9 +390,9 @@ sudo-asks:
 starts-yet:
   title: A machine has not finished its first boot
   codes: [starts-yet]
-  means: cloud-init is still running. It may create users, mount disks, install packages and reboot the machine. Notebook 01 waits up to `wait_timeout`.
+  means: cloud-init is still running. Notebook 01 waits up to `wait_timeout`.
   fix: |
-    Check its progress with `swarmbook ssh NODE cloud-init status --long`, or read `/var/log/cloud-init-output.log` on the node. Run the command again when cloud-init has finished, or increase `wait_timeout`.
+    Check cloud-init's progress with `swarmbook ssh NODE cloud-init status --long`, or read `/var/log/cloud-init-output.log` on the node. Run the command again when cloud-init has finished, or increase `wait_timeout`.
   test: tests/live/test_preflight.py::test_a_first_start_that_is_not_through_is_waited_for
 
 packages-locked:
@@ -401,7 +401,7 @@ packages-locked:
   foreign: ['Could not get lock', 'Unable to (lock|acquire) (the )?(dpkg|directory|the administration)', 'is another process using it']
   means: Another process holds the apt or dpkg lock. On a new machine this is usually unattended-upgrades, which takes a few minutes. swarmbook waits up to `wait_timeout` on a node, and up to ten minutes on the control host.
   fix: |
-    Wait for the process named in the error and run the command again, or increase `wait_timeout`. You can inspect the process with `swarmbook ssh NODE ps -ef`. Do not delete the lock files.
+    Wait for the process named in the error and run the command again, or increase `wait_timeout`. Do not delete the lock files.
   test: tests/live/test_preflight.py::test_a_package_manager_that_is_at_work_is_waited_for
 
 inventory-not-read:
@@ -415,7 +415,7 @@ inventory-not-read:
 provider-says-no:
   title: The cloud provider rejected a request
   codes: [provider-says-no]
-  means: Common causes are an exceeded quota, an option that is not available to your account, or missing permissions. The error quotes the response from SoftLayer or EC2.
+  means: Common causes are an exceeded quota, an option that is not available to your account, or missing permissions.
   fix: |
     Fix the reported problem. Then run `swarmbook plan PARAMS --only 01`, which checks the request without ordering anything.
   test: tests/live/test_rehearsal.py::test_what_the_service_refuses_is_told_in_its_words
@@ -425,7 +425,7 @@ name-differs:
   codes: [name-differs]
   means: Docker Swarm, Consul and Galera identify a machine by its hostname, so the hostname must match the name in `nodes`. Nothing was installed.
   fix: |
-    Run `hostnamectl set-hostname NAME` on the machine, or put its current hostname in `nodes`. The failed check shows the line to use.
+    Run `hostnamectl set-hostname NAME` on the machine, or put its current hostname in `nodes`.
   test: tests/live/test_preflight.py::test_a_name_that_differs
 
 clocks-differ:
@@ -433,7 +433,7 @@ clocks-differ:
   codes: [clocks-differ]
   means: The clock differs too much from the other nodes or the control host. A node whose clock is behind rejects new TLS certificates as not yet valid, and log timestamps cannot be compared.
   fix: |
-    On the affected machine, run `timedatectl set-ntp true` or install chrony. `timedatectl timesync-status` shows the time server in use. Then run the command again.
+    On the affected machine, run `timedatectl set-ntp true` or install chrony. Then run the command again.
   test: tests/live/test_preflight.py::test_a_clock_that_is_off
 
 port-held:
@@ -441,7 +441,7 @@ port-held:
   codes: [port-held]
   means: Another program is using the port, or an earlier cluster was not removed. Nothing was installed.
   fix: |
-    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. If the port has a parameter, you can choose a different port instead.
+    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. Alternatively, if a parameter sets the port, choose a different port.
   test: tests/live/test_preflight.py::test_a_port_that_is_held
 
 ports-closed:
@@ -449,7 +449,7 @@ ports-closed:
   codes: [ports-closed]
   means: TCP or UDP traffic between two nodes is blocked on a port that the cluster needs. The usual cause is a host firewall, a security group or a wrong private address.
   fix: |
-    Open the ports listed in the failed check between the nodes, such as 2377/tcp, 7946/tcp, 7946/udp and 4789/udp. If an address is wrong, correct it in `private_addresses`.
+    Allow traffic between the nodes on the ports that the failed check lists, such as 2377/tcp, 7946/tcp, 7946/udp and 4789/udp. If an address is wrong, correct it in `private_addresses`.
   test: tests/live/test_preflight.py::test_ports_that_are_closed
 
 wall-taken-back:
@@ -465,7 +465,7 @@ packets-too-large:
   codes: [packets-too-large]
   means: The path between two nodes has a smaller MTU than their interfaces. Logins work, but the first state transfer would hang.
   fix: |
-    Set the same MTU on all links between the nodes. Alternatively, set `overlay_mtu` to the path MTU minus 50 bytes for VXLAN, and minus another 26 if the overlay is encrypted.
+    Set the same MTU on all links between the nodes. Alternatively, set `overlay_mtu` to the path MTU minus 50 bytes, or minus 76 for an encrypted overlay.
   test: tests/live/test_preflight.py::test_a_link_that_is_narrower_than_it_says
 
 # -- disks and engines -------------------------------------------------------------------------------------------------
@@ -489,9 +489,9 @@ engine-settings-not-read:
 engine-does-not-start:
   title: Docker fails to start on a node
   codes: [engine-does-not-start]
-  means: Common causes are a setting that this Docker version does not support, a full disk, or a file system that is incompatible with the storage driver. The error quotes the end of Docker's log.
+  means: Common causes are a setting that this Docker version does not support, a full disk, or a file system that is incompatible with the storage driver.
   fix: |
-    swarmbook has rolled back its settings, and restarted Docker if it was running before. Read the log with `swarmbook ssh NODE journalctl -u docker -n 50` and fix the cause. Then run `swarmbook run PARAMS --from 03`.
+    swarmbook has restored the previous settings, and restarted Docker if Docker was running before. Read the log with `swarmbook ssh NODE journalctl -u docker -n 50` and fix the cause. Then run `swarmbook run PARAMS --from 03`.
   test: tests/live/test_hardship.py::test_engine_that_does_not_start
 
 engine-stopped:
@@ -566,9 +566,9 @@ founding-failed:
 member-down:
   title: A member is not running
   codes: [member-down]
-  means: The member's service was scaled down, its node is drained, or MariaDB exits right after starting. The other members keep working as long as they form a majority.
+  means: Docker Engine is stopped on the member's node, the node is drained, the member's service was scaled down, or MariaDB exits right after starting. The other members keep working as long as they form a majority.
   fix: |
-    Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS --from 07` to make it rejoin. This command never bootstraps over existing data.
+    Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS --from 07` to restart the member, or use `--from 03` if Docker is stopped. This command never bootstraps over existing data.
   test: tests/live/test_hardship.py::test_a_member_that_does_not_run
 
 members-differ:
@@ -604,7 +604,7 @@ tables-not-replicated:
 events-not-running:
   title: A scheduled event runs on no member, or on several
   codes: [events-not-running]
-  means: The writer has no record of whether the event is enabled. The event was created under version 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before the previous writer failed. Without the endpoint, a state transfer can also enable an event on a second member.
+  means: The writer (the member that accepts writes) has no record of whether the event is enabled. This happens if the event was created under version 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before the previous writer failed. Without the endpoint, a state transfer can also enable an event on a second member.
   fix: |
     Deploy the endpoint if you have not done so: `swarmbook run PARAMS --only 20`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
   test: tests/live/test_schema_objects.py::test_an_event_with_an_unknown_status_fails_verify
@@ -612,7 +612,7 @@ events-not-running:
 too-many-connections:
   title: A member has reached max_connections
   codes: [too-many-connections]
-  means: The member is healthy, but refuses new clients with error 1040. swarmbook does not change the writer for this, because the same clients would use up the next writer's connections.
+  means: The member is healthy, but refuses new clients with error 1040. swarmbook does not fail over, because the same clients would use up the next member's connections.
   fix: |
     Run `SHOW PROCESSLIST` as root on the member to find the clients, and reduce the size of their connection pools.
 
@@ -630,7 +630,7 @@ writer-not-synced:
 no-writer:
   title: The cluster has no writer to switch from
   codes: [no-writer]
-  means: If the writer has just failed, the other members elect a new writer within seconds. If only the writer's agent has stopped, there is no election, because its server could still commit. The container restarts the agent automatically. A standby cluster has no writer.
+  means: If the writer has just failed, the other members elect a new writer within seconds. Each member's container also runs an agent, which reports the member's role. If only the writer's agent has stopped, there is no election, because MariaDB could still commit. The agent restarts automatically. A standby cluster has no writer.
   fix: |
     Check `swarmbook status PARAMS` and repeat the command. If there is still no writer, read the agent's log with `swarmbook logs PARAMS NODE`. Restarting the old writer's container makes another member the writer.
   test: tests/live/test_endpoint.py::test_there_is_no_writer_to_hand_over
@@ -664,7 +664,7 @@ repository-not-there:
 repository-locked:
   title: The backup repository is locked
   codes: [repository-locked]
-  means: Another restic process used the repository for longer than the timeout, or was killed on another computer within the last 30 minutes. Stale locks from the control host are removed automatically.
+  means: Another restic process held its lock for longer than the timeout. A process killed on another computer also leaves a lock for 30 minutes. Stale locks from the control host are removed automatically.
   fix: |
     Wait for the other process. If you are sure that none is running, run `restic -r REPOSITORY unlock`. Then repeat the command.
   test: tests/live/test_backup.py::test_a_locked_repository
@@ -682,13 +682,13 @@ repository-failed:
   codes: [repository-failed]
   means: restic timed out or reported an error, which the message quotes. The database was not changed.
   fix: |
-    After a timeout, increase `backup_timeout`. Otherwise, check the repository with `restic -r REPOSITORY check`. The restic documentation explains how to repair a damaged repository.
+    After a timeout, increase `backup_timeout`. After any other error, check the repository with `restic -r REPOSITORY check`.
   test: tests/live/test_backup.py::test_a_damaged_repository
 
 standby-of-nothing:
   title: The standby has no usable source cluster
   codes: [standby-of-nothing]
-  means: "`standby_of` is empty, or the source cluster is not set up for replication. The source needs binary logs, a published MariaDB port and an endpoint, and must have been built from this project directory."
+  means: "`standby_of` is empty, or the source cluster is not set up for replication. The source needs binary logs, a published MariaDB port and the single-writer endpoint, and must have been built from this project directory."
   fix: |
     Set `standby_of` to the source cluster's parameter file. In that file, set `mariadb_binlog_days`, `mariadb_port` and `with_endpoint: true`. Then apply it with `swarmbook run SOURCE_PARAMS`.
   test: tests/live/test_standby.py::test_what_cannot_be_followed_is_refused
@@ -696,9 +696,9 @@ standby-of-nothing:
 standby-not-seeded:
   title: The standby was not restored from a backup of its source
   codes: [standby-not-seeded]
-  means: Replication continues from the standby's last transaction, so both clusters must share a history. This cluster has none of the source's transactions, or it accepted writes of its own after a promotion.
+  means: Replication continues from the standby's last transaction, so the standby must start as a copy of the source. This standby has none of the source's transactions, or it accepted writes of its own after a promotion.
   fix: |
-    Back up the source cluster, then restore that backup on the standby: `swarmbook restore PARAMS --of CLUSTER`. The command asks for confirmation and moves the standby's current data aside.
+    Back up the source cluster, then restore that backup on the standby: `swarmbook restore PARAMS --of SOURCE_NAME`. The command asks for confirmation and moves the standby's current data aside.
   test: tests/live/test_standby.py::test_what_cannot_be_followed_is_refused
 
 standby-cannot-read:
@@ -708,21 +708,21 @@ standby-cannot-read:
   fix: |
     Check the source with `swarmbook status SOURCE_PARAMS`, then look for these causes:
 
-    - The port is blocked. The standby's nodes must reach `mariadb_port` on the source's nodes. If the source has a firewall, add the standby's network to `mariadb_clients`.
-    - The error is "Could not find GTID state requested". The standby was disconnected for longer than `mariadb_binlog_days`. Restore it from a new backup, then run `swarmbook standby PARAMS`.
-    - The error says that the source has started a new history. See `swarmbook explain standby-diverged`.
+    - The port is blocked. The standby's nodes must reach `mariadb_port` on the source's nodes. If the source has a firewall, add the standby's network to `mariadb_clients` in the source's parameter file.
+    - The error is "Could not find GTID state requested". The standby was disconnected for longer than `mariadb_binlog_days`. Restore a new backup of the source on the standby, then run `swarmbook standby PARAMS`.
+    - The error mentions a "new history": the source was restored or lost commits. See `swarmbook explain standby-diverged`.
     - The source's CA was rotated. Run `swarmbook standby PARAMS`.
-    - The error is "No route to host", although the node itself can reach the source. Docker has given `docker_gwbridge` the same subnet as the source. Run `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes.
+    - The error is "No route to host", although the standby's node can reach the source. That node's `docker_gwbridge` has the same subnet as the source. Run `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes.
   test: tests/live/test_standby.py::test_a_source_that_is_lost
 
 standby-diverged:
-  title: The standby's source has started a new history
+  title: The standby's source was restored or lost commits
   codes: [standby-diverged]
   means: The source cluster was restored, rebuilt, or recovered with the loss of commits, and now reuses GTIDs. The standby may have transactions that the source has discarded, so it has stopped replicating. It still serves reads.
   fix: |
     The standby may hold the only copy of those transactions, so first save any data that you need from it.
 
-    Take a new backup with `swarmbook backup SOURCE_PARAMS`; an older backup may belong to the old history. Then run `swarmbook restore PARAMS --of CLUSTER` and `swarmbook standby PARAMS`.
+    Take a new backup with `swarmbook backup SOURCE_PARAMS`; an older backup may contain the discarded transactions. Then, for the standby, run `swarmbook restore PARAMS --of SOURCE_NAME` and `swarmbook standby PARAMS`.
   test: tests/unit/phases/test_standby.py::test_a_source_with_a_new_history_is_refused
 
 standby-lags:
@@ -744,9 +744,9 @@ snapshot-unknown:
 snapshot-of-another:
   title: The snapshot belongs to a different cluster
   codes: [snapshot-of-another]
-  means: The snapshot is tagged with a different cluster or database name than the restore target. Nothing was changed.
+  means: The snapshot was taken with a different `cluster` or `mariadb_cluster_name`. Nothing was changed.
   fix: |
-    To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`. Otherwise, choose a different snapshot.
+    To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
 
 snapshot-of-another-series:
@@ -768,9 +768,9 @@ snapshot-damaged:
 moment-outside:
   title: The point in time is outside the archive
   codes: [moment-outside]
-  means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. The backup or the logs are missing, no member recorded its position at that second, or the cluster has been a standby since the backup. Nothing was changed.
+  means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. The backup or the logs may be missing. The restore also fails if no member recorded a GTID for that second, or if the cluster has been a standby since the backup. Nothing was changed.
   fix: |
-    The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. A restored cluster starts a new history, so run `swarmbook backup PARAMS` after every restore.
+    The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. After every restore, run `swarmbook backup PARAMS`, because later commits cannot be replayed on older backups.
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
 
 moment-behind-gap:
@@ -778,7 +778,7 @@ moment-behind-gap:
   codes: [moment-behind-gap]
   means: Some transactions between the preceding backup and the requested time cannot be replayed. They were never archived, came from standby replication, or were discarded in a recovery. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
   fix: |
-    Restore to a point before the gap, or to a point after the next backup. Then take a new backup with `swarmbook backup PARAMS`. Gaps occur when `swarmbook archive PARAMS` does not run for longer than `mariadb_binlog_days`.
+    Restore to a point before the gap, or to a point after the next backup. Then take a new backup with `swarmbook backup PARAMS`. Gaps occur when binary logs expire (`mariadb_binlog_days`) before `swarmbook archive PARAMS` has copied them.
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
 
 restore-no-room:
@@ -794,5 +794,5 @@ interrupted:
   codes: [interrupted]
   means: Ctrl-C or a signal stopped the run. The current step was aborted, and the notebook was saved with the cells that had run.
   fix: |
-    Repeat the command to continue from the cluster's current state. To link the new run record to the interrupted one, use `swarmbook run --resume runs/CLUSTER/STAMP`.
+    Repeat the command to continue from the cluster's current state. To link the new run record to the interrupted one, use `swarmbook run --resume RUN`, where RUN is the interrupted run's directory.
   test: tests/live/test_hardship.py::test_interrupted

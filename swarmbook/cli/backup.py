@@ -32,14 +32,19 @@ _PATIENCE_S = 50
 @click.option(
     "--verify", is_flag=True, help="Run a test restore and read every table.  [default: the backup_verify parameter]"
 )
-@click.option("--maintain", is_flag=True, help="Take no new backup. Remove expired backups if with_backups is set.")
+@click.option(
+    "--maintain",
+    is_flag=True,
+    help="Check the repository instead of taking a backup. If backups are scheduled (with_backups), also remove the expired ones.",
+)
 @record_options
 @with_json
 def backup(params: Params, verify: bool, maintain: bool, **options: Any) -> None:
     """Back up the database to a restic repository.
 
-    Streams a backup over SSH from a Synced member other than the writer (notebook 26). restic encrypts it on the
-    control host. Old snapshots are removed according to backup_keep. A failed backup leaves no snapshot.
+    Streams a backup over SSH from a Synced member other than the one that accepts writes (notebook 26). restic encrypts
+    the backup on this computer and stores it as a snapshot. The backup_keep parameter determines which old snapshots
+    are removed. A failed backup leaves no snapshot.
     """
     require_machines(params, "backup")
     flags = {"backup_verify": verify, "backup_maintain": maintain}
@@ -54,9 +59,11 @@ def archive(params: Params, as_json: bool) -> None:
     """Copy new binary logs to the backup repository.
 
     Point-in-time restore can only reach transactions that have been archived, so schedule this command to run every
-    minute. It requires mariadb_binlog_days and an existing backup, and does not create a run record.
+    minute. The command requires binary logging (the mariadb_binlog_days parameter) and an existing backup. It does not
+    create a run record.
 
-    Exits with code 1 if the archive has a gap. You cannot restore to a time between a gap and the next backup.
+    Exits with code 1 if the archive has a gap, which means that some transactions are missing. You cannot restore to a
+    time between a gap and the next backup.
     """
     from swarmbook.book.book import Book
     from swarmbook.phases.backup import archived
@@ -103,12 +110,17 @@ def archive(params: Params, as_json: bool) -> None:
 @click.option(
     "--limit", type=click.IntRange(1, 10_000), default=1, show_default=True, help="Stop after this many statements."
 )
-@click.option("--of", "owner", metavar="CLUSTER", help="Search the archive of this other cluster.")
+@click.option(
+    "--of",
+    "owner",
+    metavar="CLUSTER",
+    help="Search the binary logs of the cluster with this name, not the cluster in PARAMS.",
+)
 @with_json
 def find_statement(params: Params, text: str, since: str | None, limit: int, owner: str | None, as_json: bool) -> None:
     """Find a statement in the archived binary logs.
 
-    Searches from the newest statement backwards for TEXT, ignoring case and backticks. For each match, prints the
+    Searches for statements that contain TEXT, newest first, ignoring case and backticks. For each match, prints the
     command that restores everything before the statement's transaction. The cluster does not have to be running.
 
     Exits with code 1 if no statement matches.
@@ -165,7 +177,12 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
         "transaction to include.  [default: the restore_to parameter, or the time of the snapshot]"
     ),
 )
-@click.option("--of", "owner", metavar="CLUSTER", help="Restore a backup that was taken from this other cluster.")
+@click.option(
+    "--of",
+    "owner",
+    metavar="CLUSTER",
+    help="Restore a backup of the cluster with this name into the cluster in PARAMS.",
+)
 @click.option(
     "--only", "part", metavar="DATABASE[.TABLE]", help="Restore only this database or table, into a new database."
 )
@@ -184,13 +201,14 @@ def restore(
 ) -> None:
     """Restore the database from a backup.
 
-    Lists the databases that will be replaced and asks you to type RESTORE. The snapshot is downloaded and prepared
-    first. Then the members are stopped, their data is moved aside, and the cluster is bootstrapped from the restored
-    data (notebooks 27, 07 and 08).
+    Lists the databases that will be replaced and asks you to type RESTORE. The backup (a restic snapshot) is downloaded
+    and prepared first. Then the members are stopped, their data is moved aside, and the cluster is bootstrapped from
+    the restored data (notebooks 27, 07 and 08).
 
     With --to, restores the last backup before that point in time and replays the archived binary logs up to that point.
 
-    With --only, nothing is replaced and the cluster keeps serving (notebook 12).
+    With --only, one database or table is restored into a new database. Nothing is replaced, and the cluster keeps
+    serving (notebook 12).
     """
     require_machines(params, "restore")
     given = {

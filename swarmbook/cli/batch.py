@@ -60,7 +60,7 @@ _LAST_WORDS = 12
     "digests",
     multiple=True,
     metavar="DIGEST",
-    help="Approve without prompting. Pass the digest of the whole batch or of one cluster's plan. Repeatable.",
+    help="Approve without prompting. Pass the checksum (digest) of one cluster's plan, or the one printed for the whole batch. Repeatable.",
 )
 @with_json
 def batch(

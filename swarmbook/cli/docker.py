@@ -31,7 +31,7 @@ def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
     """Print shell commands that point docker at a node.
 
     If the node's Docker API is reachable, docker connects over mutual TLS with a certificate that is valid for 12
-    hours. Otherwise it connects through SSH, and you must keep `swarmbook tunnel NODE` running.
+    hours. If the API is not reachable, docker connects through SSH, and you must keep `swarmbook tunnel NODE` running.
 
     With --json, prints the variables and their values. A null value means that the variable must be unset.
     """

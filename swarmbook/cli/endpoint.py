@@ -19,7 +19,8 @@ __all__ = ["endpoint", "switch_writer"]
 def endpoint(params: Params, as_json: bool) -> None:
     """Show the connection details for applications.
 
-    Prints the host, port, user, database, CA file and password file for the writer and the readers.
+    Prints the host, port, user, database, CA file and password file for two kinds of connection: to the member that
+    accepts writes (the writer), and to the read-only members.
     """
     from swarmbook.components.endpoint.addresses import ways
     from swarmbook.diagnosis.endpoint import endpoint_lines
@@ -45,8 +46,8 @@ def endpoint(params: Params, as_json: bool) -> None:
 def switch_writer(params: Params, node: str, as_json: bool) -> None:
     """Make the member on NODE the writer.
 
-    The current writer finishes any commits in progress, rolls back other transactions and closes its sessions.
-    Applications must reconnect and retry the failed transactions.
+    The writer is the one member that accepts writes. The current writer finishes any commits in progress, rolls back
+    other transactions and closes its sessions. Applications must reconnect and retry the failed transactions.
     """
     from swarmbook.components.endpoint.switch import switch_writer as switch
 

@@ -30,14 +30,19 @@ Diagnose and repair the lab in notebooks/exercises/challenge.ipynb, or in a term
 @click.option(
     "--name", type=click.Choice(list(incidents())), metavar="NAME", help=f"Start one of: {', '.join(incidents())}."
 )
-@click.option("--seed", type=click.IntRange(0), metavar="N", help="Start the challenge that this number selects.")
+@click.option(
+    "--seed",
+    type=click.IntRange(0),
+    metavar="N",
+    help="Select a challenge by number, without revealing its name. The same number always gives the same challenge.",
+)
 @click.option("--hint", is_flag=True, help="Show the next hint.")
 @click.option("--check", is_flag=True, help="Check your repair, and write the result to a signed run record.")
 @click.option("--wait", is_flag=True, help="With --check: first wait up to wait_timeout for the database to recover.")
 @click.option(
     "--debrief",
     is_flag=True,
-    help="Show the cause and the best fix. Your result records whether you read it before solving the challenge.",
+    help="Show the cause and the best fix. Your result records whether you used this option before solving the challenge.",
 )
 @click.option("--reset", is_flag=True, help="End the challenge and repair the lab, by rebuilding it if necessary.")
 @click.option("--yes", is_flag=True, help="With --reset: do not ask before the lab's data is discarded.")
@@ -55,8 +60,8 @@ def challenge(
 ) -> None:
     """Break a lab cluster so that you can practise repairing it.
 
-    Injects a fault that does not heal by itself, and shows only the symptom. Without options, the command repeats the
-    current symptom, or starts a random challenge. It requires a lab with three members.
+    Injects a fault that does not heal by itself, and shows only the symptom. Without options, the command starts a
+    random challenge, or shows the symptom again if a challenge is in progress. It requires a lab with three members.
 
     A challenge is solved when all members serve the application again, and no acknowledged commit is lost.
     """
@@ -106,10 +111,11 @@ def challenge(
 def grades(folder: Path, allowed_signers: str | None, as_json: bool) -> None:
     """Show which learner solved which exercise.
 
-    FOLDER has one subdirectory per learner, with a copy of that learner's runs directory. Each row shows the first
-    solution, or else the latest attempt.
+    FOLDER has one subdirectory per learner, with a copy of that learner's runs directory. Each row shows a learner's
+    first successful attempt at an exercise, or the latest attempt if none succeeded.
 
-    Every record is audited. A record that fails the audit is not counted, and the command then exits with code 1.
+    The command checks the signature and contents of every run record. A record that fails this audit is not counted,
+    and the command then exits with code 1.
     """
     from swarmbook.exercises.grades import grades as summarize
 

@@ -32,7 +32,7 @@ _VARIABLE = "_SWARMBOOK_COMPLETE"
 @click.option(
     "--upgrade",
     is_flag=True,
-    help="Upgrade DIR, or the current project: replace the files that you have not changed, and show a diff for the rest.",
+    help="Upgrade DIR, or the current project, to the installed version. Replaces the files that you have not edited, and shows a diff for each edited file.",
 )
 @click.option(
     "--from",

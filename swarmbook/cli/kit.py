@@ -54,8 +54,9 @@ _identity = click.option(
 def export_kit(params: Params, recipients: tuple[str, ...], out: Path) -> None:
     """Export a cluster's keys and settings, encrypted.
 
-    The recovery kit contains the cluster's directory, the parameters, the secrets and files that the parameters name, and
-    your own notebooks. Each recipient can decrypt the kit, and then has full control of the cluster and its backups.
+    Writes one file, called a recovery kit. The kit contains the cluster's keys and inventory, its parameters, and your
+    own notebooks. It also contains every secret and file that the parameters refer to. The owner of any key given with
+    --to can decrypt the kit, and then has full control of the cluster and its backups.
     """
     require_machines(params, "export-kit")
     with open_book(params) as book, book.cluster.lock("export-kit"):
@@ -69,8 +70,9 @@ def export_kit(params: Params, recipients: tuple[str, ...], out: Path) -> None:
 def import_kit(file: Path, identity: Path) -> None:
     """Import a recovery kit to operate its cluster.
 
-    Writes the cluster's directory and a parameter file into the current project, or creates a project in the current
-    directory. An existing cluster directory is never overwritten.
+    KIT is a file written by `swarmbook export-kit`. This command unpacks the cluster's directory and a parameter file
+    into the current project. If there is no project, it creates one in the current directory. An existing cluster
+    directory is never overwritten.
     """
     say(f"next: swarmbook status {typed(_unpacked(kits.read_kit(file, identity), ()))}")
 
@@ -85,7 +87,8 @@ def import_kit(file: Path, identity: Path) -> None:
 def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], **options: Any) -> None:
     """Build a new cluster from a kit and its backups.
 
-    Restores everything up to the last archive run. The run record states the recovery time and the last recovered
+    KIT is a file written by `swarmbook export-kit`. This command restores the original cluster's latest backup, and
+    replays all binary logs that were archived after it. The run record states the recovery time and the last recovered
     commit. The original cluster is not contacted, so you can also use this command to test disaster recovery.
     """
     began, kit = int(time.time()), kits.read_kit(file, identity)

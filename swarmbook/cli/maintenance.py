@@ -45,7 +45,8 @@ def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -
     Runs a test workload during the fault (notebook 30). The drill passes if every acknowledged commit exists exactly
     once on every member, and all members recover automatically. docs/what-happens-when.md describes each fault.
 
-    Requires the endpoint, which you can deploy with `swarmbook run PARAMS --only 20`.
+    The drill requires the endpoint, which is the proxy that routes all writes to one member. To deploy the endpoint,
+    run `swarmbook run PARAMS --only 20`.
     """
     from swarmbook.components.preconditions import labs_only
 
@@ -68,8 +69,8 @@ def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -
 def recover(params: Params, member: str, **options: Any) -> None:
     """Restart the database after all members have gone down.
 
-    Compares the members' positions and bootstraps the cluster from the most advanced member (notebook 25). The other
-    members then rejoin.
+    Compares the members' last transactions and bootstraps the cluster from the most advanced member (notebook 25). The
+    other members then rejoin.
 
     If no member is certain to have every transaction, the command changes nothing and shows what each choice would
     lose. Choose a member with --member, then confirm by typing LOSE and the number of transactions.
@@ -87,8 +88,8 @@ def replace(params: Params, nodes: tuple[str, ...], **options: Any) -> None:
     After confirmation, removes each old machine and builds a new one with the same node name (notebook 23, then 01 to
     08). The other nodes stay in service, and the new member copies its data from them.
 
-    swarmbook does not delete or change an old host that you own. Set the new host's address in the hosts parameter
-    before you run this command.
+    If the nodes are your own hosts, first set the new host's address in the hosts parameter. swarmbook does not delete
+    or change the old host.
     """
     require_machines(params, "replace")
     given = params.model_copy(update={"replace": list(nodes)})
@@ -106,8 +107,9 @@ def roll(params: str, what: Any, **options: Any) -> None:
     The cluster stays in service (notebook 22). Choose `members` to restart the Galera members, `engines` to restart
     Docker, or `system` to drain each node, upgrade its packages and reboot it.
 
-    Before each node, all nodes must be ready, all members must be Synced without flow control, and Raft must be
-    healthy. If this check times out, fix the problem and repeat the command to resume.
+    Before it restarts each node, the command waits until the cluster is healthy: all nodes are ready, all members are
+    Synced without flow control, and the swarm's managers and Consul's servers are healthy. If this wait times out, fix
+    the problem and repeat the command to resume.
     """
     given = read_params(params).model_copy(update={"roll": what})
     require_machines(given, "roll")
@@ -119,9 +121,9 @@ def roll(params: str, what: Any, **options: Any) -> None:
 def scale(params: Params, **options: Any) -> None:
     """Add or remove nodes to match the parameter file.
 
-    Edit nodes, swarm_managers or galera_nodes first. Nodes that are no longer listed leave Galera, Consul and the swarm
-    one at a time (notebook 21). Their machines are deleted after confirmation, except for hosts that you own. New nodes
-    are added afterwards (notebooks 01 to 08).
+    First change `nodes`, `swarm_managers` or `galera_nodes` in PARAMS. Nodes that are no longer listed leave Galera,
+    Consul and the swarm one at a time (notebook 21). Their machines are deleted after confirmation, except for hosts
+    that you own. New nodes are added afterwards (notebooks 01 to 08).
     """
     require_machines(params, "scale")
     finish(Session(params, with_services(COMMANDS["scale"], params), "scale", **options).run())

@@ -21,8 +21,9 @@ __all__ = ["alerts", "dashboard", "metrics", "prometheus"]
 def metrics(params: Params, as_json: bool) -> None:
     """Print cluster metrics in the Prometheus text format.
 
-    Covers the nodes, managers, members, writer and certificate expiry. The metrics are collected over SSH, so no
-    Prometheus server is required. For an unreachable node, swarmbook_node_up is 0.
+    Covers the nodes, the swarm managers, the Galera members, which member accepts writes, and certificate expiry. The
+    metrics are collected over SSH, so no Prometheus server is required. For an unreachable node, swarmbook_node_up is
+    0.
     """
     from swarmbook.diagnosis.metrics import exposition, metrics_of
 

@@ -40,8 +40,8 @@ load(book)"""
 def new(name: str, as_json: bool) -> None:
     """Create a notebook of your own from a template.
 
-    A plain NAME gets the next free number, from notebooks/40_NAME.ipynb to notebooks/89_NAME.ipynb. A NAME that ends
-    in .ipynb is used as the path.
+    The notebook is saved in notebooks/ with the next free number from 40 to 89, such as notebooks/40_NAME.ipynb. If
+    NAME ends in .ipynb, it is used as the path and gets no number.
     """
     from nbformat import v4, writes
 

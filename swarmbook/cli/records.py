@@ -53,7 +53,7 @@ _PLACE = _Place(path_type=Path)
     "--out",
     type=click.Path(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="Write the report to this file. Required for a finished run, because its directory is sealed against changes.",
+    help="Write the report to this file. Required for a finished run, because a change to its directory would fail the audit.",
 )
 @with_json
 def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> None:
@@ -101,7 +101,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
 @click.option(
     "--cluster",
     metavar="NAME",
-    help="Expected cluster name.  [default: NAME for a run in runs/NAME, otherwise any cluster]",
+    help="Expected cluster name.  [default: the name of the run's parent directory if that is in runs/, otherwise any cluster]",
 )
 @click.option("--run", metavar="ID", help="Expected run ID.  [default: the directory name]")
 @click.option(
@@ -127,8 +127,8 @@ def audit(
 ) -> None:
     """Check that a run record has not been modified.
 
-    RUN is a run directory. Pass runs/CLUSTER to check all runs of a cluster and detect missing runs. The audit does not
-    contact the cluster.
+    RUN is the directory of one run. To check all runs of a cluster and detect missing runs, pass their parent
+    directory, such as runs/lab. The audit does not contact the cluster.
 
     Exit codes: 0 intact and signed by an allowed signer, 1 verification failed, 2 not a run directory, 3 ssh-keygen is
     not installed, 4 intact but not trusted (there is no allowed signers file to check it against).
@@ -165,8 +165,9 @@ def audit(
 def diff(before: Path, after: Path, as_json: bool) -> None:
     """Compare the checks and parameters of two runs.
 
-    A and B are run directories. Each check that differs is marked changed, fixed, broke, new or gone. Each parameter
-    that differs is marked changed, new or gone.
+    A and B are the directories of the earlier and the later run. Each difference has a label: `fixed` (the check failed
+    in A and passed in B), `broke` (it passed in A and failed in B), `changed` (only the value differs), `new` (only in
+    B) or `gone` (only in A).
 
     Exits with code 1 if the runs differ.
     """

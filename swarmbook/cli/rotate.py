@@ -45,9 +45,9 @@ def rotate(params: Params, what: tuple[str, ...], users: tuple[str, ...], **opti
 
     Creates new credentials (notebook 29) and deploys them without interrupting clients.
 
-    WHAT is `all`, or one or more CAs and secrets. The CAs are engine, consul, replication, database and swarm. The
-    secrets are gossip-key, consul-tokens, password (for mariadb_user or --user), watch-password (for the exporters), join-tokens
-    and unlock-key.
+    WHAT is `all`, or one or more of the following names. The CAs are engine, consul, replication, database and swarm.
+    The secrets are gossip-key, consul-tokens, password (of the application's database user, or of --user),
+    watch-password (of the monitoring account), join-tokens and unlock-key.
 
     Rotating `database` or `password` takes two runs. After the first run, both the old and the new credential are
     valid. Update your clients, then repeat the command to revoke the old credential.

@@ -54,7 +54,7 @@ _last = click.option(
     "--to",
     "last",
     type=_phase,
-    help="Last notebook to run.  [default: 08, followed by any notebooks that the with_* parameters enable]",
+    help="Last notebook to run.  [default: 08, followed by any notebooks that parameters such as with_endpoint enable]",
 )
 only_option = click.option(
     "--only", metavar="NOTEBOOK", help="Run only this notebook. Give its number, or the path of your own notebook."
@@ -82,7 +82,7 @@ def approvals(command: Callable[..., Any]) -> Callable[..., Any]:
     approve = click.option(
         "--approve",
         metavar="DIGEST",
-        help="Proceed without prompting, but only if the plan matches this digest from `swarmbook plan`.",
+        help="Proceed without prompting, but only if the plan has this checksum (digest), as printed by `swarmbook plan`.",
     )
     return click.option("--yes", is_flag=True, help="Do not ask for confirmation.")(approve(command))
 
@@ -125,8 +125,9 @@ def run(
 ) -> None:
     """Build the cluster, or update it to match PARAMS.
 
-    Runs the notebooks in order and verifies the result. Steps that are already complete make no changes.
-    You can omit PARAMS with --resume or --plan if the run or plan is trusted, because both contain the parameters.
+    Runs the notebooks in order and verifies the result. Steps that are already complete make no changes. Run records
+    and plan files contain their parameters. You can therefore omit PARAMS with --resume or --plan, provided that the
+    record or plan is trusted, for example because a trusted key signed it.
     """
     if runs:
         given = (*given, f"runs_store={runs}")
@@ -219,8 +220,9 @@ def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
 def approve(file: Path, signing_key: str | None, yes: bool, as_json: bool) -> None:
     """Review a plan, and sign it with your own key.
 
-    Writes the signature beside the plan file, and needs no access to the cluster. `swarmbook run --plan PLAN` copies
-    the signature into the run record, where `swarmbook audit` checks it.
+    PLAN is a file that `swarmbook plan` has saved. This command writes the signature beside that file, and needs
+    no access to the cluster. `swarmbook run --plan PLAN` copies the signature into the run record, where `swarmbook
+    audit` checks it.
     """
     from swarmbook.record.approvals import sign_approval
     from swarmbook.record.signing import Signing
@@ -244,7 +246,7 @@ def approve(file: Path, signing_key: str | None, yes: bool, as_json: bool) -> No
 @click.option(
     "--on-change",
     is_flag=True,
-    help="Print the summary and call the hooks only if the result differs from the previous verification.",
+    help="Report only if the result differs from the previous verification. This applies to the summary, and to the programs or webhooks in the on_finish and on_failure parameters.",
 )
 @only_option
 @record_options
@@ -253,8 +255,8 @@ def verify(params: Params, production: bool, quiet: bool, on_change: bool, as_js
     """Check the swarm and the database (notebooks 05 and 08).
 
     Compares the schemas of all members. With --deep, every member also reads all of its InnoDB tables, while the
-    cluster continues to accept writes. Your notebooks in with_notebooks run last; their steps report pending changes
-    as failed checks instead of applying them.
+    cluster continues to accept writes. Your own notebooks run last, if the with_notebooks parameter lists them. Their
+    steps change nothing: a step that would make a change fails instead.
     """
     if production:
         if on_change or options["only"] or params.without:

@@ -47,19 +47,20 @@ _PATH = ("/usr/bin", "/bin")
     "--env-file",
     type=click.Path(path_type=Path, exists=True, dir_okay=False),
     metavar="FILE",
-    help="Set the job's environment variables, such as the backup repository's credentials, from this file of NAME=VALUE lines.",
+    help="File of NAME=VALUE lines that sets the job's environment variables, such as the backup repository's credentials.",
 )
 def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | None, env_file: Path | None) -> None:
     """Generate a systemd timer or a crontab line.
 
     The command does not enable the timer or edit your crontab. You can schedule three jobs.
 
-    `verify` checks the cluster. It prints a line and calls the hooks only when a problem appears, changes or clears.
+    `verify` checks the cluster. It reports only when a problem appears, changes or clears. It then prints a line, and
+    notifies the programs or webhooks in the on_finish and on_failure parameters.
 
     `backup` takes a backup and runs a test restore.
 
-    `archive` archives the binary logs. If you lose the whole cluster, you lose only the commits made since this job
-    last ran.
+    `archive` copies new binary logs to the backup repository. If you lose the whole cluster, you lose only the commits
+    made since this job last ran.
     """
     params = read_params(path)
     require_machines(params, what)

@@ -52,7 +52,7 @@ def _faults(context: click.Context, option: click.Parameter, texts: tuple[str, .
     multiple=True,
     callback=_faults,
     metavar="FAULT",
-    help="Inject a fault: KIND[,on=CALL or HOSTNAME][,times=N][,seconds=S].",
+    help="Inject a fault: KIND[,on=CALL or HOSTNAME][,times=N][,seconds=S]. CALL is an API method. docs/rehearsal.md lists the kinds.",
 )
 @click.option("--behave", is_flag=True, help="Clear all injected faults.")
 @click.option(
@@ -64,8 +64,9 @@ def rehearse_command(
 ) -> None:
     """Simulate a SoftLayer deployment on lab machines.
 
-    Writes a copy of PARAMS with different values for `cluster` and `sl_endpoint`. You can use the copy with any
-    command. Nothing is ordered or charged, and your keys are not sent anywhere.
+    Writes a copy of PARAMS that has a different cluster name and points to a local simulator of the SoftLayer API. You
+    can use the copy with any command. The simulated instances are containers on this computer. Nothing is ordered or
+    charged, and your keys are not sent anywhere.
 
     The simulated account is stored in rehearsal/. Remove its machines with `swarmbook cancel`.
     """
@@ -149,8 +150,9 @@ def _serve(port: int) -> None:
 def lab_hosts(params: Params, down: bool) -> None:
     """Create lab machines for testing the generic provider.
 
-    Creates one machine for each host in PARAMS, reachable only over SSH. Each host must use the address 127.0.0.1 and a
-    different port. If ssh_key_file does not exist, a key is generated.
+    The generic provider builds a cluster on your own hosts. To let you try it, this command creates a local container
+    for each host in PARAMS, reachable only over SSH. Each host must use the address 127.0.0.1 and a different port. If
+    ssh_key_file does not exist, a key is generated.
     """
     from swarmbook.providers.lab.hosts import stand_up, take_down
 

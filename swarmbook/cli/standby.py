@@ -21,7 +21,7 @@ __all__ = ["standby"]
     "takeover",
     type=click.Choice(["switch", "lost"]),
     help=(
-        "Promote this cluster. `switch` first blocks writes on the source, so no transactions are lost. "
+        "Make the standby accept writes. `switch` first blocks writes on the source, so no transactions are lost. "
         "Use `lost` if the source is down.  [default: the takeover parameter]"
     ),
 )
@@ -31,11 +31,13 @@ __all__ = ["standby"]
 def standby(params: Params, takeover: Any, **options: Any) -> None:
     """Replicate from another cluster, or take over from it.
 
-    Starts replication from the source cluster set in standby_of, and blocks writes on this cluster (notebooks 07 and
-    28). You must first restore a backup of the source with `swarmbook restore PARAMS --of CLUSTER`.
+    PARAMS describes the standby cluster, and its standby_of parameter names the source cluster's parameter file. The
+    command starts replication from the source, and blocks writes on the standby (notebooks 07 and 28). You must first
+    restore a backup of the source on the standby with `swarmbook restore PARAMS --of SOURCE_NAME`.
 
-    With --take-over, this cluster starts accepting writes after you type PROMOTE. To switch back, set standby_of in the
-    other cluster's parameter file and take over from there.
+    With --take-over, the standby starts accepting writes after you type PROMOTE. To switch back, set standby_of in the
+    old source's parameter file. Then run this command twice with that file: first without --take-over, and then with
+    it.
     """
     require_machines(params, "standby")
     params = params.model_copy(update={"takeover": takeover or params.takeover})

@@ -58,7 +58,7 @@ def status(params: Params, as_json: bool) -> None:
     "--out",
     type=click.Path(path_type=Path, file_okay=False),
     metavar="FOLDER",
-    help="Directory to write to.  [default: logs/CLUSTER/STAMP in the project directory]",
+    help="Directory to write to.  [default: a new directory under logs/ in the project, named after the cluster and the current time]",
 )
 @click.option(
     "--since",
@@ -143,7 +143,7 @@ def _has(cluster: str, node: str) -> bool:
 which_cluster = click.option(
     "--cluster",
     metavar="NAME",
-    help="Cluster to use. Required only if more than one cluster matches.",
+    help="Cluster to use. Required only if the command could refer to several clusters.",
     shell_complete=cluster_names,
 )
 
@@ -170,7 +170,7 @@ def one_node(cluster: Cluster, name: str) -> Node:
 def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -> None:
     """List the nodes and their addresses.
 
-    With NODE and PORT, prints the HOST:PORT address at which you can reach that port.
+    With NODE and PORT, prints the HOST:PORT address at which this computer can reach that port of the node.
     """
     from swarmbook.model.checks import Table
 

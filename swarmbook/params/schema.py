@@ -61,14 +61,14 @@ class Params(BaseModel):
     lab_hourly_cost: float = _p(
         0.0,
         "00 01",
-        "simulated hourly price of a lab machine; above 0, creating a machine requires the confirmation ORDER",
+        "simulated hourly price of a lab machine; if above 0, you must type ORDER to create a machine",
         ge=0,
         le=1000,
     )
     lab_base_image: Image = _p(
         "debian:trixie-slim",
         "01 03 04 05 06 07 11 12 20 21 22 23 24 25 26 27 91",
-        "base image for all images; built with mmdebstrap if it cannot be pulled",
+        "base of the images that swarmbook builds; created with mmdebstrap if it cannot be pulled",
     )
     ssh_key_file: LocalPath = _p(
         "",
@@ -83,7 +83,7 @@ class Params(BaseModel):
     private_addresses: list[AddressEntry] = _p(
         [],
         "01",
-        "addresses for traffic between nodes, each as NAME=ADDRESS; default: the address in hosts, or the host's source address",
+        "addresses for traffic between nodes, each as NAME=ADDRESS; default: the address in hosts if the host has it, or else its default route's source address",
     )
     ssh_jump: HostLogin = _p("", "00 01", "SSH jump host, as [USER@]ADDRESS[:PORT]; empty: connect directly")
     ssh_config: LocalPath = _p(
@@ -132,12 +132,12 @@ class Params(BaseModel):
     storage_layout: Literal["auto", "lvm-btrfs", "btrfs", "lvm-xfs", "lvm-thin", "existing"] = _p(
         "auto",
         "02",
-        "layout of the second disk; auto: chosen by kernel support; existing: left as it is; lvm-thin is refused, because swarmbook needs Docker 25 or later",
+        "how to format the second disk: lvm-btrfs, lvm-xfs, btrfs, auto (the first of these that the kernel supports) or existing (do not format). lvm-thin is refused, because Docker 25 removed its storage driver",
     )
     docker_disk: DiskDevice = _p(
         "auto",
         "02 90",
-        "device of the second disk on every node; auto: the provider's device, or else the only empty disk",
+        "device of the second disk on every node; auto: the device that the provider attached, or else the only empty disk",
     )
     wipe_disks: list[Name] = _p([], "02", "nodes whose second disk may be erased even if it contains other data")
     firewall: Literal["auto", "always", "never"] = _p(
@@ -153,7 +153,7 @@ class Params(BaseModel):
     storage_driver: Literal["btrfs", "devicemapper", "overlay2"] = _p(
         "overlay2",
         "01 03",
-        "Docker storage driver; devicemapper is refused, because swarmbook needs Docker 25 or later",
+        "Docker storage driver; devicemapper is refused, because Docker 25 removed it",
     )
     dns_primary: Address = _p("", "03 04", "upstream DNS server; empty: the node's own DNS servers")
     dns_secondary: Address = _p("", "03 04", "second upstream DNS server; empty: none")
@@ -207,7 +207,7 @@ class Params(BaseModel):
     overlay_encrypted: Literal["auto", "always", "never"] = _p(
         "auto",
         "06",
-        "encrypt the overlay network with IPsec ESP: always, never, or auto (a new network, if every kernel supports ESP)",
+        "encrypt the overlay network with IPsec ESP: always, never, or auto (encrypt a new network if every kernel supports ESP)",
     )
     mariadb_cluster_name: Name = _p(
         "galera",
@@ -220,15 +220,15 @@ class Params(BaseModel):
     mariadb_version: Series = _p(
         "11.8",
         "01 03 07 11 12 25 26 27 28",
-        "MariaDB release series; a later series starts a rolling upgrade; downgrades are refused",
+        "MariaDB release series; raising it starts a rolling upgrade; downgrades are refused",
     )
     mariadb_port: int = _p(
-        0, "01 03 05 07 08 22", "port that publishes each member on its node; 0: not published", ge=0, le=65535
+        0, "01 03 05 07 08 22", "port on which each member is published on its node; 0: not published", ge=0, le=65535
     )
     mariadb_clients: list[Network] = _p(
         ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"],
         "01 03 05",
-        "client networks that the firewall allows to reach mariadb_port; default: all private networks",
+        "client networks that the firewall allows to reach mariadb_port and the endpoint ports; default: all private networks",
     )
     mariadb_data_path: HostFolder = _p(
         "", "03 07 08 11 12 13 21 22 23 25 26 27 28 30 90", "data directory on each node; empty: a named Docker volume"
@@ -236,12 +236,12 @@ class Params(BaseModel):
     mariadb_init_scripts: LocalPath = _p(
         "",
         "07",
-        "local directory of *.sql (also .gz, .xz, .zst, .bz2) and *.sh scripts and the files they source; run once on the first member",
+        "local directory of *.sh and *.sql scripts to run once, at bootstrap; SQL may be compressed (.gz, .xz, .zst, .bz2)",
     )
     mariadb_unreplicated: list[Table] = _p(
         [],
         "07 08",
-        "tables, each as DATABASE.TABLE, that are exempt from conversion and from the storage engine and primary key checks",
+        "tables, each as DATABASE.TABLE, that are exempt from InnoDB conversion and from the storage engine and primary key checks",
     )
     mariadb_convert_tables: bool = _p(
         False, "07", "convert existing MyISAM and Aria tables to InnoDB; each table is unavailable while it is copied"
@@ -257,7 +257,7 @@ class Params(BaseModel):
     mariadb_sizing: Literal["manual", "auto"] = _p(
         "manual",
         "07",
-        "auto: derive the buffer pool, redo log, gcache and applier threads from each node; explicit settings take precedence",
+        "auto: calculate the buffer pool, redo log, gcache and applier threads from each node's hardware; explicit settings take precedence",
     )
     mariadb_buffer_pool: Size = _p("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _p(
@@ -296,7 +296,7 @@ class Params(BaseModel):
     mariadb_admin: User = _p(
         "",
         "07 08",
-        "remote administrator account, authenticated by the certificate pki/database/MARIADB_CLUSTER_NAME.NAME; empty: none",
+        "user name of a remote administrator, who logs in with a certificate; swarmbook status prints the login command; empty: none",
     )
     roll: Literal["", "members", "engines", "system"] = _p(
         "",
@@ -311,7 +311,7 @@ class Params(BaseModel):
     recover_member: NameOrNone = _p(
         "",
         "25",
-        "node to bootstrap from after a full outage; later transactions on other members are lost; empty: choose a node only if nothing can be lost",
+        "node to bootstrap from after a full outage, discarding transactions that it lacks; empty: recover only if nothing can be lost",
     )
     backup_repository: Repository = _p(
         "",
@@ -335,7 +335,7 @@ class Params(BaseModel):
         False, "26", "take no new backup; check the repository, and remove expired backups if with_backups is set"
     )
     with_backups: bool = _p(
-        False, "24 26", "schedule backups and archiving inside the cluster (adds notebook 11 to every run)"
+        False, "24 26", "schedule backups and binary log archiving inside the cluster (adds notebook 11 to every run)"
     )
     backup_node_repository: Repository = _p(
         "",
@@ -343,10 +343,10 @@ class Params(BaseModel):
         "repository address for the nodes: an append-only REST server or a versioned S3 bucket; empty: backup_repository",
     )
     backup_node_login: GivenSecret = _p(
-        "", "11", "the nodes' login, USER:PASSWORD or KEY_ID:SECRET_KEY, as env:NAME or file:PATH"
+        "", "11", "env:NAME or file:PATH containing the nodes' repository login, as USER:PASSWORD or KEY_ID:SECRET_KEY"
     )
     backup_hours: int = _p(24, "11 24 26", "hours between scheduled backups", ge=1, le=168)
-    archive_seconds: int = _p(60, "11", "seconds between scheduled archive runs", ge=5, le=120)
+    archive_seconds: int = _p(60, "11", "seconds between scheduled uploads of binary logs", ge=5, le=120)
     backup_days: int = _p(30, "26", "days to keep backups; replaces backup_keep if with_backups is set", ge=1, le=3650)
     restore_only: DatabaseOrTable = _p("", "12", "DATABASE or DATABASE.TABLE to restore beside the live data")
     restore_into: Database = _p("", "12", "name of the new database for restore_only; empty: DATABASE_restored")
@@ -357,7 +357,7 @@ class Params(BaseModel):
     restore_to: Moment = _p(
         "",
         "12 13 27",
-        "point in time to restore, as an ISO 8601 time (UTC unless it has an offset) or a GTID; empty: the time of the snapshot",
+        "point in time to restore, as an ISO 8601 time (UTC unless it has an offset) or a GTID; empty: restore only the snapshot",
     )
     restore_cluster: NameOrNone = _p(
         "",
@@ -376,12 +376,12 @@ class Params(BaseModel):
         "what to rotate: a CA (engine, consul, replication, database, swarm), gossip-key, consul-tokens, password, watch-password, join-tokens, unlock-key, or all",
     )
     rotate_users: list[UserName] = _p(
-        [], "29", "users whose passwords are rotated if rotate lists password; empty: mariadb_user"
+        [], "29", "users who get a new password when the rotate parameter includes password; empty: mariadb_user"
     )
     galera_network: Literal["lan", "fast", "wan"] = _p(
         "lan",
         "07",
-        "time until an unresponsive member is suspected: lan (2 s), fast (1 s; needs spare CPU) or wan (30 s); lan and fast use 5 s during membership changes, and 10 s above seven members",
+        "how soon Galera suspects that an unresponsive member has failed: lan (2 s), fast (1 s; needs spare CPU) or wan (30 s). Membership changes and large clusters lengthen the first two; see docs/configuring.md",
     )
     galera_gcache_mb: int = _p(
         128, "07", "size of the Galera write-set cache (gcache) for rejoining members, in MiB", ge=16, le=99999
@@ -397,7 +397,7 @@ class Params(BaseModel):
     endpoint_writer_port: int = _p(
         0,
         "01 03 05 07 09 20 30",
-        "port on every node that forwards to the writer; 0: reachable only on the overlay network",
+        "port on every node that forwards to the member that accepts writes; 0: reachable only on the overlay network",
         ge=0,
         le=65535,
     )
@@ -412,7 +412,7 @@ class Params(BaseModel):
     use_connections: int = _p(
         4,
         "09 30",
-        "number of write connections of the sample application; it also opens half as many read connections",
+        "number of write connections of the sample application, which also opens half as many for reads",
         ge=1,
         le=64,
     )
@@ -444,24 +444,26 @@ class Params(BaseModel):
     on_finish: HookTarget = _p(
         "",
         "",
-        "hook that receives a JSON summary after each command-line run: a program, a webhook URL, or env:NAME or file:PATH containing a URL; empty: none",
+        "program or webhook URL that receives a JSON summary after each command-line run; env:NAME or file:PATH can supply the URL; empty: none",
     )
     on_failure: HookTarget = _p("", "", "like on_finish, but called only when a run does not succeed")
     runs_store: StoreAddress = _p(
-        "", "", "location that finished runs are copied to, such as s3://BUCKET/runs; empty: none"
+        "", "", "location that run records are copied to, such as s3://BUCKET/runs; empty: none"
     )
     undo_storage: bool = _p(
-        False, "90", "also remove the second disk's mount, fstab entry, volumes and partition table"
+        False,
+        "90",
+        "when destroying the cluster, also remove the second disk's mount, fstab entry, volumes and partition table",
     )
     undo_packages: Literal["always", "never", "auto"] = _p(
         "auto",
         "90",
-        "also remove the packages that swarmbook installed, unless other packages need them: always, never, or auto (on your own hosts)",
+        "when destroying the cluster, remove the packages that swarmbook installed, unless other packages need them: always, never, or auto (only on your own hosts)",
     )
     confirm: Word = _p(
         "",
         "01 02 21 23 25 27 28 90 91",
-        "confirmation for steps that cost money or destroy data: ORDER (01), DESTROY (02, 90), CANCEL (21, 23, 91), LOSE and the number of transactions (25), RESTORE (27), PROMOTE (28)",
+        "word that confirms a costly or destructive step: ORDER (notebook 01), DESTROY (02, 90), CANCEL (21, 23, 91), LOSE and the number of transactions (25), RESTORE (27), PROMOTE (28)",
     )
 
     def managers(self) -> list[str]:

@@ -30,6 +30,7 @@ Measured with {machine}
 - **Write pause**: the longest time without an acknowledged commit.
 - **Slowest transaction**: includes the retry. The client waits up to 15 s for each response.
 - **Recovered**: the time until all members served again.
+- **Stale reads**: reads that missed an already acknowledged commit.
 - **Lost**: acknowledged commits that were missing from any member.
 
 {table}
