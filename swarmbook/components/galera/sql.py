@@ -138,7 +138,7 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
             wanted=f"a running container of the service {service}",
             seen=place.ended or "the service exists, but has no running container on this node",
             next=f"swarmbook logs PARAMS {host.name}; then: "
-            + ("swarmbook run PARAMS --from 07" if phase == "07" else "swarmbook run PARAMS --only 20"),
+            + ("swarmbook run PARAMS" if phase == "07" else "swarmbook run PARAMS --only 20"),
             code=Code.MEMBER_DOWN,
         )
     if not place.address:

@@ -14,9 +14,10 @@ from swarmbook.base.files import write_atomic
 from swarmbook.model.rundir import home
 from swarmbook.record.runs import new_folder
 
-__all__ = ["FIGURES", "claimed", "figures_of", "keep_figures", "last", "made"]
+__all__ = ["FIGURES", "claimed", "figures_of", "keep_figures", "last", "made", "mark_removed"]
 
 FIGURES = "figures.json"
+_REMOVED = "tables-removed"
 
 
 def _of(cluster: str) -> Path:
@@ -49,7 +50,20 @@ def last(cluster: str) -> Path:
             wanted="the journals of a sample application run",
             next="run the previous cell, or: swarmbook use PARAMS",
         )
-    return max(found, key=lambda folder: ((folder / FIGURES).stat().st_mtime_ns, folder.name))
+    latest = max(found, key=lambda folder: ((folder / FIGURES).stat().st_mtime_ns, folder.name))
+    if (latest / _REMOVED).exists():
+        raise OutOfOrder(
+            "the sample application's tables have already been removed, so its commits cannot be verified",
+            where=str(latest),
+            next="run the previous cell again, or: swarmbook use PARAMS",
+        )
+    return latest
+
+
+def mark_removed(cluster: str) -> None:
+    """Record that the application's tables were removed, so that their rows are not reported as lost."""
+    with contextlib.suppress(OutOfOrder):
+        (last(cluster) / _REMOVED).touch()
 
 
 def keep_figures(folder: Path, figures: dict[str, Any]) -> None:

@@ -16,7 +16,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import writer_now
 from swarmbook.components.galera.members import member_name
 from swarmbook.components.workload.connections import of_members, of_role
-from swarmbook.components.workload.folder import figures_of, keep_figures, made
+from swarmbook.components.workload.folder import figures_of, keep_figures, made, mark_removed
 from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.render.load import load, milliseconds
 from swarmbook.workload import accounts
@@ -238,5 +238,6 @@ def clean(book: Book) -> None:
     client = Client(of_role(book, "writer"), 0, threading.Event(), lambda member: None)
     try:
         accounts.drop(client.session())
+        mark_removed(book.cluster.name)
     finally:
         client.close()

@@ -16,7 +16,7 @@ from swarmbook.book.book import Book
 from swarmbook.cli import main
 from swarmbook.cli.workload import words
 from swarmbook.components.workload.connections import Direct, ThroughSsh, login_of, of_role
-from swarmbook.components.workload.folder import claimed, keep_figures, last, made
+from swarmbook.components.workload.folder import claimed, keep_figures, last, made, mark_removed
 from swarmbook.components.workload.run import _rows, figures_table, picture
 from swarmbook.model.phases import PHASES, Kind
 from swarmbook.params import Params
@@ -110,6 +110,9 @@ def test_the_one_that_ran_last_is_found(home: Path) -> None:
     assert last("lab") == second, "the other one did not come to its end"
     keep_figures(first, {})
     assert last("lab").parent == first.parent
+    mark_removed("lab")
+    with raises(Code.OUT_OF_ORDER, "already been removed"):
+        last("lab")
 
 
 def test_it_goes_by_the_published_port_or_through_ssh(open_book: Callable[..., Book]) -> None:
