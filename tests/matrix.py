@@ -76,6 +76,8 @@ EXAMPLES: dict[str, list[Any]] = {
     "mariadb_grants": [[]],  # a grant requires its user and its database
     "backup_repository": ["", "sftp:me@nas.example:/srv/galera"],
     "backup_password": ["generate"],
+    "alert_webhook": [""],  # a lab must not call an outside service
+    "alert_heartbeat": [""],
     "backup_keep": ["3 last, 7 daily, 4 weekly, 6 monthly", "", "3 last"],
 }
 #: What another provider needs, what a person types, and what only a command sets.
@@ -97,6 +99,16 @@ ELSEWHERE = {
     "restore_snapshot",
     "restore_cluster",
     "restore_to",
+    "restore_only",
+    "restore_into",
+    "recovery_began",
+    "backup_maintain",
+    "with_backups",
+    "backup_node_repository",
+    "backup_node_login",
+    "alert_email",
+    "alert_smtp",
+    "alert_smtp_password",
     "standby_of",
     "takeover",
     "on_finish",

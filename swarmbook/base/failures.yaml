@@ -568,7 +568,7 @@ member-down:
   codes: [member-down]
   means: Docker Engine is stopped on the member's node, the node is drained, the member's service was scaled down, or MariaDB exits right after starting. The other members keep working as long as they form a majority.
   fix: |
-    Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS --from 07` to restart the member, or use `--from 03` if Docker is stopped. This command never bootstraps over existing data.
+    Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS` to restart Docker and the member. This command never bootstraps over existing data.
   test: tests/live/test_hardship.py::test_a_member_that_does_not_run
 
 members-differ:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import logging
 import os
 import secrets
 import shutil
@@ -23,6 +24,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from swarmbook.base.errors import SwarmbookError, WorldError
+from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.components.backup.append_only import APPEND_ONLY, environment, protection
 from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable
@@ -136,10 +138,10 @@ class _Scheduler:
         try:
             work()
             self._status[key] = ""
-        except (SwarmbookError, OSError, Broken, subprocess.SubprocessError) as error:
+        except Exception as error:  # whatever failed, the report must show it and the schedule must continue
             said = f"{error.what}: {(error.seen or '')[-600:]}" if isinstance(error, SwarmbookError) else str(error)
             self._status[key] = mask(said)
-            print(mask(str(error)))  # noqa: T201 - the service's log
+            logging.error("%s", plain(mask(str(error))))
         _replace(Path(STATUS), json.dumps(self._status))
 
     def _round(self) -> None:
@@ -217,7 +219,7 @@ class _Scheduler:
         # Connections are never accepted, so the backlog must hold every test of the port during one backup.
         with socket.create_server(("", _BUSY_PORT), backlog=4096):
             done = self._restic.back_up(about, copy)
-        print(f"backup complete at {done.position}: {done.size} bytes")  # noqa: T201
+        logging.info("backup complete at %s: %d bytes", done.position, done.size)
 
     def _publish(self, backup: Snapshot | None, segment: Segment | None) -> None:
         """Report the latest backup and segment. Every scheduler does so, whichever one stored them."""
@@ -267,6 +269,7 @@ def _replace(path: Path, text: str) -> None:
 
 
 if __name__ == "__main__":
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
     shutil.rmtree(os.environ["TMPDIR"], ignore_errors=True)
     os.mkdir(os.environ["TMPDIR"])
     _Scheduler(Schedule(**json.loads(os.environ["SCHEDULE"]))).run()

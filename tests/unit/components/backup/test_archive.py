@@ -214,6 +214,25 @@ def test_tags_say_all_of_a_piece() -> None:
     assert not any("," in tag or len(tag) > 1000 for one in pieces for tag in tags_of(one))
 
 
+@pytest.mark.parametrize(("first", "merges"), [("galera-sw3", True), ("galera-sw1", False)])
+def test_a_scheduler_merges_only_its_own_segments(first: str, merges: bool) -> None:
+    about = Segment("", NOW, "lab", "galera", "galera-sw3", UUID, "7-7", (11, 11), NOW, since=NOW, scheduled=True)
+    pieces = (replace(about, member=first), *[about] * 59)
+    node, saved = Node("sw3", 10, [11]), []
+
+    def save(_: str, tags: list[str], __: str, produce: Any) -> Any:
+        saved.append(tags)
+        return produce(lambda _: None)
+
+    members = {"sw3": node.member}
+    source = _OverSsh(cast("Any", SimpleNamespace(params=Params(), fleet={"sw3": node})), members)
+    reaches = [Coverage(base(10), 10, "7-7", pieces)]
+    ArchiveRun(source, cast("Any", SimpleNamespace(save=save)), about, members, reaches, node.member.log).merge(
+        all_members=False
+    )
+    assert [{"merged=1", "numbers=11-11"} <= set(tags) for tags in saved] == [True] * merges
+
+
 def test_numbers_that_logged_nothing_are_no_gap_in_a_released_archive() -> None:
     tags = ["swarmbook-binlog", "source=7-7", "numbers=11-12+14-15", "until=5"]
     (found,) = read_pieces([{"id": "f" * 64, "time": "2030-01-01T00:00:00Z", "tags": tags}])
