@@ -9,7 +9,7 @@
 parameters-wrong:
   title: The parameter file has errors
   codes: [parameters-wrong]
-  means: A key is unknown or duplicated, a value has the wrong type, or two values conflict. Every error is listed with its line number. Nothing was changed.
+  means: A parameter name is unknown or duplicated, a value has the wrong type, or two values conflict. Every error is listed with its line number. Nothing was changed.
   fix: |
     Correct the listed lines. `swarmbook params` lists every parameter with its default and description.
   test: tests/live/test_no_lab.py::test_all_mistakes_are_told_at_once
@@ -17,7 +17,7 @@ parameters-wrong:
 parameters-not-read:
   title: The parameter file cannot be read
   codes: [parameters-not-read]
-  means: The file does not exist, is not readable, or is not UTF-8 text. A relative path starts at the current directory.
+  means: The file does not exist, is not readable, or is not UTF-8 text. Paths are relative to the current directory.
   fix: |
     Check the path: `ls params/`. To create a project with sample parameter files, run `swarmbook init mybook`.
   test: tests/live/test_no_lab.py::test_a_parameter_file_that_is_not_there
@@ -41,7 +41,7 @@ notebook-invalid:
 secret-not-there:
   title: A secret was not found
   codes: [secret-not-there]
-  means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. Without the value, swarmbook cannot mask the secret, so it does not start a run or collect logs.
+  means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. swarmbook needs the value to hide the secret in its output, so it refuses to start a run or collect logs.
   fix: |
     Set the variable with `export NAME=...`, or create the file with mode 0600. Alternatively, set the parameter to `generate`, which creates a secret and stores it in the cluster directory.
   test: tests/live/test_canaries.py::test_logs_refuses_what_it_could_not_mask
@@ -53,21 +53,21 @@ secret-lost:
   fix: |
     Restore the file from a copy of `clusters/NAME/`, or import a recovery kit into a new project directory.
 
-    If there is no copy, delete the file's line from `clusters/NAME/generated`. For a CA, also delete its directory under `pki/`. Then run `swarmbook run PARAMS`, which generates and deploys a replacement. Expect an outage, and give your applications the new password or CA certificate.
+    If there is no copy, edit `clusters/NAME/generated` and delete the line that names the missing file. If the file belongs to a CA, also delete the CA's directory under `clusters/NAME/pki/`. Then run `swarmbook run PARAMS`, which generates and deploys a replacement. Expect an outage, and give your applications the new password or CA certificate.
   test: tests/unit/state/test_lost_files.py::test_a_lost_secret_is_not_replaced
 
 secret-unfit:
   title: A secret is too weak or has the wrong format
   codes: [secret-unfit]
-  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Names that appear in the output, such as `galera` or a node name, are also rejected, because readers could guess the secret from where it is masked. Nothing was changed.
+  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. A secret also cannot be a word that swarmbook prints, such as `galera` or a node name. swarmbook hides secrets in its output, so the missing word would be easy to guess. Nothing was changed.
   fix: |
-    Choose a different value, or set the parameter to `generate`. The next run applies a new password without restarting the servers.
+    Choose a different value, or set the parameter to `generate`.
   test: tests/live/test_no_lab.py::test_a_secret_that_may_not_be_one
 
 init-scripts-not-there:
   title: The directory of initialization scripts does not exist
   codes: [init-scripts-not-there]
-  means: "`mariadb_init_scripts` must name a directory on the control host. A relative path starts at the current directory."
+  means: "`mariadb_init_scripts` must name a directory on the control host. Paths are relative to the current directory."
   fix: |
     Use an absolute path, or leave the parameter empty.
   test: tests/live/test_no_lab.py::test_init_scripts_that_are_not_there
@@ -75,9 +75,9 @@ init-scripts-not-there:
 init-scripts-refused:
   title: An initialization script cannot be loaded
   codes: [init-scripts-refused]
-  means: The scripts in `mariadb_init_scripts` run only once, when the cluster is bootstrapped. swarmbook refuses to bootstrap if any file in the directory is unreadable or would be skipped.
+  means: The scripts in `mariadb_init_scripts` run only once, when the cluster is bootstrapped. swarmbook refuses to bootstrap if any file in the directory is unreadable or is not a supported type of script.
   fix: |
-    Unpack archives, give SQL files the extension `.sql`, and move unrelated files out of the directory. A helper file can stay if an SQL script reads it with `source FILE`, or a `.sh` script mentions its name.
+    Unpack archives, give SQL files the extension `.sql`, and move unrelated files out of the directory. Any other file is allowed only if an SQL script reads it with `source FILE`, or a `.sh` script contains its name.
   test: tests/live/test_no_lab.py::test_init_scripts_that_would_not_be_loaded
 
 settings-refused:
@@ -85,7 +85,7 @@ settings-refused:
   codes: [settings-refused]
   means: MariaDB does not accept a setting in `mariadb_settings`, or the setting would weaken clustering, durability or access control. Settings are tested first, so no member was changed.
   fix: |
-    Correct or remove the listed settings. Set the port with `mariadb_port`.
+    Correct or remove the listed settings. To change the port, use the `mariadb_port` parameter instead.
   test: tests/live/test_book.py::test_settings_of_ones_own
 
 change-put-back:
@@ -111,19 +111,19 @@ not-confirmed:
   fix: |
     Run the command in a terminal and type the word shown: ORDER, DESTROY, CANCEL, RESTORE, PROMOTE, or LOSE followed by the number of transactions. In a notebook, set `confirm` to that word in the parameters cell.
 
-    In a script, pass `--yes`, or review the plan with `swarmbook plan PARAMS` and pass `--approve DIGEST`. `--yes` never confirms the loss of transactions.
+    In a script, pass `--yes`, or review the plan with `swarmbook plan PARAMS` and pass `--approve DIGEST`. `--yes` cannot replace the LOSE confirmation.
   test: tests/live/test_book.py::test_cancel_wants_the_word
 
 record-not-believed:
   title: A plan or run record is not trusted
   codes: [record-not-vouched, record-unsigned, record-foreign-key, record-changed, record-replayed, record-of-another-cluster]
-  means: Plan files and run records contain parameters that are applied to the nodes as root. swarmbook trusts such a file only if a trusted key signed it, this computer recorded it, or you pass the plan's checksum (digest). Nothing was changed.
+  means: Plan files and run records contain parameters that are applied to the nodes as root. swarmbook trusts such a file only if a trusted key signed it, it comes from a run on this computer, or you pass the plan's checksum (digest). Nothing was changed.
   fix: |
     To apply your own plan, pass its parameter file too: `swarmbook run PARAMS --plan FILE`. Alternatively, review the plan and pass `--approve DIGEST`.
 
-    To resume your own run, use `swarmbook run PARAMS --resume RUN`. A plain `swarmbook run PARAMS` also continues from the cluster's current state.
+    To resume your own run, use `swarmbook run PARAMS --resume RUN`.
 
-    For someone else's run, check the signer with `swarmbook audit RUN`. If you trust the key, add it to your allowed signers file.
+    For someone else's run, check the signer with `swarmbook audit RUN`. If you trust the signer, add their public key to your SSH allowed signers file (see `docs/records.md`).
   test: tests/live/test_no_lab.py::test_a_plan_that_nothing_vouches_for
 
 approved-another-plan:
@@ -131,13 +131,13 @@ approved-another-plan:
   codes: [approved-another-plan]
   means: The checksum given with `--approve` does not match the current plan. Usually the parameters or the cluster changed after the plan was approved.
   fix: |
-    Run `swarmbook plan PARAMS`, review the new plan, and approve its digest.
+    Run `swarmbook plan PARAMS`, review the new plan, and pass its checksum (digest) to `--approve`.
   test: tests/live/test_hardship.py::test_rebuild_by_an_approved_plan
 
 approval-missing:
   title: The run was not approved by a second person
   codes: [approval-missing]
-  means: The audit requires that a trusted person other than the operator signed the run's plan.
+  means: The audit found no signature on the run's plan from a trusted person other than the operator.
   fix: |
     A finished run cannot be approved afterwards. For future runs, save the plan with `swarmbook plan PARAMS --out plan.json`. Have a colleague run `swarmbook approve plan.json --signing-key KEY`. Then run `swarmbook run --plan plan.json --signing-key KEY` with your own key.
   test: tests/runbook/test_runbook_own_notebooks.py::test_a_second_person_approves_a_destructive_plan
@@ -145,7 +145,7 @@ approval-missing:
 plan-no-longer-holds:
   title: The cluster changed after the plan was created
   codes: [plan-mismatch]
-  means: The run requires a change that is not in the plan. It stopped before making that change.
+  means: The cluster now needs a change that is not in the plan. The run stopped before making that change.
   fix: |
     Create a new plan with `swarmbook plan PARAMS --out plan.json`, review it, and apply it with `swarmbook run PARAMS --plan plan.json`.
   test: tests/live/test_book.py::test_drift_is_seen_stops_a_plan_and_is_mended_by_resuming
@@ -161,9 +161,9 @@ cluster-not-there:
 out-of-order:
   title: An earlier notebook must run first
   codes: [out-of-order]
-  means: Each notebook depends on the earlier ones. For example, 04 requires the swarm from 03, and 07 requires the overlay network from 06.
+  means: Each notebook depends on the earlier ones.
   fix: |
-    Start from the notebook named in the error: `swarmbook run PARAMS --from NN`. Completed steps make no further changes.
+    Start from the notebook named in the error: `swarmbook run PARAMS --from NN`.
   test: tests/live/test_no_lab.py::test_out_of_order_without_machines
 
 mount-point-taken:
@@ -177,7 +177,7 @@ mount-point-taken:
 engine-in-a-swarm:
   title: A host already belongs to another swarm
   codes: [engine-in-a-swarm]
-  means: The host's Docker Engine is in a swarm that swarmbook did not create. An engine can belong to only one swarm, and swarmbook must create that swarm.
+  means: The host's Docker Engine is in a swarm that swarmbook did not create. swarmbook cannot use an existing swarm.
   fix: |
     If you no longer need that swarm, run `swarmbook ssh NODE docker swarm leave --force`. Otherwise, use a different host.
   test: tests/live/test_attacks.py::test_what_belongs_to_the_owner_is_left_alone
@@ -193,7 +193,7 @@ swarm-locked:
 cluster-still-there:
   title: The cluster is still installed on your hosts
   codes: [cluster-still-there]
-  means: On your own hosts, `cancel` (notebook 91) deletes the cluster's keys and inventory but uninstalls nothing. The cluster would keep running, and you would no longer have its keys.
+  means: On your own hosts, `swarmbook cancel` would uninstall nothing, and would delete only your local copy of the cluster's keys and inventory. The cluster would keep running, and you would no longer have its keys.
   fix: |
     Run `swarmbook destroy PARAMS` to remove the cluster and its data from the hosts. Then run `swarmbook cancel PARAMS`.
   test: tests/live/test_generic.py::test_a_cluster_that_runs_is_not_forgotten
@@ -201,7 +201,7 @@ cluster-still-there:
 somebody-works-on-it:
   title: Another run has locked the cluster
   codes: [lock-held]
-  means: Only one run at a time can change a cluster. The lock is released when that run's process exits, even after a crash. A lock held from another computer expires 90 seconds after that run loses contact.
+  means: Only one run at a time can change a cluster. The lock is released when that run's process exits, even after a crash. If the run is on another computer, its lock expires 90 seconds after it loses contact with the cluster.
   fix: |
     Wait for the other run to finish.
   test: tests/live/test_book.py::test_second_run_changes_nothing_and_nobody_else_runs
@@ -217,15 +217,15 @@ node-unknown:
 node-taken-out:
   title: A node was removed from the parameters but is still in the cluster
   codes: [node-taken-out]
-  means: Deleting a name from `nodes` or `galera_nodes` does not remove the node or its member. The node must leave Galera, Consul and the swarm in the right order.
+  means: You deleted a name from `nodes` or `galera_nodes`, but the node or its Galera member is still part of the cluster. The command that you ran cannot remove it.
   fix: |
-    Run `swarmbook scale PARAMS`, which asks for confirmation before it deletes a machine. `swarmbook run PARAMS` also removes nodes that are no longer in `nodes`. To keep the node, put its name back.
+    To remove the node or member, run `swarmbook scale PARAMS`, which asks for confirmation before it deletes a machine. To keep the node or member, put the name back.
   test: tests/live/test_scale.py::test_a_node_that_is_named_no_longer_is_not_forgotten
 
 gate-closed:
   title: A rolling change stopped at a health check
   codes: [gate-closed]
-  means: Before each node is changed, all nodes must be ready, all members must be Synced without flow control, and the swarm and Consul Raft clusters must be healthy. These conditions were not met within `wait_timeout`. The next node was not changed.
+  means: Before each node is changed, all nodes must be ready, all members must be Synced without flow control, and the swarm managers and Consul servers must be healthy. These conditions were not met within `wait_timeout`. The next node was not changed.
   fix: |
     Find the problem with `swarmbook status PARAMS` and fix it. Then repeat the command, which resumes where it stopped.
   test: tests/live/test_rolling.py::test_a_gate_that_does_not_open_stops_it_and_it_goes_on_from_there
@@ -233,21 +233,21 @@ gate-closed:
 nobody-serves:
   title: All members are down
   codes: [nobody-serves]
-  means: swarmbook does not bootstrap, because starting from the wrong member's data would lose transactions. The cluster resumes by itself once every configured member is running. `swarmbook status` shows which members are missing. If an existing database appears to have no data on any member, check that the data disks are mounted.
+  means: No Galera member is serving clients. swarmbook did not bootstrap the cluster, because starting from the wrong member's data would lose transactions.
   fix: |
-    Start all machines. In a lab, use `swarmbook run PARAMS --only 01`. Then run `swarmbook recover PARAMS`, which bootstraps the cluster from the most advanced member.
+    Start all machines (in a lab, with `swarmbook run PARAMS --only 01`). The cluster normally resumes by itself once every member is running. If `swarmbook status PARAMS` shows that it has not resumed, run `swarmbook recover PARAMS` to bootstrap from the most advanced member. If the error says that no member has any data, check that the data disks are mounted.
   test: tests/live/test_recovery.py::test_recover_continues_without_loss_and_can_be_repeated_after_a_kill
 
 recovery-undecided:
   title: Recovery cannot safely choose a member to bootstrap from
   codes: [recovery-undecided]
-  means: To recover without loss, every member must report its position (cluster UUID and seqno). The members must not have diverged, and the most advanced data must be safe to use. The error lists each member's position and what each choice would lose.
+  means: To recover without loss, every member must report its position (cluster UUID and seqno). Recovery also stops if the members have diverged, or if Galera marked the newest data as unsafe, for example after a crash during a schema change. The error shows what bootstrapping from each member would lose.
   fix: |
-    Bring the missing members back and run the command again. If a member is permanently lost, choose the bootstrap member yourself: `swarmbook recover PARAMS --member NODE`. The command shows what will be lost and asks you to type LOSE and the number of transactions.
+    Start any members that are down, and run the command again. If a member is permanently lost, choose the bootstrap member yourself: `swarmbook recover PARAMS --member NODE`. The command shows what will be lost and asks you to type LOSE followed by the number of lost transactions.
 
-    If a member cannot report its position, a power failure may have damaged its data. Check `docker logs` on its node. If the cause was temporary, such as a lack of memory, kill the container so that its replacement tries again.
+    If a member cannot report its position, a power failure may have damaged its data. Check `docker logs` on its node. If the log shows a temporary problem, such as a lack of memory, kill the member's container. Swarm then starts a new container, which reads the position again.
 
-    That member may have commits that the others lack. Copy its data directory before you choose a different member, because a full state transfer (SST) will replace its data.
+    A member with an unknown position may have commits that the others lack. Copy its data directory before you choose a different member, because a full state transfer (SST) will replace its data.
   test: tests/live/test_recovery.py::test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside
 
 drill-needs-lab:
@@ -261,7 +261,7 @@ drill-needs-lab:
 rolling-under-way:
   title: An earlier rolling change has not finished
   codes: [rolling-under-way]
-  means: An earlier rolling change stopped partway. Starting a different change now could take two nodes down at the same time.
+  means: An earlier command stopped partway through changing the nodes one at a time. Starting a different change now could take two nodes down at the same time.
   fix: |
     Finish the earlier change first. The error shows the command to run.
   test: tests/live/test_rolling.py::test_a_gate_that_does_not_open_stops_it_and_it_goes_on_from_there
@@ -269,9 +269,9 @@ rolling-under-way:
 members-not-synced:
   title: Not enough members are Synced
   codes: [members-not-synced]
-  means: Scaling down requires all remaining members to be Synced. Replacing a node requires a Synced member on another node. A backup requires a Synced member other than the writer, unless the cluster has only one member.
+  means: Scaling down requires all remaining members to be Synced. Replacing a node requires a Synced member on another node. A backup requires a Synced member other than the one that accepts writes, unless the cluster has only one member.
   fix: |
-    Check the members with `swarmbook status PARAMS`. To restart members that are down, run `swarmbook run PARAMS` with the parameters from before your change. Then repeat the command.
+    Check the members with `swarmbook status PARAMS`. To restart members that are down, run `swarmbook run PARAMS`. If you were scaling down, use the previous node lists for that run. Then repeat the command that failed.
   test: tests/live/test_scale.py::test_no_member_leaves_while_another_is_down
 
 # -- machines ----------------------------------------------------------------------------------------------------------
@@ -281,13 +281,13 @@ engine-not-there:
   codes: [engine-not-there]
   means: The control host needs Docker to build the images and to run lab machines. swarmbook connects to `DOCKER_HOST` if it is set, and to the default socket otherwise. When run as root on Debian or Ubuntu, swarmbook installs and starts Docker itself.
   fix: |
-    Start Docker, or run `unset DOCKER_HOST`. Use `docker info` to check that Docker is running and that you have access to it.
+    Start Docker, or run `unset DOCKER_HOST`. Check your access with `docker info`.
   test: tests/live/test_no_lab.py::test_no_engine
 
 lab-of-another-folder:
   title: A lab with this name belongs to another project directory
   codes: [lab-of-another-folder]
-  means: Two project directories on this computer use the same cluster name. swarmbook does not take over another project's machines.
+  means: Two project directories on this computer use the same cluster name.
   fix: |
     Change `cluster` in the parameter file, or remove the other lab by running `swarmbook cancel OTHER_PARAMS` in its project directory.
   test: tests/live/test_hardship.py::test_lab_of_another_folder
@@ -323,7 +323,7 @@ login-refused:
   fix: |
     Install the public key with the `ssh-copy-id` command shown in the error, or restore the original key file. In a lab, `swarmbook run PARAMS --only 01` reinstalls the key.
 
-    If the key is installed, run `journalctl -u ssh -u sshd -n 20` on the node's console. Common causes are:
+    If the key is installed but still rejected, run `journalctl -u ssh -u sshd -n 20` on the node's console. Common causes are:
 
     - `AllowUsers`, `DenyUsers`, `AllowGroups` or `PermitRootLogin no` in `sshd_config`
     - a `from=` restriction on the key
@@ -350,7 +350,7 @@ ssh-config-unclear:
 login-runs-nothing:
   title: SSH connects but cannot run commands
   codes: [login-runs-nothing]
-  means: The account or its password has expired, the user has no login shell, a forced command is configured, or client and server have no algorithm in common. Cloud images often use a forced command to block root logins.
+  means: The account or its password has expired, the user has no login shell, a forced command is configured, or client and server have no algorithm in common. Cloud images often block root logins with a forced command.
   fix: |
     Set a different user in `hosts`, or repair the account: set a shell (`chsh -s /bin/sh USER`), renew the password, or remove the expiry date (`chage -E -1 USER`). For a forced command, look for `command="..."` in `authorized_keys` and `ForceCommand` in `sshd_config`.
   test: tests/live/test_generic.py::test_logins_that_run_nothing_are_named_for_what_they_are
@@ -358,7 +358,7 @@ login-runs-nothing:
 login-not-yet:
   title: A node is not accepting logins yet
   codes: [login-not-yet]
-  means: While a machine boots or shuts down, `pam_nologin` rejects all users except root. sshd also drops connections while it starts, or after too many attempts (`MaxStartups`, `PerSourcePenalties`). Both conditions are temporary, and notebook 01 waits up to `wait_timeout`.
+  means: While a machine boots or shuts down, `pam_nologin` rejects all users except root. The SSH server also drops connections while it starts, or after too many attempts (`MaxStartups`, `PerSourcePenalties`).
   fix: |
     Run the command again. If the error persists, open the node's console and check `journalctl -u ssh -u sshd`. Remove `/run/nologin` or `/etc/nologin` if either was left behind.
   test: tests/live/test_generic.py::test_logins_that_run_nothing_are_named_for_what_they_are
@@ -376,7 +376,7 @@ key-gone:
   codes: [key-gone]
   means: The private key file was moved or deleted, so swarmbook cannot log in to the nodes.
   fix: |
-    Restore the file from a backup or a recovery kit. If that is impossible, `swarmbook cancel PARAMS` deletes the cluster and its data.
+    Restore the key file from a copy, or from a recovery kit written by `swarmbook export-kit`. As a last resort, you can delete the cluster and all its data with `swarmbook cancel PARAMS`, and build a new cluster.
   test: tests/live/test_hardship.py::test_no_ssh_key
 
 sudo-asks:
@@ -390,7 +390,7 @@ sudo-asks:
 starts-yet:
   title: A machine has not finished its first boot
   codes: [starts-yet]
-  means: cloud-init is still running. Notebook 01 waits up to `wait_timeout`.
+  means: cloud-init is still running. It did not finish within `wait_timeout` seconds.
   fix: |
     Check cloud-init's progress with `swarmbook ssh NODE cloud-init status --long`, or read `/var/log/cloud-init-output.log` on the node. Run the command again when cloud-init has finished, or increase `wait_timeout`.
   test: tests/live/test_preflight.py::test_a_first_start_that_is_not_through_is_waited_for
@@ -409,7 +409,7 @@ inventory-not-read:
   codes: [inventory-not-read]
   means: "`cluster.json` was edited, truncated, or written by a newer version of swarmbook. Without it, swarmbook cannot identify the cluster's machines."
   fix: |
-    Restore the file, or use the version of swarmbook that wrote it. The machines still exist. In a lab, list them with `docker ps --filter name=swarmbook-NAME`.
+    Restore the file from a copy, or use the version of swarmbook that wrote it. The cluster's machines are unaffected. In a lab, you can list them with `docker ps --filter name=swarmbook-NAME`.
   test: tests/live/test_hardship.py::test_cluster_folder_that_is_not_ours_to_read
 
 provider-says-no:
@@ -455,7 +455,7 @@ ports-closed:
 wall-taken-back:
   title: The firewall blocked required traffic and was rolled back
   codes: [wall-taken-back]
-  means: After the firewall rules were loaded, an SSH login or a connection between two nodes failed. The rules were rolled back. An unreachable node rolls back its own rules within `wait_timeout`.
+  means: After the firewall rules were loaded, an SSH login or a connection between two nodes failed. The rules were rolled back. If swarmbook cannot reach a node, that node rolls back its own rules within `wait_timeout` seconds.
   fix: |
     `swarmbook ls` lists the node addresses that the firewall allows. If a node sends traffic from a different address, set that address in `private_addresses`. You can also set `firewall: never` and protect the cluster's ports with an external firewall.
   test: tests/live/test_attacks.py::test_a_wall_that_shuts_out_ssh_falls_by_itself
@@ -463,7 +463,7 @@ wall-taken-back:
 packets-too-large:
   title: A network link drops full-size packets
   codes: [packets-too-large]
-  means: The path between two nodes has a smaller MTU than their interfaces. Logins work, but the first state transfer would hang.
+  means: The path MTU between two nodes is smaller than the MTU of their interfaces. Small packets get through, but a Galera state transfer would hang.
   fix: |
     Set the same MTU on all links between the nodes. Alternatively, set `overlay_mtu` to the path MTU minus 50 bytes, or minus 76 for an encrypted overlay.
   test: tests/live/test_preflight.py::test_a_link_that_is_narrower_than_it_says
@@ -526,7 +526,7 @@ consul-port-taken:
   codes: [consul-port-taken]
   means: Another program is listening on the port. This is often a DNS server on port 53 or another Consul agent.
   fix: |
-    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. You can move Consul's API with `consul_https_port`, but port 53 on the node's private address must be free.
+    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. If the conflict is on Consul's API port, you can change `consul_https_port` instead. Consul always needs port 53 on the node's private address.
   test: tests/live/test_hardship.py::test_port_of_consul_in_use
 
 subnet-taken:
@@ -552,7 +552,7 @@ member-port-taken:
   codes: [member-port-taken]
   means: Another program on the node is listening on `mariadb_port`, `endpoint_writer_port` or `endpoint_reader_port`. The service was not started.
   fix: |
-    Find the program with `swarmbook ssh NODE ss -lntp` and stop it, or choose a different port. Set the parameter to 0 to publish no port.
+    Find the program with `swarmbook ssh NODE ss -lntp` and stop it, or choose a different port. If you do not need the port to be published, set its parameter to 0.
   test: tests/live/test_hardship.py::test_port_of_the_member_in_use
 
 founding-failed:
@@ -568,13 +568,13 @@ member-down:
   codes: [member-down]
   means: Docker Engine is stopped on the member's node, the node is drained, the member's service was scaled down, or MariaDB exits right after starting. The other members keep working as long as they form a majority.
   fix: |
-    Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS` to restart Docker and the member. This command never bootstraps over existing data.
+    Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS` to restart Docker and the member. This command does not overwrite the member's data with an empty database.
   test: tests/live/test_hardship.py::test_a_member_that_does_not_run
 
 members-differ:
   title: The members have different schemas or rows
   codes: [members-differ]
-  means: The error lists each member and object that differs from the majority. If there is no majority, it lists every member. Typical causes are a statement run with `wsrep_on=OFF`, and a schema change that failed on one member under swarmbook 0.1.0.
+  means: A table or other database object is not the same on all members. The error lists the members that differ from the majority, or all members if there is no majority. Typical causes are a statement run with `wsrep_on=OFF`, and a schema change that failed on one member under swarmbook 0.1.0.
   fix: |
     Compare the object on the members, and decide which version is correct. Save any rows that exist only on the incorrect member.
 
@@ -586,25 +586,25 @@ diverged-data:
   codes: [diverged-data]
   means: A member had transactions that the cluster lacks, so it moved its data to a directory named `forked-TIME` and rejoined with a full state transfer. The cluster is consistent, but that directory may hold the only copy of acknowledged commits.
   fix: |
-    `swarmbook verify PARAMS` prints the node and the path. Recover the transactions that you need, as `docs/divergence.md` describes.
+    Run `swarmbook verify PARAMS` to see the directory's node and path. Recover the transactions that you need, as `docs/divergence.md` describes.
 
-    Then move the directory out of the member's data folder with `swarmbook ssh NODE mv PATH /var/tmp/`, or delete it with `swarmbook ssh NODE rm -r PATH`.
+    Then move the `forked-TIME` directory elsewhere with `swarmbook ssh NODE mv PATH /var/tmp/`, or delete it with `swarmbook ssh NODE rm -r PATH`.
   test: tests/live/test_divergence.py::test_a_diverged_data_directory_fails_verify_until_it_is_moved
 
 tables-not-replicated:
   title: A table is not replicated, or has no primary key
   codes: [tables-not-replicated]
-  means: Galera replicates only InnoDB tables, so each member has its own rows in any other table. A table without a primary key is safe only if one member accepts all writes.
+  means: Galera replicates only InnoDB tables, so the rows of any other table can differ between members. A table without a primary key is safe only if one member accepts all writes.
   fix: |
     To convert MyISAM and Aria tables, set `mariadb_convert_tables: true`. Preview the conversion with `swarmbook plan PARAMS --only 07`, and apply it with `swarmbook run PARAMS --only 07`.
 
-    For tables without a primary key, add a key, or deploy the endpoint with `swarmbook run PARAMS --only 20`. To accept a table as it is, list it in `mariadb_unreplicated`.
+    For tables without a primary key, add one, or route all writes to one member with `swarmbook run PARAMS --only 20`. To exempt a table from these checks, list it in `mariadb_unreplicated`.
   test: tests/live/test_schema_objects.py::test_existing_tables_are_converted_with_the_writers_rows
 
 events-not-running:
   title: A scheduled event runs on no member, or on several
   codes: [events-not-running]
-  means: The writer (the member that accepts writes) has no record of whether the event is enabled. This happens if the event was created under version 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before the previous writer failed. Without the endpoint, a state transfer can also enable an event on a second member.
+  means: The endpoint is a proxy that sends all writes to one member, the writer. With the endpoint, swarmbook runs events only on the writer, but it cannot tell whether this event should be enabled. The event may have been created under swarmbook 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. In a cluster without the endpoint, a state transfer can enable an event on a second member.
   fix: |
     Deploy the endpoint if you have not done so: `swarmbook run PARAMS --only 20`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
   test: tests/live/test_schema_objects.py::test_an_event_with_an_unknown_status_fails_verify
@@ -630,9 +630,9 @@ writer-not-synced:
 no-writer:
   title: The cluster has no writer to switch from
   codes: [no-writer]
-  means: If the writer has just failed, the other members elect a new writer within seconds. Each member's container also runs an agent, which reports the member's role. If only the writer's agent has stopped, there is no election, because MariaDB could still commit. The agent restarts automatically. A standby cluster has no writer.
+  means: No member currently reports that it is the writer (the member that accepts writes). If the writer has just failed, the other members elect a new writer within seconds. Alternatively, MariaDB is still running on the writer, but the swarmbook agent that reports its role has stopped. In that case there is no election, and the agent restarts automatically. A standby cluster never has a writer.
   fix: |
-    Check `swarmbook status PARAMS` and repeat the command. If there is still no writer, read the agent's log with `swarmbook logs PARAMS NODE`. Restarting the old writer's container makes another member the writer.
+    Check `swarmbook status PARAMS` and repeat the command. If there is still no writer, read the agent's log with `swarmbook logs PARAMS NODE`. To force an election, restart the old writer's container.
   test: tests/live/test_endpoint.py::test_there_is_no_writer_to_hand_over
 
 # -- backups -----------------------------------------------------------------------------------------------------------
@@ -656,7 +656,7 @@ backup-failed:
 repository-not-there:
   title: The backup repository was not found
   codes: [repository-not-there]
-  means: The location in `backup_repository` is unreachable or contains no restic repository. Only the first backup to a location creates a repository.
+  means: The location in `backup_repository` is unreachable or contains no restic repository. A repository does not exist until you take the first backup.
   fix: |
     Correct `backup_repository`, or mount or start the storage that it refers to. The default is `backups/CLUSTER` in the project directory.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
@@ -664,9 +664,9 @@ repository-not-there:
 repository-locked:
   title: The backup repository is locked
   codes: [repository-locked]
-  means: Another restic process held its lock for longer than the timeout. A process killed on another computer also leaves a lock for 30 minutes. Stale locks from the control host are removed automatically.
+  means: Another restic process held its lock for longer than the timeout. If restic was killed on another computer, its lock remains for 30 minutes.
   fix: |
-    Wait for the other process. If you are sure that none is running, run `restic -r REPOSITORY unlock`. Then repeat the command.
+    Wait for the other process. If you are sure that no restic process is running, run `restic -r REPOSITORY unlock`. Then repeat the command.
   test: tests/live/test_backup.py::test_a_locked_repository
 
 repository-password:
@@ -688,9 +688,9 @@ repository-failed:
 standby-of-nothing:
   title: The standby has no usable source cluster
   codes: [standby-of-nothing]
-  means: "`standby_of` is empty, or the source cluster is not set up for replication. The source needs binary logs, a published MariaDB port and the single-writer endpoint, and must have been built from this project directory."
+  means: "`standby_of` is empty, or the source cluster is not set up for replication. The source needs binary logs, a published MariaDB port, and the endpoint (a proxy that sends all writes to one member). It must also have been built from this project directory."
   fix: |
-    Set `standby_of` to the source cluster's parameter file. In that file, set `mariadb_binlog_days`, `mariadb_port` and `with_endpoint: true`. Then apply it with `swarmbook run SOURCE_PARAMS`.
+    Set `standby_of` to the source cluster's parameter file. In that file, set `mariadb_binlog_days`, `mariadb_port` and `with_endpoint: true`. Then apply the changes with `swarmbook run SOURCE_PARAMS`.
   test: tests/live/test_standby.py::test_what_cannot_be_followed_is_refused
 
 standby-not-seeded:
@@ -706,23 +706,23 @@ standby-cannot-read:
   codes: [standby-cannot-read]
   means: The source cluster is unreachable, rejects the standby's login, or has purged binary logs that the standby needs. The first step of notebook 28 shows the replication error.
   fix: |
-    Check the source with `swarmbook status SOURCE_PARAMS`, then look for these causes:
+    Check the source with `swarmbook status SOURCE_PARAMS`, then go through this list:
 
-    - The port is blocked. The standby's nodes must reach `mariadb_port` on the source's nodes. If the source has a firewall, add the standby's network to `mariadb_clients` in the source's parameter file.
-    - The error is "Could not find GTID state requested". The standby was disconnected for longer than `mariadb_binlog_days`. Restore a new backup of the source on the standby, then run `swarmbook standby PARAMS`.
-    - The error mentions a "new history": the source was restored or lost commits. See `swarmbook explain standby-diverged`.
-    - The source's CA was rotated. Run `swarmbook standby PARAMS`.
-    - The error is "No route to host", although the standby's node can reach the source. That node's `docker_gwbridge` has the same subnet as the source. Run `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes.
+    - The standby's nodes must be able to reach `mariadb_port` on the source's nodes. If the source has a firewall, add the standby's network to `mariadb_clients` in the source's parameter file.
+    - If the error is "Could not find GTID state requested", the standby was disconnected for longer than `mariadb_binlog_days`. Restore a new backup of the source on the standby, then run `swarmbook standby PARAMS`.
+    - If the error mentions a "new history", the source was restored or lost commits. See `swarmbook explain standby-diverged`.
+    - If the source's CA was rotated, run `swarmbook standby PARAMS`.
+    - If the error is "No route to host" although the standby's node can reach the source, that node's `docker_gwbridge` network uses the same subnet as the source. Run `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes.
   test: tests/live/test_standby.py::test_a_source_that_is_lost
 
 standby-diverged:
   title: The standby's source was restored or lost commits
   codes: [standby-diverged]
-  means: The source cluster was restored, rebuilt, or recovered with the loss of commits, and now reuses GTIDs. The standby may have transactions that the source has discarded, so it has stopped replicating. It still serves reads.
+  means: The source cluster was restored, was rebuilt, or lost commits in a recovery. It now assigns previously used GTIDs to new transactions. The standby may have transactions that the source has discarded, so it has stopped replicating. It still serves reads.
   fix: |
-    The standby may hold the only copy of those transactions, so first save any data that you need from it.
+    The standby may hold the only copy of the discarded transactions, so first save any data that you need from it.
 
-    Take a new backup with `swarmbook backup SOURCE_PARAMS`; an older backup may contain the discarded transactions. Then, for the standby, run `swarmbook restore PARAMS --of SOURCE_NAME` and `swarmbook standby PARAMS`.
+    Next, take a new backup of the source with `swarmbook backup SOURCE_PARAMS`. Do not use an older backup, which may contain the discarded transactions. Then, for the standby, run `swarmbook restore PARAMS --of SOURCE_NAME` and `swarmbook standby PARAMS`.
   test: tests/unit/phases/test_standby.py::test_a_source_with_a_new_history_is_refused
 
 standby-lags:
@@ -730,13 +730,13 @@ standby-lags:
   codes: [standby-lags]
   means: "`--take-over switch` blocks writes on the source until the standby catches up, so it requires low replication lag. `--take-over lost` is refused while the source accepts writes, because the two clusters would diverge. The standby was not promoted."
   fix: |
-    Wait until the first step of notebook 28 shows low lag, then run `swarmbook standby PARAMS --take-over switch`. Long transactions and schema changes increase the lag.
+    Wait until the replication lag is low (the first step of notebook 28 shows it). Then run `swarmbook standby PARAMS --take-over switch`.
   test: tests/live/test_standby.py::test_a_source_that_serves_is_not_lost
 
 snapshot-unknown:
   title: The snapshot was not found
   codes: [snapshot-unknown]
-  means: The ID matches no complete snapshot or matches several, or the cluster has no backups yet. Interrupted backups cannot be restored.
+  means: The snapshot ID is unknown or ambiguous, the backup was interrupted, or the cluster has no backups yet.
   fix: |
     The first step of notebook 27 lists the snapshots. Select a snapshot with `swarmbook restore PARAMS --snapshot ID`, or create one with `swarmbook backup PARAMS`.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
@@ -744,7 +744,7 @@ snapshot-unknown:
 snapshot-of-another:
   title: The snapshot belongs to a different cluster
   codes: [snapshot-of-another]
-  means: The snapshot was taken with a different `cluster` or `mariadb_cluster_name`. Nothing was changed.
+  means: The snapshot comes from a cluster whose `cluster` or `mariadb_cluster_name` parameter differs from yours. Nothing was changed.
   fix: |
     To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
@@ -768,17 +768,17 @@ snapshot-damaged:
 moment-outside:
   title: The point in time is outside the archive
   codes: [moment-outside]
-  means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. The backup or the logs may be missing. The restore also fails if no member recorded a GTID for that second, or if the cluster has been a standby since the backup. Nothing was changed.
+  means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. The backup or the logs may be missing. The restore also fails if swarmbook cannot map the requested time to a GTID, or if the cluster was a standby at any time after the backup. Nothing was changed.
   fix: |
-    The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. After every restore, run `swarmbook backup PARAMS`, because later commits cannot be replayed on older backups.
+    The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. After every restore, run `swarmbook backup PARAMS`, because commits made after a restore cannot be replayed on a backup from before it.
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
 
 moment-behind-gap:
   title: The point in time is after a gap in the archive
   codes: [moment-behind-gap]
-  means: Some transactions between the preceding backup and the requested time cannot be replayed. They were never archived, came from standby replication, or were discarded in a recovery. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
+  means: Some transactions between the preceding backup and the requested time cannot be replayed. They were never archived, were replicated from another cluster while this one was a standby, or were discarded in a recovery. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
   fix: |
-    Restore to a point before the gap, or to a point after the next backup. Then take a new backup with `swarmbook backup PARAMS`. Gaps occur when binary logs expire (`mariadb_binlog_days`) before `swarmbook archive PARAMS` has copied them.
+    Restore to a point before the gap, or to a point after the first backup that follows the gap. Then take a new backup with `swarmbook backup PARAMS`. To prevent gaps, archive binary logs before they expire (`mariadb_binlog_days`).
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
 
 restore-no-room:
@@ -792,7 +792,7 @@ restore-no-room:
 interrupted:
   title: The run was interrupted
   codes: [interrupted]
-  means: Ctrl-C or a signal stopped the run. The current step was aborted, and the notebook was saved with the cells that had run.
+  means: Ctrl-C or a signal stopped the run. The current step was aborted.
   fix: |
-    Repeat the command to continue from the cluster's current state. To link the new run record to the interrupted one, use `swarmbook run --resume RUN`, where RUN is the interrupted run's directory.
+    Repeat the command to continue from the cluster's current state. You can also use `swarmbook run --resume RUN_DIRECTORY`.
   test: tests/live/test_hardship.py::test_interrupted

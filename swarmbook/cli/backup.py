@@ -35,16 +35,17 @@ _PATIENCE_S = 50
 @click.option(
     "--maintain",
     is_flag=True,
-    help="Check the repository instead of taking a backup. If backups are scheduled (with_backups), also remove the expired ones.",
+    help="Check the repository instead of taking a backup. If backups are scheduled (with_backups), also remove the "
+    "expired ones.",
 )
 @record_options
 @with_json
 def backup(params: Params, verify: bool, maintain: bool, **options: Any) -> None:
     """Back up the database to a restic repository.
 
-    Streams a backup over SSH from a Synced member other than the one that accepts writes (notebook 26). restic encrypts
-    the backup on this computer and stores it as a snapshot. The backup_keep parameter determines which old snapshots
-    are removed. A failed backup leaves no snapshot.
+    Streams a backup over SSH from a Synced member other than the one that accepts writes (notebook 26). On this
+    computer, restic encrypts the backup and stores it as a snapshot. The backup_keep parameter determines which old
+    snapshots are removed. A failed backup leaves no snapshot.
     """
     require_machines(params, "backup")
     flags = {"backup_verify": verify, "backup_maintain": maintain}
@@ -58,9 +59,9 @@ def backup(params: Params, verify: bool, maintain: bool, **options: Any) -> None
 def archive(params: Params, as_json: bool) -> None:
     """Copy new binary logs to the backup repository.
 
-    Point-in-time restore can only reach transactions that have been archived, so schedule this command to run every
-    minute. The command requires binary logging (the mariadb_binlog_days parameter) and an existing backup. It does not
-    create a run record.
+    Point-in-time restore can only replay transactions that this command has archived, so schedule this command to run
+    every minute. The command requires binary logging (the mariadb_binlog_days parameter) and an existing backup. It
+    does not create a run record.
 
     Exits with code 1 if the archive has a gap, which means that some transactions are missing. You cannot restore to a
     time between a gap and the next backup.
@@ -173,7 +174,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
     "moment",
     metavar="MOMENT",
     help=(
-        "Point in time to restore: an ISO 8601 time, in UTC unless it has an offset, or the GTID of the last "
+        "Point in time to restore to: an ISO 8601 time, in UTC unless it has an offset, or the GTID of the last "
         "transaction to include.  [default: the restore_to parameter, or the time of the snapshot]"
     ),
 )
@@ -186,7 +187,9 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
 @click.option(
     "--only", "part", metavar="DATABASE[.TABLE]", help="Restore only this database or table, into a new database."
 )
-@click.option("--into", metavar="DATABASE", help="New database for --only.  [default: DATABASE_restored]")
+@click.option(
+    "--into", metavar="DATABASE", help="Name of the database that --only restores into.  [default: DATABASE_restored]"
+)
 @approvals
 @record_options
 @with_json
@@ -205,7 +208,8 @@ def restore(
     and prepared first. Then the members are stopped, their data is moved aside, and the cluster is bootstrapped from
     the restored data (notebooks 27, 07 and 08).
 
-    With --to, restores the last backup before that point in time and replays the archived binary logs up to that point.
+    With --to, the command restores the last backup before the given time, and replays the archived binary logs up to
+    that time.
 
     With --only, one database or table is restored into a new database. Nothing is replaced, and the cluster keeps
     serving (notebook 12).

@@ -60,7 +60,8 @@ _LAST_WORDS = 12
     "digests",
     multiple=True,
     metavar="DIGEST",
-    help="Approve without prompting. Pass the checksum (digest) of one cluster's plan, or the one printed for the whole batch. Repeatable.",
+    help="Approve without prompting. Pass the checksum (digest) of one cluster's plan, or the combined checksum of "
+    "all plans. Repeatable.",
 )
 @with_json
 def batch(

@@ -42,7 +42,7 @@ Diagnose and repair the lab in notebooks/exercises/challenge.ipynb, or in a term
 @click.option(
     "--debrief",
     is_flag=True,
-    help="Show the cause and the best fix. Your result records whether you used this option before solving the challenge.",
+    help="Show the cause and the best fix. If you use this option before solving the challenge, your result says so.",
 )
 @click.option("--reset", is_flag=True, help="End the challenge and repair the lab, by rebuilding it if necessary.")
 @click.option("--yes", is_flag=True, help="With --reset: do not ask before the lab's data is discarded.")
@@ -106,7 +106,11 @@ def challenge(
 
 @click.command(epilog=example("swarmbook grades submissions"))
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
-@click.option("--allowed-signers", metavar="FILE", help="File that lists the learners' keys. Other keys are rejected.")
+@click.option(
+    "--allowed-signers",
+    metavar="FILE",
+    help="File that lists the learners' keys. Records signed with other keys are rejected.",
+)
 @with_json
 def grades(folder: Path, allowed_signers: str | None, as_json: bool) -> None:
     """Show which learner solved which exercise.

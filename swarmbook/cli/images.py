@@ -31,8 +31,7 @@ __all__ = ["images", "prune"]
 def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
     """List or rebuild the locally built Docker images.
 
-    The list shows which images the cluster uses. Each tag is derived from the image's build files and content, so the
-    same tag always refers to the same image.
+    The list shows which images the cluster uses. An image's tag changes whenever its build files or contents change.
     """
     from swarmbook.components.images.delivery import image_of
     from swarmbook.components.images.refresh import images_of, refresh_images

@@ -29,7 +29,8 @@ __all__ = ["export", "hosts"]
     type=click.Path(path_type=Path, dir_okay=False),
     required=True,
     metavar="FILE",
-    help="An Ansible inventory (INI or YAML), the output of `ansible-inventory --list` or `tofu output -json`, an SSH configuration file, or a CSV file.",
+    help="An Ansible inventory (INI or YAML), the output of `ansible-inventory --list` or `tofu output -json`, an "
+    "SSH configuration file, or a CSV file.",
 )
 @click.option(
     "--format", type=click.Choice(FORMATS), help="Format of FILE.  [default: detected from its name and content]"
@@ -79,8 +80,9 @@ def _text(values: dict[str, Any]) -> str:
 def export(params: Params, what: str) -> None:
     """Print an Ansible inventory or cloud-init user data.
 
-    The inventory describes the existing cluster. The user data prepares new machines for use as hosts. Neither contains
-    secrets: the inventory refers to local files, and the user data contains only the public SSH key.
+    The Ansible inventory lists the nodes of the existing cluster. The cloud-init user data prepares new machines so
+    that swarmbook can use them as nodes. Neither contains secrets: the inventory refers to local files, and the user
+    data contains only the public SSH key.
     """
     say(_inventory(params) if what == "ansible" else _user_data(params), nl=False)
 

@@ -52,11 +52,12 @@ _identity = click.option(
 )  # fmt: skip
 @click.option("--out", type=click.Path(dir_okay=False, path_type=Path), required=True, help="File to write.")
 def export_kit(params: Params, recipients: tuple[str, ...], out: Path) -> None:
-    """Export a cluster's keys and settings, encrypted.
+    """Export a cluster's credentials and settings, encrypted.
 
-    Writes one file, called a recovery kit. The kit contains the cluster's keys and inventory, its parameters, and your
-    own notebooks. It also contains every secret and file that the parameters refer to. The owner of any key given with
-    --to can decrypt the kit, and then has full control of the cluster and its backups.
+    Writes one file, called a recovery kit. The kit contains the cluster's private keys, its inventory of machines, its
+    parameters, and your own notebooks. It also contains every secret and file that the parameters refer to. The kit is
+    encrypted for the public keys given with --to. Anyone with a matching private key can decrypt it, and gains full
+    control of the cluster and its backups.
     """
     require_machines(params, "export-kit")
     with open_book(params) as book, book.cluster.lock("export-kit"):
@@ -85,11 +86,12 @@ def import_kit(file: Path, identity: Path) -> None:
 @click.option("--yes", is_flag=True, help="Do not ask before ordering machines or restoring.")
 @record_options
 def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], **options: Any) -> None:
-    """Build a new cluster from a kit and its backups.
+    """Build a new cluster from a recovery kit and backups.
 
     KIT is a file written by `swarmbook export-kit`. This command restores the original cluster's latest backup, and
-    replays all binary logs that were archived after it. The run record states the recovery time and the last recovered
-    commit. The original cluster is not contacted, so you can also use this command to test disaster recovery.
+    replays all binary logs that were archived after it. The run record states how long the recovery took, and which
+    commit was the last one recovered. The original cluster is not contacted, so you can also use this command to test
+    disaster recovery.
     """
     began, kit = int(time.time()), kits.read_kit(file, identity)
     original = str(kit.parameters["cluster"])

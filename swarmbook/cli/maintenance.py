@@ -43,7 +43,8 @@ def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -
     """Inject a fault into a lab cluster and check for data loss.
 
     Runs a test workload during the fault (notebook 30). The drill passes if every acknowledged commit exists exactly
-    once on every member, and all members recover automatically. docs/what-happens-when.md describes each fault.
+    once on every member, and all members recover automatically. For a description of each fault, see
+    docs/what-happens-when.md.
 
     The drill requires the endpoint, which is the proxy that routes all writes to one member. To deploy the endpoint,
     run `swarmbook run PARAMS --only 20`.
@@ -72,8 +73,9 @@ def recover(params: Params, member: str, **options: Any) -> None:
     Compares the members' last transactions and bootstraps the cluster from the most advanced member (notebook 25). The
     other members then rejoin.
 
-    If no member is certain to have every transaction, the command changes nothing and shows what each choice would
-    lose. Choose a member with --member, then confirm by typing LOSE and the number of transactions.
+    If no member is certain to have every transaction, the command changes nothing and shows what bootstrapping from
+    each member would lose. In that case, choose a member with --member, then confirm by typing LOSE followed by the
+    number of lost transactions.
     """
     require_machines(params, "recover")
     finish(Session(params.model_copy(update={"recover_member": member}), ["25"], "recover", **options).run())
@@ -121,9 +123,9 @@ def roll(params: str, what: Any, **options: Any) -> None:
 def scale(params: Params, **options: Any) -> None:
     """Add or remove nodes to match the parameter file.
 
-    First change `nodes`, `swarm_managers` or `galera_nodes` in PARAMS. Nodes that are no longer listed leave Galera,
-    Consul and the swarm one at a time (notebook 21). Their machines are deleted after confirmation, except for hosts
-    that you own. New nodes are added afterwards (notebooks 01 to 08).
+    First change `nodes`, `swarm_managers` or `galera_nodes` in PARAMS. Nodes that you removed from `nodes` leave
+    Galera, Consul and the swarm one at a time (notebook 21). Their machines are deleted after confirmation, except for
+    hosts that you own. New nodes are added afterwards (notebooks 01 to 08).
     """
     require_machines(params, "scale")
     finish(Session(params, with_services(COMMANDS["scale"], params), "scale", **options).run())

@@ -46,7 +46,8 @@ def metrics(params: Params, as_json: bool) -> None:
 def alerts(params: Params, test: bool, as_json: bool) -> None:
     """List the alerts that are firing.
 
-    Each alert includes a description and a suggested command. Requires monitoring (notebook 24).
+    Each alert includes a description and a suggested command. Requires monitoring, which you deploy with `swarmbook run
+    PARAMS --only 24`.
 
     Exits with code 1 if any alert is firing, or if a test alert is not delivered.
     """
@@ -79,7 +80,7 @@ def alerts(params: Params, test: bool, as_json: bool) -> None:
 def prometheus(params: Params) -> None:
     """Forward the Prometheus web UI to a local port over SSH.
 
-    Runs until you press Ctrl-C. Requires monitoring (notebook 24).
+    Runs until you press Ctrl-C. Requires monitoring, which you deploy with `swarmbook run PARAMS --only 24`.
     """
     from swarmbook.components.monitoring.api import PORT, whereabouts
 

@@ -41,7 +41,7 @@ def new(name: str, as_json: bool) -> None:
     """Create a notebook of your own from a template.
 
     The notebook is saved in notebooks/ with the next free number from 40 to 89, such as notebooks/40_NAME.ipynb. If
-    NAME ends in .ipynb, it is used as the path and gets no number.
+    NAME ends in .ipynb, the notebook is saved at exactly that path.
     """
     from nbformat import v4, writes
 

@@ -53,7 +53,8 @@ _PLACE = _Place(path_type=Path)
     "--out",
     type=click.Path(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="Write the report to this file. Required for a finished run, because a change to its directory would fail the audit.",
+    help="Write the report to this file. Required for a finished run, because `swarmbook audit` fails if the run's "
+    "directory is modified.",
 )
 @with_json
 def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> None:
@@ -101,19 +102,21 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
 @click.option(
     "--cluster",
     metavar="NAME",
-    help="Expected cluster name.  [default: the name of the run's parent directory if that is in runs/, otherwise any cluster]",
+    help="Expected cluster name.  [default: NAME for a run in runs/NAME/, otherwise any cluster]",
 )
 @click.option("--run", metavar="ID", help="Expected run ID.  [default: the directory name]")
 @click.option(
     "--remember",
     is_flag=True,
-    help="If there is no allowed signers file, trust this run's signing key from now on. Confirm the fingerprint with the signer first.",
+    help="If there is no allowed signers file, trust this run's signing key from now on. Confirm the key's "
+    "fingerprint with the signer first.",
 )
 @click.option(
     "--require-second-approver",
     "second",
     is_flag=True,
-    help="Fail unless an allowed signer other than the operator approved the run's plan. Runs of `swarmbook verify` are exempt.",
+    help="Fail unless an allowed signer other than the operator approved the run's plan. Runs of `swarmbook verify` "
+    "are exempt.",
 )
 @with_json
 def audit(

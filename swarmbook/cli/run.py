@@ -125,9 +125,9 @@ def run(
 ) -> None:
     """Build the cluster, or update it to match PARAMS.
 
-    Runs the notebooks in order and verifies the result. Steps that are already complete make no changes. Run records
-    and plan files contain their parameters. You can therefore omit PARAMS with --resume or --plan, provided that the
-    record or plan is trusted, for example because a trusted key signed it.
+    Runs the notebooks in order and verifies the result. Steps that are already complete make no changes. With --resume
+    or --plan, you can omit PARAMS to use the parameters stored in the run record or plan file. swarmbook must trust
+    that file, for example because it is signed with a trusted key.
     """
     if runs:
         given = (*given, f"runs_store={runs}")
@@ -183,8 +183,8 @@ def plan(
 ) -> None:
     """Show what a run would change, without changing anything.
 
-    Lists the changes by notebook and host, and prints a digest that you can pass to --approve. The digest is the
-    SHA-256 checksum of the plan file.
+    Lists the changes by notebook and host, and prints the plan's SHA-256 checksum (digest). To apply exactly this plan
+    without a prompt, pass the checksum to `swarmbook run --approve`.
     """
     made = api.plan(params, only=only, first=first, last=last, command=command)
     if out is not None:
@@ -246,7 +246,8 @@ def approve(file: Path, signing_key: str | None, yes: bool, as_json: bool) -> No
 @click.option(
     "--on-change",
     is_flag=True,
-    help="Report only if the result differs from the previous verification. This applies to the summary, and to the programs or webhooks in the on_finish and on_failure parameters.",
+    help="Stay silent unless the result differs from the previous verification. If it differs, print the summary and"
+    " notify the programs or webhooks in the on_finish and on_failure parameters.",
 )
 @only_option
 @record_options
@@ -255,8 +256,8 @@ def verify(params: Params, production: bool, quiet: bool, on_change: bool, as_js
     """Check the swarm and the database (notebooks 05 and 08).
 
     Compares the schemas of all members. With --deep, every member also reads all of its InnoDB tables, while the
-    cluster continues to accept writes. Your own notebooks run last, if the with_notebooks parameter lists them. Their
-    steps change nothing: a step that would make a change fails instead.
+    cluster continues to accept writes. Any notebooks listed in the with_notebooks parameter run last. If a step in one
+    of them would change the cluster, the step fails instead.
     """
     if production:
         if on_change or options["only"] or params.without:

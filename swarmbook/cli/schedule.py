@@ -47,14 +47,15 @@ _PATH = ("/usr/bin", "/bin")
     "--env-file",
     type=click.Path(path_type=Path, exists=True, dir_okay=False),
     metavar="FILE",
-    help="File of NAME=VALUE lines that sets the job's environment variables, such as the backup repository's credentials.",
+    help="File of NAME=VALUE lines that sets the job's environment variables, such as the backup repository's "
+    "credentials.",
 )
 def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | None, env_file: Path | None) -> None:
     """Generate a systemd timer or a crontab line.
 
     The command does not enable the timer or edit your crontab. You can schedule three jobs.
 
-    `verify` checks the cluster. It reports only when a problem appears, changes or clears. It then prints a line, and
+    `verify` checks the cluster. When a problem appears, changes or clears, the job prints a one-line summary and
     notifies the programs or webhooks in the on_finish and on_failure parameters.
 
     `backup` takes a backup and runs a test restore.

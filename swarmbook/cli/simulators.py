@@ -52,11 +52,14 @@ def _faults(context: click.Context, option: click.Parameter, texts: tuple[str, .
     multiple=True,
     callback=_faults,
     metavar="FAULT",
-    help="Inject a fault: KIND[,on=CALL or HOSTNAME][,times=N][,seconds=S]. CALL is an API method. docs/rehearsal.md lists the kinds.",
+    help="Inject a fault: KIND[,on=CALL or HOSTNAME][,times=N][,seconds=S]. CALL is an API method. For the values of"
+    " KIND, see docs/rehearsal.md.",
 )
 @click.option("--behave", is_flag=True, help="Clear all injected faults.")
 @click.option(
-    "--serve", is_flag=True, help="Serve the simulated API for slcli and print each call, until you press Ctrl-C."
+    "--serve",
+    is_flag=True,
+    help="Serve the simulated API for SoftLayer's slcli tool, and print each call. Press Ctrl-C to stop.",
 )
 @click.option("--port", default=0, show_default=True, help="Port for --serve on 127.0.0.1. Use 0 for any free port.")
 def rehearse_command(
@@ -68,7 +71,8 @@ def rehearse_command(
     can use the copy with any command. The simulated instances are containers on this computer. Nothing is ordered or
     charged, and your keys are not sent anywhere.
 
-    The simulated account is stored in rehearsal/. Remove its machines with `swarmbook cancel`.
+    The state of the simulated SoftLayer account is stored in rehearsal/. Remove the simulated instances with `swarmbook
+    cancel`.
     """
     from swarmbook.providers.softlayer.simulator.service import set_up
 

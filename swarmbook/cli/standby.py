@@ -35,9 +35,9 @@ def standby(params: Params, takeover: Any, **options: Any) -> None:
     command starts replication from the source, and blocks writes on the standby (notebooks 07 and 28). You must first
     restore a backup of the source on the standby with `swarmbook restore PARAMS --of SOURCE_NAME`.
 
-    With --take-over, the standby starts accepting writes after you type PROMOTE. To switch back, set standby_of in the
-    old source's parameter file. Then run this command twice with that file: first without --take-over, and then with
-    it.
+    With --take-over, the standby starts accepting writes after you type PROMOTE. To switch back later, edit the old
+    source's parameter file so that standby_of names the promoted cluster's file. Run this command with that file to
+    start replication, and then again with `--take-over switch`.
     """
     require_machines(params, "standby")
     params = params.model_copy(update={"takeover": takeover or params.takeover})

@@ -37,13 +37,13 @@ _LATELY_S, _EVERY_S = 3.0, 10.0
 def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
     """Run a test workload and check that no commits were lost.
 
-    The workload simulates money transfers between accounts, as in notebook 09. It connects through the endpoint, the
-    proxy that notebook 20 deploys. You can cause failures while it runs. Afterwards, the command prints performance
-    figures and checks each member: every acknowledged commit must exist exactly once, and the total balance must be
-    unchanged.
+    The workload simulates money transfers between accounts, as in notebook 09. It connects through the endpoint, a
+    proxy that you deploy with `swarmbook run PARAMS --only 20`. You can cause failures, such as killing a member, while
+    the workload runs. Afterwards, the command prints performance figures and checks each member: every acknowledged
+    commit must exist exactly once, and the total balance must be unchanged.
 
-    If a check fails, the command keeps the tables and exits with code 1. The workload logs every commit in the project
-    directory, under use/ and the cluster's name.
+    If a check fails, the command keeps the tables and exits with code 1. The workload logs every commit under
+    use/CLUSTER in the project directory.
     """
     from swarmbook.components.workload.folder import claimed
     from swarmbook.components.workload.run import clean, figures_table, held, run_it

@@ -43,7 +43,7 @@ class Params(BaseModel):
     without: list[Name] = _p(
         [],
         "02 03 04 05 06 07 08 09 11 12 13 20 21 22 23 24 25 26 27 28 29 30 90",
-        "unavailable nodes to skip without changing them; set by --without",
+        "nodes to skip because they are unavailable; set by --without",
     )
     provider: Literal["lab", "generic", "softlayer", "ec2"] = _p(
         "lab",
@@ -68,7 +68,7 @@ class Params(BaseModel):
     lab_base_image: Image = _p(
         "debian:trixie-slim",
         "01 03 04 05 06 07 11 12 20 21 22 23 24 25 26 27 91",
-        "base of the images that swarmbook builds; created with mmdebstrap if it cannot be pulled",
+        "base image for the Docker images that swarmbook builds; created with mmdebstrap if it cannot be pulled",
     )
     ssh_key_file: LocalPath = _p(
         "",
@@ -83,7 +83,7 @@ class Params(BaseModel):
     private_addresses: list[AddressEntry] = _p(
         [],
         "01",
-        "addresses for traffic between nodes, each as NAME=ADDRESS; default: the address in hosts if the host has it, or else its default route's source address",
+        "addresses for traffic between nodes, each as NAME=ADDRESS; default: the address in the hosts parameter if it is on one of the node's interfaces, otherwise the source address of the node's default route",
     )
     ssh_jump: HostLogin = _p("", "00 01", "SSH jump host, as [USER@]ADDRESS[:PORT]; empty: connect directly")
     ssh_config: LocalPath = _p(
@@ -96,19 +96,19 @@ class Params(BaseModel):
     )
     # Of rented machines, a line each.
     # fmt: off
-    sl_endpoint: Endpoint = _p("", "00 01 21 22 23 91", "URL of the SoftLayer API, or rehearsal to simulate it locally; empty: the URL in ~/.softlayer, or the public API")
+    sl_endpoint: Endpoint = _p("", "00 01 21 22 23 91", "URL of the SoftLayer API, or the word rehearsal to use a local simulator; empty: the URL in ~/.softlayer, or the public API")
     sl_domain: RentedDomain = _p("", "01 21 22 23 91", "domain of the instances, such as example.com")
     sl_region: Name = _p("dal10", "01", "datacenter for new instances")
     sl_cpu: int = _p(2, "01", "number of cores per instance", ge=1, le=64)
     sl_memory: int = _p(4096, "01", "memory per instance, in MB", ge=1024, le=262144)
     sl_billing: Literal["hourly", "monthly"] = _p("hourly", "01", "billing period: hourly or monthly")
-    sl_os: SystemCode = _p("UBUNTU_22_64", "01", "reference code of the operating system; the account must offer it")
+    sl_os: SystemCode = _p("UBUNTU_22_64", "01", "SoftLayer's reference code for the operating system, which must be available to your account")
     sl_os_disk: int = _p(25, "01", "size of the system disk, in GB", ge=25, le=2000)
     sl_docker_disk: int = _p(100, "01", "size of the second disk, which Docker uses, in GB", ge=10, le=2000)
     sl_local_disk: bool = _p(True, "01", "use local disks (true) or SAN disks (false)")
     sl_network_speed: int = _p(100, "01", "speed of the network ports, in Mbps", ge=10, le=10000)
-    sl_public_vlan: int = _p(0, "01", "ID (not the number) of the public VLAN; 0: SoftLayer chooses", ge=0)
-    sl_private_vlan: int = _p(0, "01", "ID (not the number) of the private VLAN; 0: SoftLayer chooses", ge=0)
+    sl_public_vlan: int = _p(0, "01", "SoftLayer's ID for the public VLAN (the API field id, not vlanNumber); 0: SoftLayer chooses", ge=0)
+    sl_private_vlan: int = _p(0, "01", "SoftLayer's ID for the private VLAN (the API field id, not vlanNumber); 0: SoftLayer chooses", ge=0)
     sl_tags: list[Name] = _p([], "01 22", "additional tags for the instances")
     sl_ssh_interface: Literal["public", "private"] = _p("public", "01 22", "address used for SSH connections to the instances: public or private")
     sl_ssh_key_label: Label = _p("", "01 21 22 23 91", "label of the SSH key in the account; empty: swarmbook-CLUSTER")
@@ -223,7 +223,11 @@ class Params(BaseModel):
         "MariaDB release series; raising it starts a rolling upgrade; downgrades are refused",
     )
     mariadb_port: int = _p(
-        0, "01 03 05 07 08 22", "port on which each member is published on its node; 0: not published", ge=0, le=65535
+        0,
+        "01 03 05 07 08 22",
+        "host port at which clients reach the Galera member on each node; 0: not published",
+        ge=0,
+        le=65535,
     )
     mariadb_clients: list[Network] = _p(
         ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"],
@@ -250,14 +254,14 @@ class Params(BaseModel):
     verify_timeout: int = _p(
         14400,
         "07 08",
-        "timeout for reading all tables with verify_deep, and for converting a table, in seconds",
+        "timeout for the verify_deep comparison, and for converting a table to InnoDB, in seconds",
         ge=60,
         le=604800,
     )
     mariadb_sizing: Literal["manual", "auto"] = _p(
         "manual",
         "07",
-        "auto: calculate the buffer pool, redo log, gcache and applier threads from each node's hardware; explicit settings take precedence",
+        "whether to size the buffer pool, redo log, gcache and applier threads from each node's hardware (auto); explicit settings take precedence",
     )
     mariadb_buffer_pool: Size = _p("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _p(
@@ -283,7 +287,7 @@ class Params(BaseModel):
         "authentication plugin of mariadb_user and mariadb_users; PHP's mysqlnd and MySQL's clients need mysql_native_password",
     )
     mariadb_databases: list[DatabaseName] = _p(
-        [], "07 08", "additional databases to create; removing a name keeps the database and its data"
+        [], "07 08", "additional databases to create; a database is not dropped when you remove it from the list"
     )
     mariadb_users: list[DeclaredUser] = _p(
         [],
@@ -291,7 +295,9 @@ class Params(BaseModel):
         "additional users, each as NAME (generated password), NAME=env:VARIABLE or NAME=file:PATH; removing an entry removes the account",
     )
     mariadb_grants: list[Grant] = _p(
-        [], "07 08", "privileges of the users, each as PRIVILEGES on DATABASE to USER, such as SELECT on app to report"
+        [],
+        "07 08",
+        "privileges of the users, each as 'PRIVILEGES on DATABASE to USER', such as 'SELECT on app to report'",
     )
     mariadb_admin: User = _p(
         "",
@@ -301,7 +307,7 @@ class Params(BaseModel):
     roll: Literal["", "members", "engines", "system"] = _p(
         "",
         "22",
-        "what to restart, one node at a time: members, engines, or system (upgrade packages and reboot); empty: nothing",
+        "what to restart, one node at a time: members (Galera), engines (Docker), or system (upgrade packages and reboot); empty: nothing",
     )
     replace: list[Name] = _p(
         [],
@@ -311,7 +317,7 @@ class Params(BaseModel):
     recover_member: NameOrNone = _p(
         "",
         "25",
-        "node to bootstrap from after a full outage, discarding transactions that it lacks; empty: recover only if nothing can be lost",
+        "node to bootstrap from after a full outage; transactions that this node lacks are lost; empty: recover only if nothing can be lost",
     )
     backup_repository: Repository = _p(
         "",
@@ -326,13 +332,15 @@ class Params(BaseModel):
     backup_keep: Kept = _p(
         "3 last, 7 daily, 4 weekly, 6 monthly",
         "26",
-        "retention policy, applied after each backup; empty: keep all backups",
+        "which backups to keep when old ones are deleted after each backup; empty: keep all backups",
     )
     backup_verify: bool = _p(False, "26", "run a test restore after the backup and read every table")
     archive_days: int = _p(7, "11 26", "number of days for which point-in-time restore remains possible", ge=1, le=99)
     backup_timeout: int = _p(14400, "11 12 26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800)
     backup_maintain: bool = _p(
-        False, "26", "take no new backup; check the repository, and remove expired backups if with_backups is set"
+        False,
+        "26",
+        "check the repository instead of taking a backup; if backups are scheduled (with_backups), also delete the expired ones",
     )
     with_backups: bool = _p(
         False, "24 26", "schedule backups and binary log archiving inside the cluster (adds notebook 11 to every run)"
@@ -340,24 +348,36 @@ class Params(BaseModel):
     backup_node_repository: Repository = _p(
         "",
         "11",
-        "repository address for the nodes: an append-only REST server or a versioned S3 bucket; empty: backup_repository",
+        "address at which the nodes reach the backup repository: an append-only REST server or a versioned S3 bucket; empty: same as backup_repository",
     )
     backup_node_login: GivenSecret = _p(
-        "", "11", "env:NAME or file:PATH containing the nodes' repository login, as USER:PASSWORD or KEY_ID:SECRET_KEY"
+        "",
+        "11",
+        "the nodes' login for the backup repository: env:NAME or file:PATH, containing USER:PASSWORD or KEY_ID:SECRET_KEY",
     )
     backup_hours: int = _p(24, "11 24 26", "hours between scheduled backups", ge=1, le=168)
     archive_seconds: int = _p(60, "11", "seconds between scheduled uploads of binary logs", ge=5, le=120)
-    backup_days: int = _p(30, "26", "days to keep backups; replaces backup_keep if with_backups is set", ge=1, le=3650)
-    restore_only: DatabaseOrTable = _p("", "12", "DATABASE or DATABASE.TABLE to restore beside the live data")
-    restore_into: Database = _p("", "12", "name of the new database for restore_only; empty: DATABASE_restored")
+    backup_days: int = _p(
+        30,
+        "26",
+        "number of days to keep backups if they are scheduled (with_backups); backup_keep is then ignored",
+        ge=1,
+        le=3650,
+    )
+    restore_only: DatabaseOrTable = _p(
+        "", "12", "DATABASE or DATABASE.TABLE to restore into a new database, without replacing any data"
+    )
+    restore_into: Database = _p(
+        "", "12", "name of the database that restore_only restores into; empty: DATABASE_restored"
+    )
     recovery_began: int = _p(
-        0, "13", "start of a disaster recovery, in seconds since 1970; set by swarmbook restore-kit", ge=0
+        0, "13", "time at which a disaster recovery started, in seconds since 1970; set by swarmbook restore-kit", ge=0
     )
     restore_snapshot: SnapshotId = _p("latest", "12 27", "snapshot to restore: latest, or a prefix of its ID")
     restore_to: Moment = _p(
         "",
         "12 13 27",
-        "point in time to restore, as an ISO 8601 time (UTC unless it has an offset) or a GTID; empty: restore only the snapshot",
+        "point in time to restore to, as an ISO 8601 time (UTC unless it has an offset) or a GTID; empty: restore the backup without replaying binary logs",
     )
     restore_cluster: NameOrNone = _p(
         "",
@@ -368,7 +388,9 @@ class Params(BaseModel):
         "", "07 08 28", "parameter file of the source cluster that this standby replicates from; empty: not a standby"
     )
     takeover: Literal["no", "switch", "lost"] = _p(
-        "no", "28", "promote this standby: no, switch (planned switchover), or lost (the source is gone)"
+        "no",
+        "28",
+        "whether to promote this standby cluster: no, switch (planned switchover), or lost (failover when the source cluster is down)",
     )
     rotate: list[Rotates] = _p(
         [],
@@ -381,7 +403,7 @@ class Params(BaseModel):
     galera_network: Literal["lan", "fast", "wan"] = _p(
         "lan",
         "07",
-        "how soon Galera suspects that an unresponsive member has failed: lan (2 s), fast (1 s; needs spare CPU) or wan (30 s). Membership changes and large clusters lengthen the first two; see docs/configuring.md",
+        "how soon Galera suspects that an unresponsive member has failed: lan (2 s), fast (1 s; needs spare CPU) or wan (30 s). The lan and fast timeouts are longer during membership changes and in large clusters; see docs/configuring.md",
     )
     galera_gcache_mb: int = _p(
         128, "07", "size of the Galera write-set cache (gcache) for rejoining members, in MiB", ge=16, le=99999
@@ -397,14 +419,14 @@ class Params(BaseModel):
     endpoint_writer_port: int = _p(
         0,
         "01 03 05 07 09 20 30",
-        "port on every node that forwards to the member that accepts writes; 0: reachable only on the overlay network",
+        "port for write connections, which every node forwards to the one member that accepts writes; 0: reachable only on the overlay network",
         ge=0,
         le=65535,
     )
     endpoint_reader_port: int = _p(
         0,
         "01 03 05 07 09 20 30",
-        "port on every node that forwards to the Synced members; 0: reachable only on the overlay network",
+        "port for read connections, which every node forwards to the Synced members; 0: reachable only on the overlay network",
         ge=0,
         le=65535,
     )
@@ -412,7 +434,7 @@ class Params(BaseModel):
     use_connections: int = _p(
         4,
         "09 30",
-        "number of write connections of the sample application, which also opens half as many for reads",
+        "number of connections that the sample application opens for writes; it opens half as many for reads",
         ge=1,
         le=64,
     )
@@ -431,7 +453,7 @@ class Params(BaseModel):
     watch_alert_for: int = _p(
         30, "24", "time that a problem must last before its alert fires, in seconds", ge=0, le=3600
     )
-    alert_email: list[Email] = _p([], "24", "addresses that receive alerts; the first is also the sender")
+    alert_email: list[Email] = _p([], "24", "email addresses that receive alerts; the first is also used as the sender")
     alert_smtp: SmtpServer = _p("", "24", "mail server for alerts, as [USER@]HOST:PORT")
     alert_smtp_password: GivenSecret = _p("", "24", "password of the user in alert_smtp: env:NAME or file:PATH")
     alert_smtp_tls: bool = _p(True, "24", "require TLS from the mail server")
@@ -463,7 +485,7 @@ class Params(BaseModel):
     confirm: Word = _p(
         "",
         "01 02 21 23 25 27 28 90 91",
-        "word that confirms a costly or destructive step: ORDER (notebook 01), DESTROY (02, 90), CANCEL (21, 23, 91), LOSE and the number of transactions (25), RESTORE (27), PROMOTE (28)",
+        "word that confirms a costly or destructive step: ORDER (notebook 01), DESTROY (02, 90), CANCEL (21, 23, 91), LOSE followed by the number of lost transactions (25), RESTORE (27), PROMOTE (28)",
     )
 
     def managers(self) -> list[str]:
