@@ -34,13 +34,9 @@ def client(url, name):
 @pytest.fixture(scope="module")
 def s3(docker_engine, tmp_path_factory):
     folder = tmp_path_factory.mktemp("seaweedfs")
+    rights = {"operator": {"actions": ["Admin"]}, "nodes": {"actions": []}}
     identities = [
-        {
-            "name": name,
-            "credentials": [{"accessKey": name, "secretKey": key}],
-            "actions": ["Admin"] if name == "operator" else [],
-        }
-        for name, key in KEYS.items()
+        {"name": name, "credentials": [{"accessKey": name, "secretKey": KEYS[name]}], **rights[name]} for name in KEYS
     ]
     (folder / "s3.json").write_text(json.dumps({"identities": identities}))
     (folder / "login").write_text(f"nodes:{KEYS['nodes']}\n")
@@ -58,7 +54,7 @@ def s3(docker_engine, tmp_path_factory):
             for bucket in ("versioned", "plain"):
                 operator.create_bucket(Bucket=bucket)
                 statement = {
-                    "Effect": "Allow", "Principal": {"AWS": "arn:aws:iam::000000000000:user/nodes"},
+                    "Effect": "Allow", "Principal": "arn:aws:iam::*:user/nodes",
                     "Action": [f"s3:{action}" for action in ALLOWED],
                     "Resource": [f"arn:aws:s3:::{bucket}", f"arn:aws:s3:::{bucket}/*"],
                 }  # fmt: skip
@@ -94,8 +90,10 @@ def test_only_an_append_only_rest_server_counts_as_append_only(tmp_path, options
 
 
 def test_backups_survive_a_node_that_deletes_everything(s3, make_lab, tmp_path):
+    """Runs on MariaDB 10.11, whose backup image has older versions of restic and curl."""
     lab = make_lab(
-        ["s1"], swarm_managers=1, mariadb_binlog_days=1, with_backups=True, archive_seconds=10, wait_timeout=120,
+        ["s1"], swarm_managers=1, mariadb_version="10.11",
+        mariadb_binlog_days=1, with_backups=True, archive_seconds=10, wait_timeout=120,
         backup_repository=f"s3:{s3.url}/versioned/lab", backup_node_login=f"file:{s3.folder / 'login'}",
     )  # fmt: skip
     env = {"AWS_ACCESS_KEY_ID": "operator", "AWS_SECRET_ACCESS_KEY": KEYS["operator"]}

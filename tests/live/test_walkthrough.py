@@ -78,8 +78,8 @@ def run(lab: Lab, notebook: Session, id: str) -> None:
     if id in EDITS:
         old, new, shown = EDITS[id]
         notebook.run(id, old, new).passed(shown)
-    if id in BY_HAND:  # the notebook shows how to send the images to one node only
-        assert {change["action"] for change in result.steps[-1]["changes"]} <= {"images"}, result.text
+    if id in BY_HAND:  # the commands send the images to one node only, and do not record the swarm
+        assert {change["action"] for change in result.steps[-1]["changes"]} <= {"images", "record-swarm"}, result.text
 
 
 def type_commands(lab: Lab, id: str) -> None:

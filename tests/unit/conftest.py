@@ -248,7 +248,7 @@ def from_nothing(home: Path, root: Path, monkeypatch: pytest.MonkeyPatch) -> Cal
 
     def make(numbers: list[str] | None = None, **params: Any) -> Plan:
         return planner.make_plan(
-            Params(**params), numbers or [n for n in PHASES if "01" <= n < "20"], Cluster("lab", home)
+            Params(**params), numbers or [n for n in PHASES if "01" <= n <= "09"], Cluster("lab", home)
         )
 
     return make

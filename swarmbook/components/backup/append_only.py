@@ -10,7 +10,6 @@ __all__ = ["APPEND_ONLY", "environment", "protection"]
 
 APPEND_ONLY = "append-only"
 _NO_SNAPSHOT = "snapshots/" + "0" * 64
-_FORBIDDEN = 403
 _VERSIONING = (
     '<VersioningConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">'
     "<Status>Enabled</Status></VersioningConfiguration>"
@@ -36,7 +35,9 @@ def protection(repository: str, login: str, timeout_s: float) -> str:
     kind, _, url = repository.rstrip("/").partition(":")
     url = url if "://" in url else f"https://{url}"
     region = re.search(r"//s3[.-](?:dualstack\.)?([a-z]+-[a-z0-9-]+)\.", url)
-    signing = ["--aws-sigv4", f"aws:amz:{region[1] if region else 'us-east-1'}:s3"] if kind == "s3" else []
+    scope = f"aws:amz:{region[1] if region else 'us-east-1'}:s3"
+    # curl 7 does not add this header, which S3 requires.
+    signing = ["--aws-sigv4", scope, "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"] if kind == "s3" else []
 
     def request(method: str, address: str, *more: str) -> tuple[int, str]:
         command = ["curl", "--silent", "--config", "-", "--max-time", str(timeout_s), "--write-out", "%{http_code}"]
@@ -46,12 +47,17 @@ def protection(repository: str, login: str, timeout_s: float) -> str:
         )  # fmt: skip
         return int(done.stdout[-3:] or 0), done.stdout[:-3].decode(errors="replace")
 
+    def forbidden(status: int, body: str) -> bool:
+        # S3 also answers a wrong signature with 403, which proves nothing about the login's rights.
+        return status == 403 and (kind != "s3" or "<Code>AccessDenied</Code>" in body)
+
     if kind == "s3":
         bucket = "/".join(url.split("/")[:4])
         status, body = request("GET", f"{bucket}?versioning=")
         if "<Status>Enabled</Status>" not in body:
             return "the bucket is not versioned" if status == 200 else f"versioning cannot be read (HTTP {status})"
-        if (status := request("PUT", f"{bucket}?versioning=", "--data-binary", _VERSIONING)[0]) != _FORBIDDEN:
+        status, body = request("PUT", f"{bucket}?versioning=", "--data-binary", _VERSIONING)
+        if not forbidden(status, body):
             return f"changing the bucket's versioning is not forbidden (HTTP {status})"
-    status, _ = request("DELETE", f"{url}/{_NO_SNAPSHOT}" + ("?versionId=null" if kind == "s3" else ""))
-    return APPEND_ONLY if status == _FORBIDDEN else f"deleting is not forbidden (HTTP {status})"
+    status, body = request("DELETE", f"{url}/{_NO_SNAPSHOT}" + ("?versionId=null" if kind == "s3" else ""))
+    return APPEND_ONLY if forbidden(status, body) else f"deleting is not forbidden (HTTP {status})"
