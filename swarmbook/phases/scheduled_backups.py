@@ -77,7 +77,7 @@ def report_of(service: str) -> Probe[Report]:
 
     def read(facts: Facts) -> Report:
         values = json.loads("".join(facts["status"]) or "{}")
-        return Report(**{key: line(str(value)[-200:]) for key, value in values.items()})
+        return Report(**{key: line(str(value)) for key, value in values.items()})
 
     script = sh(
         'docker exec "$(@!{running} -q | head -n 1)" cat @{file} 2>/dev/null | as status',

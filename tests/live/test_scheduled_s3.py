@@ -34,7 +34,8 @@ def client(url, name):
 @pytest.fixture(scope="module")
 def s3(docker_engine, tmp_path_factory):
     folder = tmp_path_factory.mktemp("seaweedfs")
-    rights = {"operator": {"actions": ["Admin"]}, "nodes": {"actions": []}}
+    # SeaweedFS accepts chunked uploads only with the action Write, so the policy must deny the rest explicitly.
+    rights = {"operator": {"actions": ["Admin"]}, "nodes": {"actions": ["Write"]}}
     identities = [
         {"name": name, "credentials": [{"accessKey": name, "secretKey": KEYS[name]}], **rights[name]} for name in KEYS
     ]
@@ -58,8 +59,9 @@ def s3(docker_engine, tmp_path_factory):
                     "Action": [f"s3:{action}" for action in ALLOWED],
                     "Resource": [f"arn:aws:s3:::{bucket}", f"arn:aws:s3:::{bucket}/*"],
                 }  # fmt: skip
+                denied = {**statement, "Effect": "Deny", "Action": ["s3:DeleteObjectVersion", "s3:PutBucketVersioning"]}
                 operator.put_bucket_policy(
-                    Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+                    Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement, denied]})
                 )
             operator.put_bucket_versioning(Bucket="versioned", VersioningConfiguration={"Status": "Enabled"})
             yield SimpleNamespace(url=url, folder=folder)

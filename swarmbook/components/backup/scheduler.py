@@ -139,9 +139,10 @@ class _Scheduler:
             work()
             self._status[key] = ""
         except Exception as error:  # whatever failed, the report must show it and the schedule must continue
-            said = f"{error.what}: {(error.seen or '')[-600:]}" if isinstance(error, SwarmbookError) else str(error)
+            # Printing a SwarmbookError requires the error catalogue, which the image lacks.
+            said = f"{error.what}: {error.seen}" if isinstance(error, SwarmbookError) else str(error)
             self._status[key] = mask(said)
-            logging.error("%s", plain(mask(str(error))))
+            logging.error("%s", plain(self._status[key]))
         _replace(Path(STATUS), json.dumps(self._status))
 
     def _round(self) -> None:
