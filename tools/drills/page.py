@@ -28,7 +28,7 @@ Measured with {machine}
 
 - **Detected**: the time until an unaffected member saw the membership change.
 - **Write pause**: the longest time without an acknowledged commit.
-- **Slowest transaction**: includes the retry. The client waits up to 15 s for each response.
+- **Slowest transaction**: its duration, including the retry. The client waits up to 15 s for each response.
 - **Recovered**: the time until all members served again.
 - **Stale reads**: reads that missed an already acknowledged commit.
 - **Lost**: acknowledged commits that were missing from any member.
@@ -37,7 +37,7 @@ Measured with {machine}
 
 ## Faults in detail
 
-The cluster recovers by itself unless an action is given.
+The cluster recovers by itself unless the fault has an **Action** line.
 
 {faults}## Faults not covered
 

@@ -189,12 +189,12 @@ FAULTS: Mapping[str, Fault] = {
     "stop": Fault(
         "The writer shuts down cleanly", partial(_to_writer, "stop"), 40,
         "Writes pause until a new writer is elected.",
-        "Another member becomes the writer. The swarm restarts the stopped member, which catches up by IST.",
+        "The swarm restarts the stopped member, which catches up by IST.",
     ),
     "kill": Fault(
         "The writer is killed", partial(_to_writer, "kill"), 40,
         "Writes pause until a new writer is elected. The outcome of a `COMMIT` in progress is unknown to the client.",
-        "Another member becomes the writer. The swarm restarts the killed member, which catches up by IST.",
+        "The swarm restarts the killed member, which catches up by IST.",
         wanted_s=2.5,
     ),
     "kill-reader": Fault(
@@ -205,7 +205,7 @@ FAULTS: Mapping[str, Fault] = {
     "pause": Fault(
         "The writer freezes for 8 s", _pause, 50,
         "Writes pause until a new writer is elected. The old writer cannot commit when it resumes.",
-        "The other members evict the writer after `evs.suspect_timeout`, and elect a new writer. "
+        "The other members evict the writer after `evs.suspect_timeout`. "
         "The old writer rejoins when it resumes.",
     ),
     "two": Fault(
@@ -225,7 +225,7 @@ FAULTS: Mapping[str, Fault] = {
         "The writer's node loses power for 20 s", _machine, 80,
         "Writes pause until a new writer is elected. "
         "Clients that connected through the failed node must use another node.",
-        "Another member becomes the writer. When the node is back, its member catches up by IST.",
+        "When the node is back, its member catches up by IST.",
         wanted_s=8.0,
     ),
     "power": Fault(
@@ -240,21 +240,20 @@ FAULTS: Mapping[str, Fault] = {
         "The database is unavailable until the writer's node is back. "
         "`swarmbook status` shows that the readers are waiting for it.",
         "The readers wait, because only the writer has its last commits on disk. "
-        "When it returns, the cluster resumes from its position.",
+        "When the writer returns, the cluster resumes with those commits.",
         "Bring the writer's node back. If that is impossible, run `swarmbook recover`.",
     ),
     "cut": Fault(
         "The writer's node is disconnected for 15 s", _cut, 110,
         "Writes pause until a new writer is elected. The isolated member has no quorum and refuses writes. "
         "Clients that connected through its node hang until they time out.",
-        "The other members elect a new writer. "
         "When the network is restored, the swarm restarts the node's containers, and its member catches up by IST.",
     ),
     "deaf": Fault(
         "The writer's node cannot receive packets for 15 s", partial(_cut, outwards=False), 110,
         "Writes pause until a new writer is elected. "
         "Clients that connected through the affected node hang until they time out.",
-        "The other members evict the writer, although they still receive its messages, and elect a new writer.",
+        "The other members evict the writer, although they still receive its messages.",
     ),
     "mute": Fault(
         "The writer's node cannot send packets for 15 s", partial(_cut, inwards=False), 110,
@@ -294,7 +293,7 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "joiner": Fault(
         "A joiner is killed during a full state transfer", _joiner, 80,
-        "Writes pause until the other members detect the failure. The joiner takes longer to become available.",
+        "Writes pause until the other members detect the failure.",
         "The joiner restarts, discards the partial copy, and requests a new state transfer.",
     ),
     "donor": Fault(
@@ -311,8 +310,8 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "big": Fault(
         "The writer is killed during a transaction of 1.5 million rows", _big, 80,
-        "Writes pause until a new writer is elected. The large transaction fails.",
-        "The uncommitted transaction is rolled back, and another member becomes the writer.",
+        "Writes pause until a new writer is elected.",
+        "The uncommitted transaction is rolled back.",
         "Split large changes into smaller transactions.",
     ),
 }  # fmt: skip
