@@ -298,5 +298,7 @@ def _wait(book: Book) -> None:
             )
         return not pending, pending
 
-    wait_for("the backup schedulers are working", started, timeout_s=params.wait_timeout, next=logs, first_s=1)
-    wait_for("the first backup is stored", backed_up, timeout_s=params.backup_timeout, next=logs, first_s=1)
+    wait_for(
+        "the backup schedulers are working", started, timeout_s=params.wait_timeout, where=name, next=logs, first_s=1
+    )
+    wait_for("the first backup is stored", backed_up, timeout_s=params.backup_timeout, where=name, next=logs, first_s=1)

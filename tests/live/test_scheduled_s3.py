@@ -110,7 +110,7 @@ def test_backups_survive_a_node_that_deletes_everything(s3, make_lab, tmp_path):
         "-p",
         "backup_node_login=env:WRONG",
         env={**env, "WRONG": "nodes:Vo4ieghu8eeNgei"},
-    ).refused(3, "signature")
+    ).refused(3, "refused the login", "signature")
     lab.machine("s1").sh("docker stack rm galera-backup")
     until(lambda: not lab.machine("s1").sh("docker ps -q --filter name=galera-backup"))
     time.sleep(1.1)  # versions have times in whole seconds
