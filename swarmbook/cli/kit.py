@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import time
 from collections.abc import Sequence
@@ -24,6 +25,7 @@ from swarmbook.cli.common import (
     read_params,
     require_machines,
     say,
+    with_json,
     with_parameters,
 )
 from swarmbook.cli.run import record_options
@@ -51,7 +53,8 @@ _identity = click.option(
     help="SSH or age public key, or a file with one key per line. Repeatable.",
 )  # fmt: skip
 @click.option("--out", type=click.Path(dir_okay=False, path_type=Path), required=True, help="File to write.")
-def export_kit(params: Params, recipients: tuple[str, ...], out: Path) -> None:
+@with_json
+def export_kit(params: Params, recipients: tuple[str, ...], out: Path, as_json: bool) -> None:
     """Export a cluster's credentials and settings, encrypted.
 
     Writes one file, called a recovery kit. The kit contains the cluster's private keys, its inventory of machines, its
@@ -62,20 +65,22 @@ def export_kit(params: Params, recipients: tuple[str, ...], out: Path) -> None:
     require_machines(params, "export-kit")
     with open_book(params) as book, book.cluster.lock("export-kit"):
         write_private(out, kits.export_kit(params, place_of_backups(book), recipients))
-    say(f"wrote {out}; store it away from this computer")
+    say(json.dumps({"kit": str(out)}) if as_json else f"wrote {out}; store it away from this computer")
 
 
 @click.command("import-kit", epilog=example("swarmbook import-kit lab.kit --identity ~/.ssh/id_ed25519"))
 @_kit
 @_identity
-def import_kit(file: Path, identity: Path) -> None:
+@with_json
+def import_kit(file: Path, identity: Path, as_json: bool) -> None:
     """Import a recovery kit to operate its cluster.
 
     KIT is a file written by `swarmbook export-kit`. This command unpacks the cluster's directory and a parameter file
     into the current project. If there is no project, it creates one in the current directory. An existing cluster
     directory is never overwritten.
     """
-    say(f"next: swarmbook status {typed(_unpacked(kits.read_kit(file, identity), ()))}")
+    params = _unpacked(kits.read_kit(file, identity), ())
+    say(json.dumps({"params": params}) if as_json else f"next: swarmbook status {typed(params)}")
 
 
 @click.command("restore-kit", epilog=example("swarmbook restore-kit lab.kit --identity ~/.ssh/id_ed25519 --as lab2"))
@@ -85,6 +90,7 @@ def import_kit(file: Path, identity: Path) -> None:
 @given_option
 @click.option("--yes", is_flag=True, help="Do not ask before ordering machines or restoring.")
 @record_options
+@with_json
 def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], **options: Any) -> None:
     """Build a new cluster from a recovery kit and backups.
 
@@ -92,6 +98,9 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
     replays all binary logs that were archived after it. The run record states how long the recovery took, and which
     commit was the last one recovered. The original cluster is not contacted, so you can also use this command to test
     disaster recovery.
+
+    There are two runs: the first builds the machines, and the second restores the data. --json prints one JSON object
+    for each run.
     """
     began, kit = int(time.time()), kits.read_kit(file, identity)
     original = str(kit.parameters["cluster"])
@@ -142,5 +151,5 @@ def _unpacked(kit: kits.Kit, given: Sequence[str]) -> str:
         file = file.with_name(f"{file.stem}-kit.yaml")
     write_atomic(file, text)
     kit.unpack(cluster)
-    say(f"wrote {os.path.relpath(file)} and {os.path.relpath(cluster.folder)}")
+    say(f"wrote {os.path.relpath(file)} and {os.path.relpath(cluster.folder)}", err=True)
     return os.path.relpath(file)
