@@ -630,7 +630,7 @@ writer-not-synced:
 no-writer:
   title: The cluster has no writer to switch from
   codes: [no-writer]
-  means: No member currently reports that it is the writer (the member that accepts writes). If the writer has just failed, the other members elect a new writer within seconds. Alternatively, MariaDB is still running on the writer, but the swarmbook agent that reports its role has stopped. In that case there is no election, and the agent restarts automatically. A standby cluster never has a writer.
+  means: No member currently reports that it is the writer (the member that accepts writes). If the writer has just failed, the other members elect a new writer within seconds. The error also occurs if MariaDB is still running on the writer, but the swarmbook agent that reports the writer's role has stopped. In that case there is no election, and the agent restarts automatically. A standby cluster never has a writer.
   fix: |
     Check `swarmbook status PARAMS` and repeat the command. If there is still no writer, read the agent's log with `swarmbook logs PARAMS NODE`. To force an election, restart the old writer's container.
   test: tests/live/test_endpoint.py::test_there_is_no_writer_to_hand_over

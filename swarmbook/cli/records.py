@@ -102,7 +102,8 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
 @click.option(
     "--cluster",
     metavar="NAME",
-    help="Expected cluster name.  [default: NAME for a run in runs/NAME/, otherwise any cluster]",
+    help="Cluster that the run must belong to. By default, a run stored in runs/lab/ must belong to the cluster lab, "
+    "and a run stored outside runs/ may belong to any cluster.",
 )
 @click.option("--run", metavar="ID", help="Expected run ID.  [default: the directory name]")
 @click.option(

@@ -126,8 +126,8 @@ def run(
     """Build the cluster, or update it to match PARAMS.
 
     Runs the notebooks in order and verifies the result. Steps that are already complete make no changes. With --resume
-    or --plan, you can omit PARAMS to use the parameters stored in the run record or plan file. swarmbook must trust
-    that file, for example because it is signed with a trusted key.
+    or --plan, you can omit PARAMS to use the parameters stored in the run record or plan file. swarmbook refuses a
+    record or plan whose origin it cannot verify, for example by a trusted signature.
     """
     if runs:
         given = (*given, f"runs_store={runs}")
@@ -184,7 +184,7 @@ def plan(
     """Show what a run would change, without changing anything.
 
     Lists the changes by notebook and host, and prints the plan's SHA-256 checksum (digest). To apply exactly this plan
-    without a prompt, pass the checksum to `swarmbook run --approve`.
+    without a prompt, pass the checksum to `swarmbook run PARAMS --approve DIGEST`.
     """
     made = api.plan(params, only=only, first=first, last=last, command=command)
     if out is not None:

@@ -261,7 +261,7 @@ class Params(BaseModel):
     mariadb_sizing: Literal["manual", "auto"] = _p(
         "manual",
         "07",
-        "whether to size the buffer pool, redo log, gcache and applier threads from each node's hardware (auto); explicit settings take precedence",
+        "auto: size the buffer pool, redo log, gcache and applier threads from each node's hardware, except those that you set; manual: use your settings or fixed defaults",
     )
     mariadb_buffer_pool: Size = _p("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _p(

@@ -18,7 +18,7 @@ Each fault below was injected into a three-node lab while the [sample applicatio
 Afterwards, every acknowledged commit was checked on every member.
 Other failure sequences [can lose data](limits.md#data-safety).
 
-To inject one fault into a lab that has the endpoint, run `swarmbook drill params/lab.yaml --fault kill`.
+To inject one fault into a lab that has the endpoint, pass its name from the table: `swarmbook drill params/lab.yaml --fault kill`.
 `make drills` runs all faults and regenerates this page.
 
 ## Results
@@ -54,6 +54,7 @@ def rows(results: Sequence[Result]) -> list[list[str]]:
     found = [
         [
             "Fault",
+            "Name",
             "Detected",
             "Write pause",
             "Slowest transaction",
@@ -68,7 +69,7 @@ def rows(results: Sequence[Result]) -> list[list[str]]:
         tries = [one for one in results if one.fault == name]
         if tries:
             found.append([
-                fault.what, _seconds([one.detect_s for one in tries]), _seconds([one.gap_s for one in tries]), _seconds([one.slowest_s for one in tries]), _seconds([one.whole_s for one in tries]),
+                fault.what, name, _seconds([one.detect_s for one in tries]), _seconds([one.gap_s for one in tries]), _seconds([one.slowest_s for one in tries]), _seconds([one.whole_s for one in tries]),
                 str(sum(one.acknowledged for one in tries)), str(sum(one.again for one in tries)),
                 f"{sum(one.stale for one in tries)} of {sum(one.reads for one in tries)}", "none" if all(one.kept for one in tries) else "SOME",
             ])  # fmt: skip
