@@ -73,7 +73,13 @@ def rotate(params: Params, what: tuple[str, ...], users: tuple[str, ...], **opti
             Session(
                 given,
                 list(
-                    dict.fromkeys([*with_03(rotation_chapters(names), params), *(["24"] if params.with_watch else [])])
+                    dict.fromkeys(
+                        [
+                            *with_03(rotation_chapters(names), params),
+                            *(["24"] if params.with_watch else []),
+                            *(["11"] if params.with_backups else []),
+                        ]
+                    )
                 ),
                 "rotate",
                 **options,

@@ -22,11 +22,13 @@ from .conftest import COMMAND_S, ROOT, Lab, until
 pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(lacking()), reason=lacking() or "-")]
 #: These take long, and one is confirmed by a word: a test of their own, for the night.
 LATER = ("26", "27", "28", "30")
+#: These need a repository server or a backup; test_production.py runs them.
+PRODUCTION = ("11", "12", "13")
 #: In the order in which they can be run: 09 uses what 20 puts there.
 BOOK = [
     phase.file
     for phase in sorted(PHASES.values(), key=lambda phase: "20+" if phase.number == "09" else phase.number)
-    if not phase.takes_away and phase.number not in LATER
+    if not phase.takes_away and phase.number not in (*LATER, *PRODUCTION)
 ]
 #: The last of a first run; the notebooks of a cluster's later days follow it.
 LAST = PHASES["08"].file
