@@ -65,7 +65,10 @@ def _told(run: Path) -> str:
     record, report, at = read_record(run), audit(run, home()), place(run)
     nodes = record.parameters.get("nodes")
     rows = {
-        "notebooks": ", ".join(f"[{c.number}](notebooks/{PHASES[c.number].file})" for c in record.reached),
+        "notebooks": ", ".join(
+            f"[{c.number}](notebooks/{PHASES[c.number].file})" if c.number in PHASES else c.number
+            for c in record.reached
+        ),
         "cluster": f"{record.cluster}, {many(len(nodes), 'node')}" if isinstance(nodes, list) else record.cluster,
         "result": f"{record.status} in {span(record.seconds)}",
         "recorded": f"{many(len(record.commands), 'command')}, {many(len(record.checks), 'check')}, {many(report.files, 'file')}",
