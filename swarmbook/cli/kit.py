@@ -15,7 +15,7 @@ import yaml
 from swarmbook.api.selection import COMMANDS, with_services
 from swarmbook.api.session import Session
 from swarmbook.base.errors import OutOfOrder, UsageError
-from swarmbook.base.files import write_atomic, write_private
+from swarmbook.base.files import write_atomic
 from swarmbook.base.text import typed
 from swarmbook.cli.common import (
     example,
@@ -64,7 +64,7 @@ def export_kit(params: Params, recipients: tuple[str, ...], out: Path, as_json: 
     """
     require_machines(params, "export-kit")
     with open_book(params) as book, book.cluster.lock("export-kit"):
-        write_private(out, kits.export_kit(params, place_of_backups(book), recipients))
+        kits.export_kit(params, place_of_backups(book), recipients, out)
     say(json.dumps({"kit": str(out)}) if as_json else f"wrote {out}; store it away from this computer")
 
 

@@ -70,13 +70,14 @@ class Kit:
                 write_private(cluster.root / path, self.files[path])
 
 
-def export_kit(params: Params, repository: str, recipients: Sequence[str]) -> bytes:
-    """Return the encrypted kit, and record the export in the cluster's folder.
+def export_kit(params: Params, repository: str, recipients: Sequence[str], out: Path) -> None:
+    """Write the encrypted kit, and then record the export in the cluster's folder.
 
     Args:
         params: The parameters.
         repository: The backup repository, as an address or an absolute path.
         recipients: SSH or age public keys, or files of such keys.
+        out: The file to write.
 
     Raises:
         UsageError: A secret or file is missing, or a recipient is invalid.
@@ -134,8 +135,8 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str]) -> by
     encrypted = _age(
         options, stream.getvalue(), "encrypted", "give an SSH (ed25519 or RSA) or age public key with --to"
     )
+    write_private(out, encrypted)
     write_private(cluster.folder / _EXPORTED, _digest(cluster))
-    return encrypted
 
 
 def is_exported(cluster: Cluster) -> bool:

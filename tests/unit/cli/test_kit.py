@@ -85,6 +85,13 @@ def test_a_new_secret_outdates_the_kit(kit):
     assert not is_exported(Cluster("prod"))
 
 
+def test_a_kit_that_cannot_be_written_does_not_count_as_exported(kit, monkeypatch):
+    monkeypatch.setenv("KIT_PASSWORD", PASSWORD)
+    Cluster("prod").secret("another-password")
+    result = swarmbook("export-kit", "prod.yaml", "--to", kit.parent / "alice.pub", "--out", kit / "below-a-file")
+    assert result.exit_code != 0 and not is_exported(Cluster("prod"))
+
+
 @pytest.mark.parametrize(("who", "cut"), [("stranger", 0), ("alice", 20)])
 def test_a_wrong_key_or_a_truncated_kit_writes_nothing(kit, move_to, who, cut):
     kit.write_bytes(kit.read_bytes()[: -cut or None])
