@@ -81,8 +81,8 @@ test-systems: $(DEV) ## build a cluster on each supported node system, and check
 
 .PHONY: test-vm
 test-vm: $(DEV) ## build, reboot, power off and destroy a cluster on three virtual machines (requires root)
-	@tools/needs.sh root ssh docker mmdebstrap mkfs.ext4 patchelf ip cc
-	@$(PYTEST) -x tests/live/test_vm.py --durations=0
+	@tools/needs.sh root ssh docker mmdebstrap mkfs.ext4 patchelf ip cc restic
+	@$(PYTEST) -x tests/live/test_vm.py tests/live/test_small_vm.py --durations=0
 
 .PHONY: test-all
 test-all: test test-live test-long test-systems test-vm ## run all tests

@@ -682,7 +682,7 @@ repository-failed:
   codes: [repository-failed]
   means: restic timed out or reported an error, which the message quotes. The database was not changed.
   fix: |
-    After a timeout, increase `backup_timeout`. After any other error, check the repository with `restic -r REPOSITORY check`.
+    After a timeout, increase `backup_timeout`. If the storage is full, free or add space. After any other error, check the repository with `restic -r REPOSITORY check`.
   test: tests/live/test_backup.py::test_a_damaged_repository
 
 standby-of-nothing:

@@ -14,6 +14,7 @@ One lab a file, and the tests of a file tell its story in the order in which the
 - ``test_walkthrough.py``, ``test_by_hand.py``: three nodes; the commands in notebooks 00 to 09, and in the others
 - ``test_hard_way.py``, ``test_experiments.py``, ``test_challenges.py``: three nodes; each exercise in three ways
 - ``test_production.py``: three nodes; scheduled backups, alerts, a recovery kit and disaster recovery
+- ``test_scheduled_upkeep.py``: three nodes; the schedule during maintenance and with a full repository
 - ``test_use.py``: three nodes and an application that works while the writer is killed
 - ``test_backup.py``: two nodes; a dropped table comes back, and what cannot be restored touches nothing
 - ``test_restore_model.py``: three nodes; a random workload, restored to random seconds and compared with a model

@@ -62,9 +62,9 @@ def build_root(folder):
 
 
 class Guest:
-    def __init__(self, folder, name, address, network, tap):
+    def __init__(self, folder, name, address, network, tap, memory):
         self.folder, self.name, self.address, self.tap = folder, name, str(address), tap
-        self.process = None
+        self.process, self.memory = None, memory
         root = folder / "root"
         (root / "etc/hostname").write_text(f"{name}\n")
         (root / "etc/hosts").write_text(f"127.0.0.1 localhost\n127.0.1.1 {name}\n")
@@ -85,7 +85,16 @@ class Guest:
         core = cores[int(ipaddress.ip_address(self.address)) % len(cores)]
         command = [
             *("taskset", "--cpu-list", str(core)),
-            *("setpriv", "--pdeathsig", "KILL", "./linux", "mem=2G", "root=/dev/ubda", "rw", f"uml_dir={self.folder}"),
+            *(
+                "setpriv",
+                "--pdeathsig",
+                "KILL",
+                "./linux",
+                f"mem={self.memory}",
+                "root=/dev/ubda",
+                "rw",
+                f"uml_dir={self.folder}",
+            ),
             *(f"ubd0={self.name}.0", f"ubd1={self.name}.1", "con=null", "con0=null,fd:1", "ssl=null"),
             f"vec0:transport=tap,ifname={self.tap},depth=128,gro=1,mac={mac}",  # large downloads hang without gro
         ]
@@ -137,7 +146,7 @@ class Guest:
 
 
 @contextlib.contextmanager
-def guests(docker, folder, names):
+def guests(docker, folder, names, memory="2G"):
     """Boot guests from the result of :func:`build_root`, and remove them afterwards."""
     with contextlib.ExitStack() as cleanup:
         bridge = docker.networks.create(f"swarmbook-guests-{os.getpid()}")
@@ -149,7 +158,7 @@ def guests(docker, folder, names):
             run("ip", "tuntap", "add", tap, "mode", "tap")
             cleanup.callback(run, "ip", "link", "delete", tap)
             run("ip", "link", "set", tap, "master", f"br-{bridge.id[:12]}", "up")
-            started[name] = Guest(folder, name, network[number], network, tap)
+            started[name] = Guest(folder, name, network[number], network, tap, memory)
             cleanup.callback(started[name].power_off)
             started[name].power_on()
         for guest in started.values():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import email
 import email.policy
@@ -42,16 +43,40 @@ def server(command, address, port, log, env=None):
             process.kill()
 
 
-class _Smtp(socketserver.StreamRequestHandler):
+class _Smtp(socketserver.BaseRequestHandler):
+    """If the server has an SSL context in ``tls``, it requires STARTTLS and the user and password in ``login``."""
+
     def handle(self):
-        self.wfile.write(b"220 test ESMTP\r\n")
-        for line in self.rfile:
-            verb = line[:4].upper()
-            if verb == b"DATA":
-                self.wfile.write(b"354 continue\r\n")
-                text = b"".join(iter(self.rfile.readline, b".\r\n"))
-                self.server.received.append(email.message_from_bytes(text, policy=email.policy.default))
-            self.wfile.write(b"221 bye\r\n" if verb == b"QUIT" else b"250 ok\r\n")
+        self.request.sendall(b"220 test ESMTP\r\n")
+        with contextlib.suppress(OSError):
+            self.converse(self.request, encrypted=False)
+
+    def converse(self, connection, encrypted):
+        tls, allowed = self.server.tls, not self.server.tls
+        with connection.makefile("rb") as lines:
+            for line in lines:
+                verb, reply = line[:4].upper(), "250 ok"
+                if verb == b"QUIT":
+                    reply = "221 bye"
+                elif verb == b"EHLO" and tls:
+                    reply = f"250-test\r\n250 {'AUTH PLAIN' if encrypted else 'STARTTLS'}"
+                elif verb == b"STAR":
+                    connection.sendall(b"220 ready\r\n")
+                    with tls.wrap_socket(connection, server_side=True) as secure:
+                        self.converse(secure, encrypted=True)
+                    return
+                elif verb == b"AUTH":
+                    allowed = (
+                        encrypted and base64.b64decode(line.split()[2]).decode().split("\0")[1:] == self.server.login
+                    )
+                    reply = "235 accepted" if allowed else "535 wrong password"
+                elif not allowed:
+                    reply = "530 log in first"
+                elif verb == b"DATA":
+                    connection.sendall(b"354 continue\r\n")
+                    text = b"".join(iter(lines.readline, b".\r\n"))
+                    self.server.received.append(email.message_from_bytes(text, policy=email.policy.default))
+                connection.sendall(f"{reply}\r\n".encode())
 
 
 class _Webhook(http.server.BaseHTTPRequestHandler):
@@ -68,7 +93,7 @@ class _Webhook(http.server.BaseHTTPRequestHandler):
 @contextlib.contextmanager
 def _serving(address, handler):
     with socketserver.ThreadingTCPServer((address, 0), handler) as listening:
-        listening.daemon_threads, listening.received, listening.status = True, [], 200
+        listening.daemon_threads, listening.received, listening.status, listening.tls = True, [], 200, None
         listening.at = f"{address}:{listening.server_address[1]}"
         threading.Thread(target=listening.serve_forever, daemon=True).start()
         yield listening

@@ -2,78 +2,27 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
-import os
-import secrets
 import shutil
-import subprocess
-import time
-from types import SimpleNamespace
 
 import pytest
 
-from swarmbook.base.secrets import Secret
-from swarmbook.components.backup.restic import Restic
-from swarmbook.model.pitr import reaches_of
-
-from .conftest import Lab, free_ports, until
-from .receivers import mail_server, outside_address, server, webhook_server
+from .conftest import Lab, until
+from .production import PASSWORD, WRITER, archived, outside_servers, parameters, repository
 from .writer import Writer, ask
 
 NODES = ["p1", "p2", "p3"]
-WRITER = 3307
-PASSWORD = secrets.token_hex(12)
 
 
 @pytest.fixture(scope="module")
 def outside(docker_engine, tmp_path_factory):
-    folder = tmp_path_factory.mktemp("outside")
-    (folder / "login").write_text(f"nodes:{PASSWORD}\n")
-    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "colleague"], check=True)
-    with contextlib.ExitStack() as stack:
-        address, (port,) = stack.enter_context(outside_address(docker_engine)), free_ports(1)
-        command = [
-            "rclone",
-            "serve",
-            "restic",
-            "--append-only",
-            "--cache-objects=false",
-            f"--addr={address}:{port}",
-            folder,
-        ]
-        env = {**os.environ, "RCLONE_USER": "nodes", "RCLONE_PASS": PASSWORD}
-        stack.enter_context(server(command, address, port, folder / "log", env))
-        mail, hooks = stack.enter_context(mail_server(address)), stack.enter_context(webhook_server(address))
-        yield SimpleNamespace(folder=folder, url=f"rest:http://{address}:{port}/repository/", mail=mail, hooks=hooks)
+    with outside_servers(docker_engine, tmp_path_factory.mktemp("outside")) as servers:
+        yield servers
 
 
 @pytest.fixture(scope="module")
 def lab(outside, make_lab):
-    return make_lab(
-        NODES, lab_disk_gb=8, with_endpoint=True, endpoint_writer_port=WRITER, mariadb_binlog_days=1,
-        with_backups=True, archive_seconds=10, backup_repository=str(outside.folder / "repository"),
-        backup_node_repository=outside.url, backup_node_login=f"file:{outside.folder / 'login'}",
-        with_watch=True, watch_interval=5, watch_alert_for=5, alert_email=["ops@example.com"],
-        alert_smtp=outside.mail.at, alert_smtp_tls=False, alert_webhook=f"http://{outside.hooks.at}/page",
-        alert_heartbeat=f"http://{outside.hooks.at}/heartbeat",
-    )  # fmt: skip
-
-
-def repository(lab):
-    return Restic(lab.params["backup_repository"], Secret("password", lab.secret("backup-password")), 120)
-
-
-def archived(lab):
-    """Wait for a segment that covers everything committed so far."""
-    now = time.time() + 1
-
-    def covering():
-        found = repository(lab).contents()
-        reach = reaches_of(found.snapshots, found.pieces, f"{lab.name}/galera")[-1]
-        return not reach.gap and next((one for one in reach.pieces if one.until and one.until.timestamp() > now), None)
-
-    return until(covering, pause=3, why="no scheduler archives the binary logs")
+    return make_lab(NODES, **parameters(outside))
 
 
 def changes(plan):

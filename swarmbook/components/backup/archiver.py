@@ -63,8 +63,11 @@ def base_backups(every: Sequence[Coverage], log: BinlogPosition, days: int) -> l
         days: The parameter ``archive_days``.
     """
     own = [each for each in every if (each.base.history, each.source) == (log.history, log.source)]
-    if not own or own[-1].end > max(log.used, log.number):
+    highest = max(log.used, log.number)
+    if not own or own[-1].end > highest:
         return []
+    # The logs up to a number that the cluster has not reached could never be completed.
+    own = [each for each in own if each.number <= highest]
     return [each for each in own if each.base.time >= _now() - timedelta(days=days)] or own[-1:]
 
 

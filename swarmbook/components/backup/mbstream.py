@@ -9,7 +9,9 @@ from __future__ import annotations
 import re
 import struct
 import zlib
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+
+from swarmbook.model.snapshots import Snapshot
 
 __all__ = ["BackupInfo", "Broken", "Reader"]
 
@@ -61,6 +63,13 @@ class BackupInfo:
     def position(self) -> str:
         """``UUID:SEQNO``, or nothing."""
         return f"{self.uuid}:{self.seqno}" if self.uuid else ""
+
+    def completing(self, about: Snapshot, seconds: float, source: str, followed: str) -> Snapshot:
+        """Return the description of the finished backup. The other arguments are the fields of those names."""
+        return replace(
+            about, position=self.position, gtid=self.gtid, server=self.server, size=self.size, complete=True,
+            seconds=seconds, source=source, followed=followed,
+        )  # fmt: skip
 
 
 class Reader:

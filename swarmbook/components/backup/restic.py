@@ -17,6 +17,7 @@ import tempfile
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime
 from pathlib import Path
 from typing import IO, Any, TypeVar
 from urllib.parse import quote
@@ -53,6 +54,9 @@ _FAILURES = (
     (None, r"unable to open config file:.*(\(40[13]\)|40[13] [UF]|signature|Access Denied|[Aa]ccess [Kk]ey)", Code.REPOSITORY_FAILED,
      "the repository's server refused the login",
      "set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"),
+    (None, r"no space left|quota exceeded|[Ii]nsufficient [Ss]torage|Save\(.*\((500|507)\)", Code.REPOSITORY_FAILED,
+     "the repository cannot store data; its disk may be full",
+     "free or add space on the repository's storage, and repeat the command"),
     (10, r"no such file or directory|does not exist|specified key does not exist|404 Not Found|unable to open config file|NoSuchBucket",
      Code.REPOSITORY_NOT_THERE, "the repository was not found",
      "correct backup_repository, or mount or start the repository's storage"),
@@ -62,6 +66,8 @@ _NO_CONFIG = re.compile(
     r"unable to open config file:.*(no such file or directory|does not exist|\b404 Not Found)|repository does not exist",
     re.S,
 )
+#: A frame of a Go stack trace, which restic 0.14 prints after some errors.
+_STACK = re.compile(r"^\S+\n\t\S+\.(go|s):[0-9]+\n", re.M)
 #: Bytes that are read at once.
 _PIECE = 1 << 20
 #: Seconds in which restic may clean up before it is killed.
@@ -85,6 +91,12 @@ class Contents:
 
     snapshots: list[Snapshot] = field(default_factory=list)
     pieces: list[Segment] = field(default_factory=list)
+
+    def until(self, now: datetime) -> Contents:
+        """Leave out entries that are dated in the future, which would otherwise count as the latest until then."""
+        return Contents(
+            [one for one in self.snapshots if one.time <= now], [one for one in self.pieces if one.time <= now]
+        )
 
 
 class Restic:
@@ -332,6 +344,7 @@ class Restic:
         self.retrying(once)
 
     def _failed(self, what: str, exit_code: int, said: str, code: Code = Code.REPOSITORY_FAILED) -> WorldError:
+        said = _STACK.sub("", said)
         next_ = "see the restic output above; to check the repository: restic -r REPOSITORY check"
         for number, words, known, meant, then in _FAILURES:
             if exit_code == number or (

@@ -18,7 +18,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import TypeVar
@@ -163,12 +163,12 @@ class _Scheduler:
                     "the member is not ready", seen=" ".join(map(" ".join, state)), next="swarmbook status PARAMS"
                 )
         owner = f"{schedule.cluster}/{schedule.database}"
+        found = found.until(now)
         every = reaches_of(found.snapshots, found.pieces, owner)
         reaches = base_backups(every, log, schedule.archive_days) if log.on else []
         backups = [one for one in found.snapshots if one.complete and (one.owner, one.history) == (owner, history)]
-        # A time in the future would suspend the schedule.
-        last = next((one for one in reversed(backups) if one.time <= now), None) if reaches or not log.on else None
-        pieces = [one for one in reaches[-1].pieces if one.time <= now] if reaches else []
+        last = backups[-1] if backups and (reaches or not log.on) else None
+        pieces = reaches[-1].pieces if reaches else ()
         self._publish(last, pieces[-1] if pieces else None)
         stored = pieces[-1] if pieces else last
         gap = reaches[-1].gap if reaches else None
@@ -211,11 +211,8 @@ class _Scheduler:
             ok, said = self._stream(_BACKUP, sink)
             if not ok or "completed OK!" not in said:
                 raise Broken(f"mariadb-backup failed: {said[-600:]}")
-            read = reader.end()
-            return replace(
-                about, position=read.position, gtid=read.gtid, server=read.server, size=read.size, complete=True,
-                seconds=time.monotonic() - began, source=log.source, followed=followed_by_any({"": Member("", log)}),
-            )  # fmt: skip
+            followed = followed_by_any({"": Member("", log)})
+            return reader.end().completing(about, time.monotonic() - began, log.source, followed)
 
         # Connections are never accepted, so the backlog must hold every test of the port during one backup.
         with socket.create_server(("", _BUSY_PORT), backlog=4096):

@@ -309,18 +309,7 @@ def _take(book: Book, restic: Restic, node: str, container: str) -> None:
             raise _failed(node, error.seen or error.what) from None
         if not output.ok or "completed OK!" not in output.stderr:
             raise _failed(node, output.stderr)
-        read = _whole(node, reader)
-        return replace(
-            about,
-            position=read.position,
-            gtid=read.gtid,
-            server=read.server,
-            size=read.size,
-            seconds=time.monotonic() - began,
-            complete=True,
-            source=log.source,
-            followed=followed,
-        )
+        return _whole(node, reader).completing(about, time.monotonic() - began, log.source, followed)
 
     done = restic.back_up(about, copy)
     remember(book)

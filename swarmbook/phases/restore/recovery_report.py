@@ -6,7 +6,11 @@ import time
 
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
+from swarmbook.components.backup.repository import contents_of
+from swarmbook.components.backup.restic import Contents
+from swarmbook.model.archive import span_in_words
 from swarmbook.model.checks import Check
+from swarmbook.model.pitr import reaches_of
 from swarmbook.phases.restore.probe import place_on
 
 __all__ = ["report"]
@@ -15,15 +19,28 @@ __all__ = ["report"]
 @look()
 def report(book: Book) -> list[Check]:
     """Measure the time until the writer answered, and read how far the binary logs were replayed."""
-    params = book.params
+    params, original = book.params, book.params.restore_cluster or book.params.cluster
     writable = bool(book.sql("SELECT @@read_only IN ('0', 'OFF') AS writable").writable[0])
     elapsed = f"{time.time() - params.recovery_began:.0f} s" if params.recovery_began else "no start time was given"
     places = book.fleet.each(lambda host: host.ask(place_on(params, host.name)), book.ready(params.members()))
     reached = next((place.reached for place in places.values() if place.reached), "")
     last = reached or ("unknown" if params.restore_to else "the last commit in the backup; it has no binary logs")
     return [
-        Check("cluster", "recovered cluster", "named", params.restore_cluster or params.cluster, True),
+        Check("cluster", "recovered cluster", "named", original, True),
         Check("cluster", "accepts writes", "yes", "yes" if writable else "no", writable),
         Check("cluster", "recovery time", "measured", elapsed, bool(params.recovery_began)),
         Check("cluster", "last commit recovered", params.restore_to or "the backup", last, last != "unknown"),
+        *gap_warning(contents_of(book) or Contents(), f"{original}/{params.mariadb_cluster_name}"),
     ]
+
+
+def gap_warning(found: Contents, owner: str) -> list[Check]:
+    """Warn if the archive has a gap after the latest backup, because a replay stops there."""
+    return [
+        Check(
+            "cluster", "WARNING: gap in the archive", "none",
+            f"{span_in_words(reach.source, reach.gap)}; the commits after the gap cannot be replayed", True,
+        )
+        for reach in reaches_of(found.snapshots, found.pieces, owner)[-1:]
+        if reach.gap
+    ]  # fmt: skip

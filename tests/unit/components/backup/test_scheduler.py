@@ -9,16 +9,21 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 
+from swarmbook.components.backup.archiver import base_backups
+from swarmbook.components.backup.logs import BinlogPosition
+from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.scheduler import Schedule, archive_due, backup_due
 from swarmbook.images import _context
 from swarmbook.model.archive import Segment
 from swarmbook.model.change import Action
-from swarmbook.model.pitr import expired_by_age
+from swarmbook.model.pitr import expired_by_age, reaches_of
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.backup.step import Backups, TakeBackup
+from swarmbook.phases.restore.recovery_report import gap_warning
 
 NOW = datetime(2030, 3, 1, tzinfo=timezone.utc)
+HISTORY = "5e1d9c0a-0000-4000-8000-000000000001"
 NODES = ["sw3", "sw2", "sw1"]
 
 
@@ -61,6 +66,29 @@ def test_forged_snapshots_displace_nothing():
         seen = Backups("repository", True, NOW, snapshots, pieces, owner="lab/galera", takes=False)
         (change,) = TakeBackup().plan(params, seen)
         assert (change.action, change.things) == (Action.EXPIRE_BACKUPS, ("1", "aaaaaaaa"))
+
+
+def logged(name, days, number):
+    return replace(backup(name, days), position=f"{HISTORY}:{number}", gtid=f"7-7-{number}", source="7-7")
+
+
+def holding(name, days, first, last):
+    return replace(segment(name, days), history=HISTORY, source="7-7", span=(first, last), position=last)
+
+
+def test_forged_times_and_numbers_do_not_stop_the_archive():
+    snapshots = [logged("a", 3, 10), logged("f", 2, 10**12), logged("b", 1, 20), logged("e", -1, 10**12)]
+    found = Contents(snapshots, [holding("1", 0.5, 21, 25), holding("2", -1, 26, 10**12)]).until(NOW)
+    log = BinlogPosition(True, HISTORY, "7-7", 30)
+    reaches = base_backups(reaches_of(found.snapshots, found.pieces, "lab/galera"), log, 36500)
+    assert [(each.number, each.end) for each in reaches] == [(10, 25), (20, 25)]
+
+
+def test_a_recovery_warns_of_a_gap_after_the_latest_backup():
+    pieces = [holding("1", 3, 11, 15), holding("2", 2, 18, 20)]
+    (warning,) = gap_warning(Contents([logged("a", 4, 10)], pieces), "lab/galera")
+    assert warning.seen.startswith("7-7-16 to 7-7-17;")
+    assert gap_warning(Contents([logged("a", 4, 10), logged("b", 1, 20)], pieces), "lab/galera") == []
 
 
 def test_the_latest_backup_and_its_segments_never_expire():

@@ -1,0 +1,132 @@
+"""Scheduled backups and alerts keep working through maintenance, a full repository and a strict mail server."""
+
+from __future__ import annotations
+
+import itertools
+import os
+import secrets
+import ssl
+import subprocess
+
+import pytest
+
+from .conftest import until
+from .production import WRITER, archived, outside_servers, parameters, repository
+from .writer import ask
+
+pytestmark = pytest.mark.long
+NUMBERS = itertools.count(1)
+
+
+@pytest.fixture(scope="module")
+def outside(docker_engine, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("outside")
+    (disk := folder / "repository").mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1g", "tmpfs", disk], check=True)
+    try:
+        with outside_servers(docker_engine, folder) as servers:
+            yield servers
+    finally:
+        subprocess.run(["umount", "--lazy", disk], check=True)
+
+
+@pytest.fixture(scope="module")
+def lab(outside, make_lab):
+    return make_lab(["u1", "u2", "u3"], **{**parameters(outside), "archive_seconds": 5})
+
+
+def insert(lab, size=1):
+    ask(lab, "u2", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY, filler LONGTEXT)", at=WRITER)
+    ask(lab, "u2", "INSERT INTO kept VALUES (%s, REPEAT('x', %s))", next(NUMBERS), size, at=WRITER)
+
+
+def assert_restorable(lab):
+    """Restore the table from the archive, and compare it with the live table."""
+    ((last,),) = ask(lab, "u2", "SELECT @@gtid_binlog_pos", at=WRITER)
+    archived(lab)
+    copy = f"copy{next(NUMBERS)}"
+    lab.book("restore", "--only", "app.kept", "--into", copy, "--to", last).expect(0)
+    query = "docker exec $(docker ps -q --filter name=galera_u2) mariadb -N -e 'SELECT id, MD5(filler) FROM {}.kept'"
+    assert lab.machine("u2").sh(query.format(copy)) == lab.machine("u2").sh(query.format("app")) != ""
+
+
+def schedulers(lab):
+    return sorted(lab.machine("u2").sh("docker stack services --format '{{.Name}}' galera-backup").split())
+
+
+def test_a_full_repository_is_reported_and_loses_nothing(lab, outside):
+    lab.need()
+    disk = outside.folder / "repository"
+    with (disk / "filler").open("wb", buffering=0) as filler, pytest.raises(OSError, match="No space"):
+        while True:
+            filler.write(bytes(1 << 20))
+    try:
+        insert(lab)
+        lab.book("backup").refused(3, "disk may be full", "no space left")
+        until(lambda: "disk may be full" in lab.book("run", "--only", "11", wait_timeout=20).said)
+    finally:
+        os.unlink(disk / "filler")
+    lab.book("run", "--only", "11").expect(0)
+    assert_restorable(lab)
+
+
+def test_mail_is_sent_with_a_login_to_a_trusted_server_only(lab, outside, tmp_path):
+    lab.need()
+    certificate, key, password = tmp_path / "mail.pem", tmp_path / "mail.key", secrets.token_hex(12)
+    address = outside.mail.at.partition(":")[0]
+    options = f"req -x509 -newkey rsa:2048 -nodes -subj /CN=mail -addext subjectAltName=IP:{address}".split()
+    subprocess.run(["openssl", *options, "-out", certificate, "-keyout", key], check=True, capture_output=True)
+    (tmp_path / "password").write_text(password)
+    lab.params |= {
+        "alert_smtp": f"alerts@{outside.mail.at}", "alert_smtp_password": f"file:{tmp_path / 'password'}",
+        "alert_smtp_tls": True,
+    }  # fmt: skip
+    lab.book("run", "--only", "24").expect(0)
+    lab.book("alerts", "--test").expect(1, "STARTTLS")
+    outside.mail.tls, outside.mail.login = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ["alerts", "another password"]
+    outside.mail.tls.load_cert_chain(certificate, key)
+    lab.book("alerts", "--test").expect(1, "unknown authority")
+    # This stands in for a certificate from a public CA.
+    lab.machine("u2").sh(
+        f"echo '{certificate.read_text()}' | docker config create mail - && docker service update --quiet "
+        "--config-add source=mail,target=/etc/ssl/certs/mail.pem $(docker service ls --format '{{.Name}}' | grep prometheus)"
+    )
+    lab.book("alerts", "--test").expect(1, "535")
+    outside.mail.login[1] = password
+    lab.book("alerts", "--test").expect(0)
+    assert f"[firing] {lab.name}: TestAlert" in [message["Subject"] for message in outside.mail.received]
+
+
+def test_a_scheduler_merges_its_segments(lab):
+    lab.need()
+
+    def merged():
+        insert(lab, 12 << 20)
+        return [piece for piece in repository(lab).contents().pieces if piece.merged]
+
+    assert until(merged, pause=1, timeout=600)[0].scheduled
+    assert_restorable(lab)
+    ask(lab, "u2", "DELETE FROM kept", at=WRITER)
+
+
+def test_the_schedule_survives_new_secrets(lab):
+    lab.need()
+    for _ in ("add the new CA", "revoke the old CA"):
+        lab.book("rotate", "database", "--yes").expect(0)
+        insert(lab)
+        archived(lab)
+    assert_restorable(lab)
+
+
+def test_the_schedule_follows_the_nodes(lab):
+    lab.need()
+    insert(lab)
+    lab.book("replace", "u3", "--yes").expect(0)
+    insert(lab)
+    lab.params["nodes"] = ["u2", "u3", "u4"]
+    lab.book("scale", "--yes").expect(0)
+    assert schedulers(lab) == [f"galera-backup_{node}" for node in lab.params["nodes"]]
+    insert(lab)
+    assert_restorable(lab)
+    lab.book("run").expect(0)
+    assert lab.summary()["changes"] == 0
