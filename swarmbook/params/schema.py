@@ -73,7 +73,7 @@ class Params(BaseModel):
     ssh_key_file: LocalPath = _p(
         "",
         "00 01",
-        "private SSH key for the nodes, without a passphrase, relative to the project directory; empty: generate a key",
+        "path of a private SSH key without a passphrase, relative to the project directory; empty: generate a key",
     )
     hosts: list[HostEntry] = _p(
         [],
@@ -83,13 +83,13 @@ class Params(BaseModel):
     private_addresses: list[AddressEntry] = _p(
         [],
         "01",
-        "addresses for traffic between nodes, each as NAME=ADDRESS; default: the address in the hosts parameter if it is on one of the node's interfaces, otherwise the source address of the node's default route",
+        "addresses for traffic between nodes, each as NAME=ADDRESS; by default, a node uses its address from the hosts parameter, or its default route's source address if no interface has that address",
     )
     ssh_jump: HostLogin = _p("", "00 01", "SSH jump host, as [USER@]ADDRESS[:PORT]; empty: connect directly")
     ssh_config: LocalPath = _p(
         "",
         "00 01",
-        "SSH configuration file that resolves the names in hosts and ssh_jump, such as ~/.ssh/config; empty: none",
+        "SSH configuration file, such as ~/.ssh/config, that defines the aliases used in hosts and ssh_jump",
     )
     ssh_agent: LocalPath = _p(
         "", "00 01", "SSH agent for your own hosts: SSH_AUTH_SOCK or a socket path; empty: no agent"
@@ -107,8 +107,8 @@ class Params(BaseModel):
     sl_docker_disk: int = _p(100, "01", "size of the second disk, which Docker uses, in GB", ge=10, le=2000)
     sl_local_disk: bool = _p(True, "01", "use local disks (true) or SAN disks (false)")
     sl_network_speed: int = _p(100, "01", "speed of the network ports, in Mbps", ge=10, le=10000)
-    sl_public_vlan: int = _p(0, "01", "SoftLayer's ID for the public VLAN (the API field id, not vlanNumber); 0: SoftLayer chooses", ge=0)
-    sl_private_vlan: int = _p(0, "01", "SoftLayer's ID for the private VLAN (the API field id, not vlanNumber); 0: SoftLayer chooses", ge=0)
+    sl_public_vlan: int = _p(0, "01", "ID of the public VLAN (not its VLAN number); 0: SoftLayer chooses", ge=0)
+    sl_private_vlan: int = _p(0, "01", "ID of the private VLAN (not its VLAN number); 0: SoftLayer chooses", ge=0)
     sl_tags: list[Name] = _p([], "01 22", "additional tags for the instances")
     sl_ssh_interface: Literal["public", "private"] = _p("public", "01 22", "address used for SSH connections to the instances: public or private")
     sl_ssh_key_label: Label = _p("", "01 21 22 23 91", "label of the SSH key in the account; empty: swarmbook-CLUSTER")
@@ -116,14 +116,14 @@ class Params(BaseModel):
     ec2_endpoint: ServiceUrl = _p("", "01 21 22 23 91", "URL of an EC2-compatible API; empty: Amazon's endpoint for ec2_region")
     ec2_region: Name = _p("us-east-1", "01 21 22 23 91", "AWS region of the instances")
     ec2_image: MachineImage = _p("", "01", "ID of a Debian or Ubuntu image (AMI) in ec2_region")
-    ec2_user: SystemUser = _p("admin", "01 22", "login user of the image, with sudo: admin on Debian, ubuntu on Ubuntu")
+    ec2_user: SystemUser = _p("admin", "01 22", "SSH user with sudo rights: admin on Debian, ubuntu on Ubuntu")
     ec2_type: MachineType = _p("t3.medium", "01", "instance type; must match the image's CPU architecture")
     ec2_os_disk: int = _p(20, "01", "size of the system disk, in GB", ge=8, le=16384)
     ec2_docker_disk: int = _p(100, "01", "size of the second disk, which Docker uses, in GB", ge=10, le=16384)
     ec2_disk_type: Name = _p("gp3", "01", "EBS volume type of both disks")
     ec2_encrypted: bool = _p(True, "01", "encrypt the volumes of new instances with the account's default EBS key")
     ec2_subnet: Subnet = _p("", "01", "ID of a single subnet for all new instances; empty: use ec2_subnets")
-    ec2_subnets: list[SubnetId] = _p([], "01", "IDs of subnets in one VPC; new instances are spread over their zones; empty: the region's default subnets")
+    ec2_subnets: list[SubnetId] = _p([], "01", "IDs of subnets in one VPC to spread new instances over; empty: the region's default subnets")
     ec2_security_groups: list[SecurityGroup] = _p([], "01", "IDs of existing security groups for the instances; empty: the VPC's default group")
     ec2_ssh_interface: Literal["public", "private"] = _p("public", "01 22", "address used for SSH connections to the instances: public or private")
     # fmt: on
@@ -132,7 +132,7 @@ class Params(BaseModel):
     storage_layout: Literal["auto", "lvm-btrfs", "btrfs", "lvm-xfs", "lvm-thin", "existing"] = _p(
         "auto",
         "02",
-        "how to format the second disk: lvm-btrfs, lvm-xfs, btrfs, auto (the first of these that the kernel supports) or existing (do not format). lvm-thin is refused, because Docker 25 removed its storage driver",
+        "how to format the second disk: lvm-btrfs, lvm-xfs, btrfs, auto (the first of these that the kernel supports) or existing (do not format). lvm-thin is refused, because Docker 25 removed devicemapper",
     )
     docker_disk: DiskDevice = _p(
         "auto",
@@ -156,7 +156,7 @@ class Params(BaseModel):
         "Docker storage driver; devicemapper is refused, because Docker 25 removed it",
     )
     dns_primary: Address = _p("", "03 04", "upstream DNS server; empty: the node's own DNS servers")
-    dns_secondary: Address = _p("", "03 04", "second upstream DNS server; empty: none")
+    dns_secondary: Address = _p("", "03 04", "optional second upstream DNS server")
     dns_search_domain: Domain = _p("service.consul", "03", "DNS search domain of the containers; empty: none")
     log_max_size: Size = _p("10m", "03", "size at which a container's log file is rotated")
     log_max_files: int = _p(3, "03", "maximum number of log files per container", ge=1, le=100)
@@ -232,7 +232,7 @@ class Params(BaseModel):
     mariadb_clients: list[Network] = _p(
         ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"],
         "01 03 05",
-        "client networks that the firewall allows to reach mariadb_port and the endpoint ports; default: all private networks",
+        "client networks that may reach mariadb_port and the endpoint ports through the firewall",
     )
     mariadb_data_path: HostFolder = _p(
         "", "03 07 08 11 12 13 21 22 23 25 26 27 28 30 90", "data directory on each node; empty: a named Docker volume"
@@ -245,12 +245,12 @@ class Params(BaseModel):
     mariadb_unreplicated: list[Table] = _p(
         [],
         "07 08",
-        "tables, each as DATABASE.TABLE, that are exempt from InnoDB conversion and from the storage engine and primary key checks",
+        "tables that need not use InnoDB or have a primary key, each as DATABASE.TABLE; they are never converted",
     )
     mariadb_convert_tables: bool = _p(
         False, "07", "convert existing MyISAM and Aria tables to InnoDB; each table is unavailable while it is copied"
     )
-    verify_deep: bool = _p(False, "08", "also compare the contents of all tables between the members")
+    verify_deep: bool = _p(False, "08", "compare all table contents between the members during verification")
     verify_timeout: int = _p(
         14400,
         "07 08",
@@ -261,7 +261,7 @@ class Params(BaseModel):
     mariadb_sizing: Literal["manual", "auto"] = _p(
         "manual",
         "07",
-        "auto: size the buffer pool, redo log, gcache and applier threads from each node's hardware, except those that you set; manual: use your settings or fixed defaults",
+        "how to size the buffer pool, redo log, gcache and applier threads: auto (from each node's hardware) or manual (fixed defaults); values that you set take precedence",
     )
     mariadb_buffer_pool: Size = _p("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _p(
@@ -302,7 +302,7 @@ class Params(BaseModel):
     mariadb_admin: User = _p(
         "",
         "07 08",
-        "user name of a remote administrator, who logs in with a certificate; swarmbook status prints the login command; empty: none",
+        "name of an optional remote administrator account with certificate login; swarmbook status prints the login command",
     )
     roll: Literal["", "members", "engines", "system"] = _p(
         "",
@@ -332,15 +332,15 @@ class Params(BaseModel):
     backup_keep: Kept = _p(
         "3 last, 7 daily, 4 weekly, 6 monthly",
         "26",
-        "which backups to keep when old ones are deleted after each backup; empty: keep all backups",
+        "retention policy, applied after each backup; empty: keep all backups",
     )
     backup_verify: bool = _p(False, "26", "run a test restore after the backup and read every table")
-    archive_days: int = _p(7, "11 26", "number of days for which point-in-time restore remains possible", ge=1, le=99)
+    archive_days: int = _p(7, "11 26", "how far back a point-in-time restore can go, in days", ge=1, le=99)
     backup_timeout: int = _p(14400, "11 12 26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800)
     backup_maintain: bool = _p(
         False,
         "26",
-        "check the repository instead of taking a backup; if backups are scheduled (with_backups), also delete the expired ones",
+        "check the repository instead of taking a backup; if with_backups is set, also delete expired backups",
     )
     with_backups: bool = _p(
         False, "24 26", "schedule backups and binary log archiving inside the cluster (adds notebook 11 to every run)"
@@ -360,16 +360,14 @@ class Params(BaseModel):
     backup_days: int = _p(
         30,
         "26",
-        "number of days to keep backups if they are scheduled (with_backups); backup_keep is then ignored",
+        "days to keep backups when with_backups is set; replaces backup_keep",
         ge=1,
         le=3650,
     )
     restore_only: DatabaseOrTable = _p(
         "", "12", "DATABASE or DATABASE.TABLE to restore into a new database, without replacing any data"
     )
-    restore_into: Database = _p(
-        "", "12", "name of the database that restore_only restores into; empty: DATABASE_restored"
-    )
+    restore_into: Database = _p("", "12", "target database for restore_only; empty: DATABASE_restored")
     recovery_began: int = _p(
         0, "13", "time at which a disaster recovery started, in seconds since 1970; set by swarmbook restore-kit", ge=0
     )
@@ -382,7 +380,7 @@ class Params(BaseModel):
     restore_cluster: NameOrNone = _p(
         "",
         "12 13 27",
-        "name of another cluster whose snapshots may be restored here; empty: only this cluster's snapshots",
+        "another cluster whose backups may be restored into this cluster",
     )
     standby_of: LocalPath = _p(
         "", "07 08 28", "parameter file of the source cluster that this standby replicates from; empty: not a standby"
@@ -403,11 +401,9 @@ class Params(BaseModel):
     galera_network: Literal["lan", "fast", "wan"] = _p(
         "lan",
         "07",
-        "how soon Galera suspects that an unresponsive member has failed: lan (2 s), fast (1 s; needs spare CPU) or wan (30 s). The lan and fast timeouts are longer during membership changes and in large clusters; see docs/configuring.md",
+        "how soon Galera suspects that an unresponsive member has failed: lan (2 s), fast (1 s; needs spare CPU) or wan (30 s). Large clusters and membership changes lengthen the lan and fast timeouts; see docs/configuring.md",
     )
-    galera_gcache_mb: int = _p(
-        128, "07", "size of the Galera write-set cache (gcache) for rejoining members, in MiB", ge=16, le=99999
-    )
+    galera_gcache_mb: int = _p(128, "07", "size of the Galera write-set cache (gcache), in MiB", ge=16, le=99999)
     with_endpoint: bool = _p(
         False,
         "20",
@@ -434,7 +430,7 @@ class Params(BaseModel):
     use_connections: int = _p(
         4,
         "09 30",
-        "number of connections that the sample application opens for writes; it opens half as many for reads",
+        "number of the sample application's write connections; it opens half as many read connections",
         ge=1,
         le=64,
     )
@@ -458,20 +454,20 @@ class Params(BaseModel):
     alert_smtp_password: GivenSecret = _p("", "24", "password of the user in alert_smtp: env:NAME or file:PATH")
     alert_smtp_tls: bool = _p(True, "24", "require TLS from the mail server")
     alert_webhook: UrlOrSecret = _p(
-        "", "24", "URL that receives alerts in Alertmanager's JSON format, or env:NAME or file:PATH containing the URL"
+        "", "24", "URL that receives alerts in Alertmanager's JSON format; also accepts env:NAME or file:PATH"
     )
     alert_heartbeat: UrlOrSecret = _p(
-        "", "24", "URL that is called every minute while alerting works, or env:NAME or file:PATH containing the URL"
+        "",
+        "24",
+        "URL that is called every minute while Prometheus and Alertmanager are running; also accepts env:NAME or file:PATH",
     )
     on_finish: HookTarget = _p(
         "",
         "",
-        "program or webhook URL that receives a JSON summary after each command-line run; env:NAME or file:PATH can supply the URL; empty: none",
+        "program or webhook URL that receives a JSON summary after each command-line run; env:NAME or file:PATH can supply the URL",
     )
     on_failure: HookTarget = _p("", "", "like on_finish, but called only when a run does not succeed")
-    runs_store: StoreAddress = _p(
-        "", "", "location that run records are copied to, such as s3://BUCKET/runs; empty: none"
-    )
+    runs_store: StoreAddress = _p("", "", "optional URL to copy run records to, such as s3://BUCKET/runs")
     undo_storage: bool = _p(
         False,
         "90",
@@ -480,7 +476,7 @@ class Params(BaseModel):
     undo_packages: Literal["always", "never", "auto"] = _p(
         "auto",
         "90",
-        "when destroying the cluster, remove the packages that swarmbook installed, unless other packages need them: always, never, or auto (only on your own hosts)",
+        "whether destroy removes the packages that swarmbook installed: always, never, or auto (only on your own hosts); dependencies of other packages stay",
     )
     confirm: Word = _p(
         "",

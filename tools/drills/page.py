@@ -14,11 +14,11 @@ __all__ = ["page", "rows"]
 _HEAD = """<!-- Written by tools/drills from docs/drills.json: make drills. Do not edit. -->
 # Failure behaviour
 
-Each fault below was injected into a three-node lab while the [sample application](using-the-cluster.md#test-with-the-sample-application) wrote through the endpoint.
-Afterwards, every acknowledged commit was checked on every member.
+Each fault below was injected into a three-node lab while the [sample application](using-the-cluster.md#test-with-the-sample-application) wrote through the HAProxy endpoint.
+The endpoint sends all writes to one member, the *writer*; the other members are *readers*.
 Other failure sequences [can lose data](limits.md#data-safety).
 
-To inject one fault into a lab that has the endpoint, pass its name from the table: `swarmbook drill params/lab.yaml --fault kill`.
+To inject a fault into a lab that has the endpoint, use the *Name* column: `swarmbook drill params/lab.yaml --fault kill`.
 `make drills` runs all faults and regenerates this page.
 
 ## Results
@@ -28,16 +28,16 @@ Measured with {machine}
 
 - **Detected**: the time until an unaffected member saw the membership change.
 - **Write pause**: the longest time without an acknowledged commit.
-- **Slowest transaction**: its duration, including the retry. The client waits up to 15 s for each response.
+- **Slowest transaction**: includes any retry. The client times out after 15 s.
 - **Recovered**: the time until all members served again.
 - **Stale reads**: reads that missed an already acknowledged commit.
-- **Lost**: acknowledged commits that were missing from any member.
+- **Lost**: acknowledged commits that any member lacked afterwards; every commit was checked.
 
 {table}
 
 ## Faults in detail
 
-The cluster recovers by itself unless the fault has an **Action** line.
+Recovery is automatic, except as noted under **Action**.
 
 {faults}## Faults not covered
 

@@ -193,7 +193,7 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "kill": Fault(
         "The writer is killed", partial(_to_writer, "kill"), 40,
-        "Writes pause until a new writer is elected. The outcome of a `COMMIT` in progress is unknown to the client.",
+        "Writes pause until a new writer is elected. A client whose `COMMIT` was interrupted cannot tell whether it succeeded.",
         "The swarm restarts the killed member, which catches up by IST.",
         wanted_s=2.5,
     ),
@@ -204,7 +204,7 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "pause": Fault(
         "The writer freezes for 8 s", _pause, 50,
-        "Writes pause until a new writer is elected. The old writer cannot commit when it resumes.",
+        "Writes pause until a new writer is elected. The old writer can no longer commit.",
         "The other members evict the writer after `evs.suspect_timeout`. "
         "The old writer rejoins when it resumes.",
     ),
@@ -212,13 +212,13 @@ FAULTS: Mapping[str, Fault] = {
         "The writer and one other member are killed", _two, 60,
         "Reads and writes fail, because the remaining member has no quorum.",
         "The swarm restarts both members. "
-        "The third member stops its server, and all three compare their positions and resume.",
+        "The third member stops MariaDB, and all three resume from the highest sequence number among them.",
         "None. If the members cannot restart, run `swarmbook recover`.",
     ),
     "all": Fault(
         "All members are killed", _all, 80,
         "The database is unavailable until all members have restarted.",
-        "The swarm restarts the members. They wait for each other, compare their positions and resume.",
+        "The swarm restarts the members, which resume together from the highest sequence number among them.",
         "None. If a member cannot restart, run `swarmbook recover`.",
     ),
     "machine": Fault(
@@ -232,15 +232,14 @@ FAULTS: Mapping[str, Fault] = {
         "All nodes lose power and restart in random order", _power, 140,
         "The cluster is unavailable until the nodes are back.",
         "Docker, the swarm and Consul start at boot. "
-        "The members wait for each other, compare their positions and resume.",
+        "Once all members are back, they resume from the highest sequence number among them.",
         "None. If a node does not come back, run `swarmbook recover`.",
     ),
     "staggered": Fault(
         "The writer fails while the readers lag, and then the readers fail and return first", _staggered, 160,
         "The database is unavailable until the writer's node is back. "
-        "`swarmbook status` shows that the readers are waiting for it.",
-        "The readers wait, because only the writer has its last commits on disk. "
-        "When the writer returns, the cluster resumes with those commits.",
+        "`swarmbook status` shows that the readers are waiting.",
+        "Only the writer has the latest commits on disk, so the cluster resumes when the writer returns.",
         "Bring the writer's node back. If that is impossible, run `swarmbook recover`.",
     ),
     "cut": Fault(
@@ -259,19 +258,19 @@ FAULTS: Mapping[str, Fault] = {
         "The writer's node cannot send packets for 15 s", partial(_cut, inwards=False), 110,
         "Writes pause until a new writer is elected. "
         "Clients that connected through the affected node hang until they time out.",
-        "The other members evict the writer and elect a new writer.",
+        "The other members evict the old writer.",
     ),
     "flap": Fault(
         "The writer's network link drops five times, for up to 3 s each", _flap, 110,
         "Writes pause repeatedly, and the writer may change.",
-        "The cluster tolerates interruptions shorter than the suspect timeout. "
+        "The cluster tolerates interruptions shorter than `evs.suspect_timeout`. "
         "After a longer interruption, the other members elect a new writer.",
         "Repair the network link.",
     ),
     "leader": Fault(
         "Docker is killed on the swarm leader", _leader, 60,
         "All containers on that node stop. If the writer ran there, writes pause until a new writer is elected.",
-        "The managers elect a new leader. systemd restarts Docker, and the swarm restarts the node's containers.",
+        "The swarm managers elect a new leader. systemd restarts Docker, and the swarm restarts the node's containers.",
     ),
     "consul": Fault(
         "All Consul servers are killed", _consul, 40,
@@ -303,9 +302,8 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "schema": Fault(
         "A table of 200,000 rows is altered under load", _schema, 40,
-        "Writes pause until the schema change finishes, "
-        "because Galera runs it on all members at once (total order isolation).",
-        "Writes resume when the change is complete.",
+        "Writes pause until the schema change finishes.",
+        "Galera runs the change on all members at once (total order isolation).",
         "For large tables, use an online schema change tool such as pt-online-schema-change.",
     ),
     "big": Fault(
@@ -320,13 +318,11 @@ FAULTS: Mapping[str, Fault] = {
 NOT_HERE: Mapping[str, str] = {
     "Clock jumps": "Lab nodes share the control host's clock.",
     "Certificate expiry": (
-        "A separate test covers this case (`tests/live/test_ended.py`). "
-        "Existing connections keep working, new connections fail with *certificate has expired*, "
-        "and `swarmbook run` renews all certificates. `swarmbook verify` and `swarmbook status` warn you beforehand."
+        "`tests/live/test_ended.py` shows that existing connections keep working, but new connections fail with *certificate has expired*. "
+        "`swarmbook run` renews the certificates. `swarmbook verify` and `swarmbook status` warn before they expire."
     ),
     "Loss of unsynced disk writes": (
         "Lab disks are files on the control host, so unsynced writes survive when a node is killed. "
-        "A separate test uses disks that discard those writes, "
-        "and checks that no acknowledged commit is lost (`tests/live/test_forgetting.py`)."
+        "`tests/live/test_forgetting.py` discards those writes, and checks that no acknowledged commit is lost."
     ),
 }
