@@ -14,16 +14,21 @@ import socketserver
 import subprocess
 import threading
 
+from docker.types import IPAMConfig, IPAMPool
+
 from .conftest import until
 
 
 @contextlib.contextmanager
 def outside_address(docker):
     """An address of this computer that labs can reach, and that outlives them: the gateway of a new network."""
-    network = docker.networks.create(f"swarmbook-test-{secrets.token_hex(3)}")
+    # The engines on the nodes take their own subnets from Docker's default pools, and would hide an address in them.
+    prefix = f"198.{18 + secrets.randbelow(2)}.{secrets.randbelow(256)}"
+    first = 4 * secrets.randbelow(64)
+    pool = IPAMPool(subnet=f"{prefix}.{first}/30", gateway=f"{prefix}.{first + 1}")
+    network = docker.networks.create(f"swarmbook-test-{secrets.token_hex(3)}", ipam=IPAMConfig(pool_configs=[pool]))
     try:
-        network.reload()
-        yield network.attrs["IPAM"]["Config"][0]["Gateway"]
+        yield pool["Gateway"]
     finally:
         network.remove()
 

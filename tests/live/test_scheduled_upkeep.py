@@ -70,6 +70,14 @@ def test_a_full_repository_is_reported_and_loses_nothing(lab, outside):
     assert_restorable(lab)
 
 
+def test_an_unreachable_repository_is_reported(lab, outside):
+    lab.need()
+    wrong = outside.url.rpartition(":")[0] + ":9/repository/"
+    lab.book("run", "--only", "11", backup_node_repository=wrong, wait_timeout=60).refused(3, "connection refused")
+    lab.book("run", "--only", "11").expect(0)
+    archived(lab)
+
+
 def test_mail_is_sent_with_a_login_to_a_trusted_server_only(lab, outside, tmp_path):
     lab.need()
     certificate, key, password = tmp_path / "mail.pem", tmp_path / "mail.key", secrets.token_hex(12)

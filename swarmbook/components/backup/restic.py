@@ -261,7 +261,7 @@ class Restic:
                 assert process.stdout is not None
                 while piece := process.stdout.read(_PIECE):
                     yield piece
-                if (code := self._ended(process)) != 0:
+                if (code := self._ended(process, err)) != 0:
                     raise self._failed(
                         "the snapshot cannot be read completely", code, _read(err), Code.SNAPSHOT_DAMAGED
                     )
@@ -316,22 +316,25 @@ class Restic:
             stack.enter_context(doing("here", f"restic {words[0]}"))
             yield process, out, err
 
-    def _ended(self, process: subprocess.Popen[bytes]) -> int:
+    def _ended(self, process: subprocess.Popen[bytes], err: IO[bytes]) -> int:
         try:
             return process.wait(self._timeout_s)
         except subprocess.TimeoutExpired:
+            # restic retries an unreachable repository for up to 15 minutes, and prints the reason for each attempt.
+            # pread leaves the file's offset, which restic still uses, unchanged.
+            last = os.pread(err.fileno(), 1 << 20, 0).decode(errors="replace").strip().rpartition("\n")[2]
             raise WorldError(
                 "restic timed out and was stopped",
                 where=self.repository,
                 wanted=f"a response within {self._timeout_s:g} s",
-                seen="none",
-                next="run it again; if restic needs more time, increase backup_timeout",
+                seen=mask(last[-_SAID:]) or "no response",
+                next="check that the repository is reachable; if restic needs more time, increase backup_timeout",
                 code=Code.REPOSITORY_FAILED,
             ) from None
 
     def _call(self, *words: str) -> tuple[int, str, str]:
         with self._started(words) as (process, out, err):
-            code = self._ended(process)
+            code = self._ended(process, err)
             return code, _read(out, -1), _read(err)
 
     def _done(self, *words: str) -> None:

@@ -645,6 +645,18 @@ def test_restic_that_ends_before_the_stream_does(repository: Restic) -> None:
             intake.write(bytes(1 << 20))
 
 
+def test_a_timeout_shows_why_restic_was_retrying(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """restic 0.14 gives up at once, so a script stands in for the later versions on the nodes."""
+    script = tmp_path / "restic"
+    script.write_text(
+        "#!/bin/sh\necho 'Stat(<config/>) returned error, retrying: connection refused' >&2\nexec sleep 600\n"
+    )
+    script.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    with raises(Code.REPOSITORY_FAILED, "connection refused"):
+        Restic("rest:http://127.0.0.1:9/", Secret("x", "not-That-Password-1"), 3).contents()
+
+
 def test_without_restic(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     with raises(Code.RESTIC_NOT_HERE):
