@@ -18,7 +18,7 @@ Each fault below was injected into a three-node lab while the [sample applicatio
 The endpoint sends all writes to one member, the *writer*; the other members are *readers*.
 Other failure sequences [can lose data](limits.md#data-safety).
 
-To inject a fault into a lab that has the endpoint, use the *Name* column: `swarmbook drill params/lab.yaml --fault kill`.
+To inject a fault into a lab that has the endpoint, pass its name from the table: `swarmbook drill params/lab.yaml --fault kill`.
 `make drills` runs all faults and regenerates this page.
 
 ## Results
@@ -28,10 +28,10 @@ Measured with {machine}
 
 - **Detected**: the time until an unaffected member saw the membership change.
 - **Write pause**: the longest time without an acknowledged commit.
-- **Slowest transaction**: includes any retry. The client times out after 15 s.
+- **Slowest transaction**: includes any retry. The client waits up to 15 s for each response.
 - **Recovered**: the time until all members served again.
 - **Stale reads**: reads that missed an already acknowledged commit.
-- **Lost**: acknowledged commits that any member lacked afterwards; every commit was checked.
+- **Lost**: acknowledged commits missing from any member afterwards. Every commit was checked.
 
 {table}
 
