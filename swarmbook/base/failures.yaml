@@ -59,7 +59,7 @@ secret-lost:
 secret-unfit:
   title: A secret is too weak or has the wrong format
   codes: [secret-unfit]
-  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. A secret also cannot be a word that swarmbook prints, such as `galera` or a node name. swarmbook hides secrets in its output, so the missing word would be easy to guess. Nothing was changed.
+  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Words that swarmbook prints, such as `galera` or a node name, are also refused. swarmbook would mask that word in familiar messages, which would reveal the secret. Nothing was changed.
   fix: |
     Choose a different value, or set the parameter to `generate`.
   test: tests/live/test_no_lab.py::test_a_secret_that_may_not_be_one
@@ -77,7 +77,7 @@ init-scripts-refused:
   codes: [init-scripts-refused]
   means: The scripts in `mariadb_init_scripts` run only once, when the cluster is bootstrapped. swarmbook refuses to bootstrap if any file in the directory is unreadable or is not a supported type of script.
   fix: |
-    Unpack archives, give SQL files the extension `.sql`, and move unrelated files out of the directory. Any other file is allowed only if an SQL script reads it with `source FILE`, or a `.sh` script contains its name.
+    Unpack archives, give SQL files the extension `.sql`, and move unrelated files out of the directory. A helper file may stay if an SQL script reads it with `source FILE`, or a `.sh` script mentions its name.
   test: tests/live/test_no_lab.py::test_init_scripts_that_would_not_be_loaded
 
 settings-refused:
@@ -117,7 +117,7 @@ not-confirmed:
 record-not-believed:
   title: A plan or run record is not trusted
   codes: [record-not-vouched, record-unsigned, record-foreign-key, record-changed, record-replayed, record-of-another-cluster]
-  means: Plan files and run records contain parameters that are applied to the nodes as root. swarmbook trusts such a file only if a trusted key signed it, it comes from a run on this computer, or you pass the plan's checksum (digest). Nothing was changed.
+  means: Plan files and run records contain parameters that are applied to the nodes as root. swarmbook accepts such a file only if it has a trusted signature, was written by a run on this computer, or matches the checksum (digest) that you pass. Nothing was changed.
   fix: |
     To apply your own plan, pass its parameter file too: `swarmbook run PARAMS --plan FILE`. Alternatively, review the plan and pass `--approve DIGEST`.
 
@@ -193,7 +193,7 @@ swarm-locked:
 cluster-still-there:
   title: The cluster is still installed on your hosts
   codes: [cluster-still-there]
-  means: On your own hosts, `swarmbook cancel` would uninstall nothing, and would delete only your local copy of the cluster's keys and inventory. The cluster would keep running, and you would no longer have its keys.
+  means: On your own hosts, `swarmbook cancel` uninstalls nothing. It would delete your copy of the cluster's keys and inventory while the cluster keeps running.
   fix: |
     Run `swarmbook destroy PARAMS` to remove the cluster and its data from the hosts. Then run `swarmbook cancel PARAMS`.
   test: tests/live/test_generic.py::test_a_cluster_that_runs_is_not_forgotten
@@ -201,7 +201,7 @@ cluster-still-there:
 somebody-works-on-it:
   title: Another run has locked the cluster
   codes: [lock-held]
-  means: Only one run at a time can change a cluster. The lock is released when that run's process exits, even after a crash. If the run is on another computer, its lock expires 90 seconds after it loses contact with the cluster.
+  means: Only one run at a time can change a cluster. The lock is released when that run's process exits, even after a crash. If the run is on another computer, the lock expires 90 seconds after that computer loses contact with the cluster.
   fix: |
     Wait for the other run to finish.
   test: tests/live/test_book.py::test_second_run_changes_nothing_and_nobody_else_runs
@@ -271,7 +271,7 @@ members-not-synced:
   codes: [members-not-synced]
   means: Scaling down requires all remaining members to be Synced. Replacing a node requires a Synced member on another node. A backup requires a Synced member other than the one that accepts writes, unless the cluster has only one member.
   fix: |
-    Check the members with `swarmbook status PARAMS`. To restart members that are down, run `swarmbook run PARAMS`. If you were scaling down, use the previous node lists for that run. Then repeat the command that failed.
+    Check the members with `swarmbook status PARAMS`. To restart members that are down, run `swarmbook run PARAMS`. If you were scaling down, temporarily put the removed nodes back in PARAMS for that run. Then repeat the command that failed.
   test: tests/live/test_scale.py::test_no_member_leaves_while_another_is_down
 
 # -- machines ----------------------------------------------------------------------------------------------------------
@@ -431,7 +431,7 @@ name-differs:
 clocks-differ:
   title: A node's clock is wrong
   codes: [clocks-differ]
-  means: The clock differs too much from the other nodes or the control host. A node whose clock is behind rejects new TLS certificates as not yet valid, and log timestamps cannot be compared.
+  means: The clock differs too much from that of another node or the control host. A node whose clock is behind rejects new TLS certificates as not yet valid, and log timestamps cannot be compared.
   fix: |
     On the affected machine, run `timedatectl set-ntp true` or install chrony. Then run the command again.
   test: tests/live/test_preflight.py::test_a_clock_that_is_off
@@ -574,7 +574,7 @@ member-down:
 members-differ:
   title: The members have different schemas or rows
   codes: [members-differ]
-  means: A table or other database object is not the same on all members. The error lists the members that differ from the majority, or all members if there is no majority. Typical causes are a statement run with `wsrep_on=OFF`, and a schema change that failed on one member under swarmbook 0.1.0.
+  means: A table or other database object is not the same on all members. The error lists the members that differ from the majority, or all members if there is no majority. Typically, a statement was run with `wsrep_on=OFF`, or a schema change failed on one member under swarmbook 0.1.0.
   fix: |
     Compare the object on the members, and decide which version is correct. Save any rows that exist only on the incorrect member.
 
@@ -604,7 +604,7 @@ tables-not-replicated:
 events-not-running:
   title: A scheduled event runs on no member, or on several
   codes: [events-not-running]
-  means: The endpoint is a proxy that sends all writes to one member, the writer. With the endpoint, swarmbook runs events only on the writer, but it cannot tell whether this event should be enabled. The event may have been created under swarmbook 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. In a cluster without the endpoint, a state transfer can enable an event on a second member.
+  means: The endpoint is a proxy that sends all writes to one member, the writer. With the endpoint, events run only on the writer. This event runs nowhere if swarmbook cannot tell whether you enabled it. The event may have been created under swarmbook 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. In a cluster without the endpoint, a state transfer can enable an event on a second member.
   fix: |
     Deploy the endpoint if you have not done so: `swarmbook run PARAMS --only 20`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
   test: tests/live/test_schema_objects.py::test_an_event_with_an_unknown_status_fails_verify
@@ -630,7 +630,7 @@ writer-not-synced:
 no-writer:
   title: The cluster has no writer to switch from
   codes: [no-writer]
-  means: No member currently reports that it is the writer (the member that accepts writes). If the writer has just failed, the other members elect a new writer within seconds. The error also occurs if MariaDB is still running on the writer, but the swarmbook agent that reports the writer's role has stopped. In that case there is no election, and the agent restarts automatically. A standby cluster never has a writer.
+  means: No member currently reports that it is the writer (the member that accepts writes). If the writer has just failed, the other members elect a new writer within seconds. Alternatively, the writer is still running, but its agent (the program that reports its role) has stopped. The agent then restarts automatically, without an election. A standby cluster never has a writer.
   fix: |
     Check `swarmbook status PARAMS` and repeat the command. If there is still no writer, read the agent's log with `swarmbook logs PARAMS NODE`. To force an election, restart the old writer's container.
   test: tests/live/test_endpoint.py::test_there_is_no_writer_to_hand_over
@@ -776,9 +776,9 @@ moment-outside:
 moment-behind-gap:
   title: The point in time is after a gap in the archive
   codes: [moment-behind-gap]
-  means: Some transactions between the preceding backup and the requested time cannot be replayed. They were never archived, were replicated from another cluster while this one was a standby, or were discarded in a recovery. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
+  means: Some transactions between the preceding backup and the requested time cannot be replayed. They were never archived, were received while this cluster was a standby, or were discarded in a recovery. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
   fix: |
-    Restore to a point before the gap, or to a point after the first backup that follows the gap. Then take a new backup with `swarmbook backup PARAMS`. To prevent gaps, archive binary logs before they expire (`mariadb_binlog_days`).
+    Restore to a point before the gap, or after the first backup taken since the gap. Then take a new backup with `swarmbook backup PARAMS`. To prevent gaps, archive binary logs before they expire (`mariadb_binlog_days`).
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
 
 restore-no-room:

@@ -36,7 +36,7 @@ _PATIENCE_S = 50
     "--maintain",
     is_flag=True,
     help="Check the repository instead of taking a backup. If backups are scheduled (with_backups), also remove the "
-    "expired ones.",
+    "expired backups.",
 )
 @record_options
 @with_json
@@ -115,7 +115,7 @@ def archive(params: Params, as_json: bool) -> None:
     "--of",
     "owner",
     metavar="CLUSTER",
-    help="Search the binary logs of the cluster with this name, not the cluster in PARAMS.",
+    help="Search the binary logs of the cluster with this name. By default, the cluster in PARAMS is searched.",
 )
 @with_json
 def find_statement(params: Params, text: str, since: str | None, limit: int, owner: str | None, as_json: bool) -> None:

@@ -60,8 +60,8 @@ _LAST_WORDS = 12
     "digests",
     multiple=True,
     metavar="DIGEST",
-    help="Approve without prompting. Pass the checksum (digest) of one cluster's plan, or the combined checksum of "
-    "all plans. Repeatable.",
+    help="Approve the plan with this checksum (digest) without prompting. Repeat the option for each cluster, or pass "
+    "the single checksum for all clusters that this command prints before it asks for confirmation.",
 )
 @with_json
 def batch(

@@ -19,8 +19,8 @@ __all__ = ["endpoint", "switch_writer"]
 def endpoint(params: Params, as_json: bool) -> None:
     """Show the connection details for applications.
 
-    Prints the host, port, user, database, CA file and password file for two kinds of connection: to the member that
-    accepts writes (the writer), and to the read-only members.
+    Applications use one connection for writes and another for reads. For each connection, the command prints the host,
+    port, user, database, CA file and password file.
     """
     from swarmbook.components.endpoint.addresses import ways
     from swarmbook.diagnosis.endpoint import endpoint_lines

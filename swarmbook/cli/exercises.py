@@ -34,15 +34,19 @@ Diagnose and repair the lab in notebooks/exercises/challenge.ipynb, or in a term
     "--seed",
     type=click.IntRange(0),
     metavar="N",
-    help="Select a challenge by number, without revealing its name. The same number always gives the same challenge.",
+    help="Select a challenge by number, so that you do not see its name. The same number always gives the same challenge.",
 )
 @click.option("--hint", is_flag=True, help="Show the next hint.")
 @click.option("--check", is_flag=True, help="Check your repair, and write the result to a signed run record.")
-@click.option("--wait", is_flag=True, help="With --check: first wait up to wait_timeout for the database to recover.")
+@click.option(
+    "--wait",
+    is_flag=True,
+    help="With --check: wait up to wait_timeout seconds for the database to recover, and then check the repair.",
+)
 @click.option(
     "--debrief",
     is_flag=True,
-    help="Show the cause and the best fix. If you use this option before solving the challenge, your result says so.",
+    help="Show the cause and the best fix. If you use this option before solving the challenge, that is recorded with your result.",
 )
 @click.option("--reset", is_flag=True, help="End the challenge and repair the lab, by rebuilding it if necessary.")
 @click.option("--yes", is_flag=True, help="With --reset: do not ask before the lab's data is discarded.")

@@ -31,7 +31,8 @@ __all__ = ["images", "prune"]
 def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
     """List or rebuild the locally built Docker images.
 
-    The list shows which images the cluster uses. An image's tag changes whenever its build files or contents change.
+    The list shows which images the cluster uses. An image gets a new tag whenever its contents, or the files that it is
+    built from, change.
     """
     from swarmbook.components.images.delivery import image_of
     from swarmbook.components.images.refresh import images_of, refresh_images

@@ -99,8 +99,8 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
     commit was the last one recovered. The original cluster is not contacted, so you can also use this command to test
     disaster recovery.
 
-    There are two runs: the first builds the machines, and the second restores the data. --json prints one JSON object
-    for each run.
+    The command makes two runs: the first builds the machines, and the second restores the data. With --json, it
+    therefore prints two JSON objects.
     """
     began, kit = int(time.time()), kits.read_kit(file, identity)
     original = str(kit.parameters["cluster"])

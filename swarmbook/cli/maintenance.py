@@ -124,8 +124,8 @@ def scale(params: Params, **options: Any) -> None:
     """Add or remove nodes to match the parameter file.
 
     First change `nodes`, `swarm_managers` or `galera_nodes` in PARAMS. Nodes that you removed from `nodes` leave
-    Galera, Consul and the swarm one at a time (notebook 21). Their machines are deleted after confirmation, except for
-    hosts that you own. New nodes are added afterwards (notebooks 01 to 08).
+    Galera, Consul and the swarm one at a time (notebook 21). Their lab or cloud machines are deleted after
+    confirmation, but your own hosts are kept. New nodes are added afterwards (notebooks 01 to 08).
     """
     require_machines(params, "scale")
     finish(Session(params, with_services(COMMANDS["scale"], params), "scale", **options).run())

@@ -53,8 +53,8 @@ _PLACE = _Place(path_type=Path)
     "--out",
     type=click.Path(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="Write the report to this file. Required for a finished run, because `swarmbook audit` fails if the run's "
-    "directory is modified.",
+    help="Write the report to this file instead of the run's directory. Required for a finished run, because any "
+    "change to that directory makes `swarmbook audit` fail.",
 )
 @with_json
 def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> None:
@@ -109,8 +109,8 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
 @click.option(
     "--remember",
     is_flag=True,
-    help="If there is no allowed signers file, trust this run's signing key from now on. Confirm the key's "
-    "fingerprint with the signer first.",
+    help="Trust this run's signing key from now on. Applies only if you have no file of trusted keys (allowed signers) "
+    "yet. Confirm the key's fingerprint with the signer first.",
 )
 @click.option(
     "--require-second-approver",

@@ -46,8 +46,9 @@ def rotate(params: Params, what: tuple[str, ...], users: tuple[str, ...], **opti
     Creates new credentials (notebook 29) and deploys them without interrupting clients.
 
     WHAT is `all`, or the names of one or more CAs or secrets. The CAs are engine, consul, replication, database and
-    swarm. The secrets are gossip-key, consul-tokens, password (of the application's database user, or of the users
-    given with --user), watch-password (of the monitoring account), join-tokens and unlock-key.
+    swarm. The secrets are gossip-key, consul-tokens, password, watch-password, join-tokens and unlock-key. `password`
+    belongs to the application's database user, or to the users given with --user. `watch-password` belongs to the
+    monitoring account.
 
     To rotate the `database` CA or a `password`, you must run this command twice. After the first run, both the old and
     the new credential are valid. Update your clients, then repeat the command to revoke the old credential.

@@ -126,8 +126,9 @@ def run(
     """Build the cluster, or update it to match PARAMS.
 
     Runs the notebooks in order and verifies the result. Steps that are already complete make no changes. With --resume
-    or --plan, you can omit PARAMS to use the parameters stored in the run record or plan file. swarmbook refuses a
-    record or plan whose origin it cannot verify, for example by a trusted signature.
+    or --plan, you can omit PARAMS to use the parameters stored in the run record or plan file. swarmbook accepts those
+    stored parameters only from a trusted file, such as a file signed with a trusted key. For the full rules, run
+    `swarmbook explain record-not-believed`.
     """
     if runs:
         given = (*given, f"runs_store={runs}")
@@ -256,8 +257,10 @@ def verify(params: Params, production: bool, quiet: bool, on_change: bool, as_js
     """Check the swarm and the database (notebooks 05 and 08).
 
     Compares the schemas of all members. With --deep, every member also reads all of its InnoDB tables, while the
-    cluster continues to accept writes. Any notebooks listed in the with_notebooks parameter run last. If a step in one
-    of them would change the cluster, the step fails instead.
+    cluster continues to accept writes.
+
+    Your own notebooks run last, if you list them in the with_notebooks parameter. Their steps may only check the
+    cluster: a step that needs to make a change fails.
     """
     if production:
         if on_change or options["only"] or params.without:
@@ -317,6 +320,9 @@ def cancel(params: Params, **options: Any) -> None:
     """Delete the cluster, its data and its machines.
 
     Also deletes the cluster's disks, network, keys and secrets. Runs notebook 91 after you confirm by typing CANCEL.
+
+    Your own hosts are never deleted. Remove the cluster from those hosts with `swarmbook destroy` before you run this
+    command.
     """
     finish(Session(params, COMMANDS["cancel"], "cancel", **options).run())
 

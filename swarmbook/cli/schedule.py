@@ -55,8 +55,8 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
 
     The command does not enable the timer or edit your crontab. You can schedule three jobs.
 
-    `verify` checks the cluster. When a problem appears, changes or clears, the job prints a one-line summary and
-    notifies the programs or webhooks in the on_finish and on_failure parameters.
+    `verify` checks the cluster. The job reports only when a problem appears, changes or clears. It then prints a
+    one-line summary, and notifies the programs or webhooks in the on_finish and on_failure parameters.
 
     `backup` takes a backup and runs a test restore.
 

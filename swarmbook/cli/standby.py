@@ -36,8 +36,8 @@ def standby(params: Params, takeover: Any, **options: Any) -> None:
     restore a backup of the source on the standby with `swarmbook restore PARAMS --of SOURCE_NAME`.
 
     With --take-over, the standby starts accepting writes after you type PROMOTE. To switch back later, edit the old
-    source's parameter file so that standby_of names the promoted cluster's file. Run this command with that file to
-    start replication, and then again with `--take-over switch`.
+    source's parameter file so that standby_of names the promoted cluster's file. Then run `swarmbook standby` twice
+    with the edited file: first without options to start replication, and then with `--take-over switch`.
     """
     require_machines(params, "standby")
     params = params.model_copy(update={"takeover": takeover or params.takeover})

@@ -42,7 +42,7 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
     the workload runs. Afterwards, the command prints performance figures and checks each member: every acknowledged
     commit must exist exactly once, and the total balance must be unchanged.
 
-    If a check fails, the command keeps the tables and exits with code 1. The workload logs every commit under
+    If a check fails, the command keeps the tables and exits with code 1. The workload's log of its commits is stored in
     use/CLUSTER in the project directory.
     """
     from swarmbook.components.workload.folder import claimed
