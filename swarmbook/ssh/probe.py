@@ -150,7 +150,9 @@ def read_facts(output: str) -> dict[str, list[str]]:
         if line.startswith(" "):
             if current is None:
                 raise ValueError(f"unexpected line: {line[:80]!r}")
-            current.append(line[1:])
+            # For a container that is stopping, `docker exec` prints this error on standard output.
+            if not line.startswith(" OCI runtime exec failed: "):
+                current.append(line[1:])
         elif line:
             current = found.setdefault(line.strip(), [])
     return found

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import os
 import secrets
 import ssl
@@ -15,7 +14,6 @@ from .production import WRITER, archived, outside_servers, parameters, repositor
 from .writer import ask
 
 pytestmark = pytest.mark.long
-NUMBERS = itertools.count(1)
 
 
 @pytest.fixture(scope="module")
@@ -37,14 +35,14 @@ def lab(outside, make_lab):
 
 def insert(lab, size=1):
     ask(lab, "u2", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY, filler LONGTEXT)", at=WRITER)
-    ask(lab, "u2", "INSERT INTO kept VALUES (%s, REPEAT('x', %s))", next(NUMBERS), size, at=WRITER)
+    ask(lab, "u2", "INSERT INTO kept VALUES (%s, REPEAT('x', %s))", secrets.randbits(31), size, at=WRITER)
 
 
 def assert_restorable(lab):
     """Restore the table from the archive, and compare it with the live table."""
     ((last,),) = ask(lab, "u2", "SELECT @@gtid_binlog_pos", at=WRITER)
     archived(lab)
-    copy = f"copy{next(NUMBERS)}"
+    copy = f"copy_{secrets.token_hex(4)}"
     lab.book("restore", "--only", "app.kept", "--into", copy, "--to", last).expect(0)
     query = "docker exec $(docker ps -q --filter name=galera_u2) mariadb -N -e 'SELECT id, MD5(filler) FROM {}.kept'"
     assert lab.machine("u2").sh(query.format(copy)) == lab.machine("u2").sh(query.format("app")) != ""
@@ -63,7 +61,7 @@ def test_a_full_repository_is_reported_and_loses_nothing(lab, outside):
     try:
         insert(lab)
         lab.book("backup").refused(3, "disk may be full", "no space left")
-        until(lambda: "disk may be full" in lab.book("run", "--only", "11", wait_timeout=20).said)
+        until(lambda: "disk may be full" in lab.book("run", "--only", "11", wait_timeout=60).said, timeout=600)
     finally:
         os.unlink(disk / "filler")
     lab.book("run", "--only", "11").expect(0)

@@ -8,6 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmbook.components.galera.agents import agents_of
+from swarmbook.params import Params
+from swarmbook.phases.scheduled_backups import Report, report_of
 from swarmbook.ssh import probe as probes
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, Refused, read_facts
@@ -35,6 +38,14 @@ def test_a_fact_whose_last_line_has_no_end_does_not_run_into_the_next() -> None:
 def test_a_fact_without_lines_is_there() -> None:
     assert asked(Probe(sh("true | as none"), lambda facts: facts)) == {"none": []}
     assert read_facts("a\n 1\nb\na\n 2\n") == {"a": ["1", "2"], "b": []}
+
+
+def test_a_container_that_stops_during_a_probe_gives_no_answer():
+    error = (
+        " OCI runtime exec failed: exec failed: unable to start container process: error executing setns process\r\n"
+    )
+    assert report_of("galera-backup_sw1").answer(f"status\n{error}", "sw1") == Report()
+    assert agents_of(Params(), "sw1").answer(f"container\n {'a' * 12}\nsays\n{error}", "sw1") is None
 
 
 def test_a_line_of_no_fact_is_refused() -> None:
