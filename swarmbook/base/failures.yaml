@@ -41,7 +41,7 @@ notebook-invalid:
 secret-not-there:
   title: A secret was not found
   codes: [secret-not-there]
-  means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. swarmbook needs the value to hide the secret in its output, so it refuses to start a run or collect logs.
+  means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. swarmbook cannot mask a secret that it cannot read, so it refuses to start a run or collect logs.
   fix: |
     Set the variable with `export NAME=...`, or create the file with mode 0600. Alternatively, set the parameter to `generate`, which creates a secret and stores it in the cluster directory.
   test: tests/live/test_canaries.py::test_logs_refuses_what_it_could_not_mask
@@ -475,7 +475,7 @@ disk-not-empty:
   codes: [disk-not-empty]
   means: The disk has a partition table, file system or volume group that swarmbook did not create. No disk was changed on any node.
   fix: |
-    Inspect the disk with `swarmbook ssh NODE lsblk -f`. If it is the wrong disk, set `docker_disk` to the correct device. To erase it, set `wipe_disks: [NODE]`, run the command again, and type DESTROY at the prompt.
+    Inspect the disk with `swarmbook ssh NODE lsblk -f`. If it is the wrong disk, set `docker_disk` to the correct device. If it is the right disk and you do not need its data, set `wipe_disks: [NODE]`, run the command again, and type DESTROY at the prompt.
   test: tests/live/test_hardship.py::test_disk_with_foreign_data
 
 engine-settings-not-read:

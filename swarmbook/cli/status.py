@@ -143,7 +143,7 @@ def _has(cluster: str, node: str) -> bool:
 which_cluster = click.option(
     "--cluster",
     metavar="NAME",
-    help="Cluster to use. Required only if the command could refer to several clusters.",
+    help="Cluster to use. Can be omitted if the project has only one cluster.",
     shell_complete=cluster_names,
 )
 
