@@ -84,7 +84,7 @@ def _how(plan: Plan, word: Word, wanted: str, yes: bool, digest: str | None) -> 
         raise ConfirmationMissing(
             "not confirmed; nothing was changed",
             where=f"cluster {plan.cluster}",
-            wanted=f"{wanted} typed on a terminal, or {'' if counts else '--yes, or '}--approve DIGEST of the plan",
+            wanted=f"{wanted} typed at the prompt, or {'' if counts else '--yes, or '}--approve with the plan's digest",
             next=f"repeat the command in a terminal, or add --approve {plan.digest}"
             if counts
             else "repeat the command with --yes, or run swarmbook plan PARAMS and pass its digest to --approve",

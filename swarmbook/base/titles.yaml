@@ -129,6 +129,7 @@ check:
   Consul servers that are not managers': Consul servers on nodes that are not managers
   what is left of its machine: remaining resources of the old machine
   rules that fail: rules with evaluation errors
+  does not run yet: monitoring services that are not running
   alerts that fire now: firing alerts
   what watches, on the node's own addresses: monitoring ports open on the node's addresses
   its member: Galera member
@@ -220,3 +221,20 @@ value:
   open to anyone: unrestricted
   "not looked at: {reason...}": "not tested: {reason}"
   "{tried} of {ports} reached; the others not tried: no test listener starts on a node in use": "{tried} of {ports} reached; the rest were not tested, because the nodes are in use"
+  installed; 01 starts it: installed; notebook 01 starts it
+  not there; 01 installs docker.io and starts it: not installed; notebook 01 installs docker.io and starts it
+  "not there: apt-get install openssh-client": "not installed; run: apt-get install openssh-client"
+  nothing is known to be missing: no missing features detected
+  to the engine's API and Consul's: to the Docker API and the Consul API
+  no other node's machine id, address or host key: unique machine ID, address and host key
+  shared with none of {nodes...}: unique, compared with {nodes}
+  "{names...} asked, each answered within {seconds} s": "{names} looked up, each with a response within {seconds} s"
+  within {seconds} s of the others': within {seconds} s of the other nodes
+  within {seconds} s of this computer's: within {seconds} s of this computer
+  "{seconds} s apart at most": at most {seconds} s apart
+  "not tried to {count} of {nodes...}: ping is missing, or too slow to answer": "not tested for {count} of {nodes}: ping is not installed, or timed out"
+  not alive no member: not a Consul member
+  its own data: its existing data
+  a copy of the founder's: copy of the bootstrap node's data
+  none, until 07: none until notebook 07 runs
+  "no: it is a standby": no (standby cluster)

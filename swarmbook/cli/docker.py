@@ -75,7 +75,7 @@ def _api_port(cluster: Cluster, node: Node) -> int:
         port = host.ask(API_PORT)
     if port is None:
         raise OutOfOrder(
-            f"run 03 first: the Docker API on {node.name} is not set up",
+            f"the Docker API on {node.name} is not set up; run notebook 03 first",
             where=node.name,
             next="swarmbook run PARAMS --from 03",
         )
@@ -99,7 +99,9 @@ def _certificates(cluster: Cluster) -> str:
     folder = cluster.folder / "pki" / Purpose.ENGINE.value
     if not CertificateAuthority.there(folder):
         raise OutOfOrder(
-            "run 03 first: the Docker API is not set up", where=str(folder), next="swarmbook run PARAMS --from 03"
+            "the Docker API is not set up; run notebook 03 first",
+            where=str(folder),
+            next="swarmbook run PARAMS --from 03",
         )
     engines = CertificateAuthority(folder, "")
     ours = operator(engines)

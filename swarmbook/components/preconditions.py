@@ -114,7 +114,7 @@ def require_swarm(book: Book) -> str:
     manager = believed_manager(book.params, [name for name, (_, manages) in seen.items() if manages])
     if manager is None:
         raise OutOfOrder(
-            f"run phase 03 first: {first} is not a swarm manager",
+            f"{first} is not a swarm manager; run notebook 03 first",
             where=", ".join(seen),
             wanted="a swarm manager",
             seen="; ".join(f"{name}: {_IN_WORDS.get(state, state)}" for name, (state, _) in seen.items()),
@@ -168,7 +168,7 @@ def require_consul(book: Book) -> None:
     without = [name for name, ids in agents.items() if not ids]
     if without:
         raise OutOfOrder(
-            f"run phase 04 first: Consul is not running on {', '.join(without)}",
+            f"Consul is not running on {', '.join(without)}; run notebook 04 first",
             where=", ".join(without),
             wanted="a running agent of the consul stack on every node",
             next="swarmbook run PARAMS --from 04",

@@ -280,7 +280,7 @@ def collect(
     for name, (sections, trouble) in answers.items():
         silent = sections[0].source == "node"
         if trouble and not silent:
-            sections = [Section("node: answered in part", "", trouble), *sections]
+            sections = [Section("node: incomplete response", "", trouble), *sections]
         page = mask(plain(_page(name, sections, when)))
         write_atomic(folder / f"{name}.txt", page, mode=0o600)
         answers[name] = (sections, trouble)

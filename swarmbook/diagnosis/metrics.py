@@ -41,15 +41,15 @@ class Metric:
 
 #: What each node says; the same names as the members' agents use, where it is the same.
 _HELP = {
-    "swarmbook_node_up": "Whether the node answers over SSH.",
-    "swarmbook_engine_up": "Whether the node's Docker Engine runs.",
-    "swarmbook_swarm_manager": "Whether the node is a manager of the swarm, and active.",
-    "swarmbook_consul_up": "Whether the node's Consul agent runs.",
-    "swarmbook_member_up": "Whether the node's Galera member answers.",
+    "swarmbook_node_up": "Whether the node responds over SSH.",
+    "swarmbook_engine_up": "Whether the node's Docker Engine is running.",
+    "swarmbook_swarm_manager": "Whether the node is an active swarm manager.",
+    "swarmbook_consul_up": "Whether the node's Consul agent is running.",
+    "swarmbook_member_up": "Whether the node's Galera member responds.",
     "swarmbook_member_synced": "Whether the member is Synced.",
     "swarmbook_member_primary": "Whether the member is in a primary component.",
-    "swarmbook_member_writer": "Whether the member is the writer; of an election alone.",
-    "swarmbook_member_open": "Whether the member takes writes; of an election alone.",
+    "swarmbook_member_writer": "Whether the member is the writer. Reported only if writer election is enabled.",
+    "swarmbook_member_open": "Whether the member accepts writes. Reported only if writer election is enabled.",
 }
 
 
@@ -76,9 +76,9 @@ def row_metrics(params: Params, rows: Iterable[Row]) -> list[Metric]:
             values["swarmbook_member_open"] = row.part != "fenced"
         found += [Metric(name, _HELP[name], int(value), {"node": row.node}) for name, value in values.items()]
     counts = {
-        "swarmbook_nodes_wanted": ("Nodes that the parameters name.", len(params.nodes)),
-        "swarmbook_managers_wanted": ("Managers that the parameters want.", len(params.managers())),
-        "swarmbook_members_wanted": ("Galera members that the parameters want.", len(params.members())),
+        "swarmbook_nodes_wanted": ("Configured number of nodes.", len(params.nodes)),
+        "swarmbook_managers_wanted": ("Configured number of swarm managers.", len(params.managers())),
+        "swarmbook_members_wanted": ("Configured number of Galera members.", len(params.members())),
     }
     return [*(Metric(name, words, count) for name, (words, count) in counts.items()), *found]
 
@@ -96,7 +96,7 @@ def _certificates(cluster: Cluster) -> list[Metric]:
 def _ends(purpose: Purpose, file: Path) -> Metric:
     return Metric(
         "swarmbook_certificate_end_seconds",
-        "When a certificate ends, in seconds since 1970, by what lies in the cluster's folder.",
+        "Expiry time of a certificate in the cluster directory, in seconds since the Unix epoch.",
         end_of(file.read_bytes()).timestamp(),
         {"purpose": purpose.value, "name": file.stem},
     )

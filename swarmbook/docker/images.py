@@ -299,6 +299,6 @@ def build_image(
                     f"the image {tag} could not be built",
                     where=dockerfile,
                     seen="\n".join([*lines[-_TAIL:], words]),
-                    next="fix what the last lines report and run again: it continues from there",
+                    next="fix the error shown above and run again; the build resumes at the failed step",
                     code=recognise(words) or Code.BUILD_FAILED,
                 )

@@ -123,7 +123,7 @@ def _grouped(commands: Iterable[Command]) -> list[dict[str, Any]]:
         groups.setdefault((mask(command.text), command.exit, command.tail), []).append(command)
     return [
         {
-            "text": text if len(text) <= _TEXT else f"{text[:_TEXT]}\n# ... {len(text) - _TEXT} characters more",
+            "text": text if len(text) <= _TEXT else f"{text[:_TEXT]}\n# ... {len(text) - _TEXT} more characters",
             "exit": code,
             **({"tail": tail} if tail else {}),
             "ran": [[c.host, round(c.began, 3), c.seconds] for c in ran],

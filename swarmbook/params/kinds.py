@@ -300,4 +300,4 @@ Rotates = Literal[
     "join-tokens",
     "unlock-key",
 ]
-Word = Annotated[str, kind("^([A-Za-z]+( [A-Za-z0-9]+)?)?$", "a word, a word and a number, or empty", 40)]
+Word = Annotated[str, kind("^([A-Za-z]+( [A-Za-z0-9]+)?)?$", "a confirmation such as DESTROY or LOSE 3, or empty", 40)]

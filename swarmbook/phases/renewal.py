@@ -88,7 +88,10 @@ class Renew(Step[Mapping[str, Ends], DesiredCertificates]):
     def plan(self, wanted: DesiredCertificates, seen: Mapping[str, Ends]) -> list[Change]:
         return [
             Change(
-                host, Action.RENEW_IN_PLACE, (_name(host, holder),), because=f"it ends {seen[host][holder]:%Y-%m-%d}"
+                host,
+                Action.RENEW_IN_PLACE,
+                (_name(host, holder),),
+                because=f"expiry date: {seen[host][holder]:%Y-%m-%d}",
             )
             for host, holders in wanted.files.items()
             for holder in holders

@@ -166,7 +166,7 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
         facts["signature"] = f"signed by {key}, not checked against any allowed_signers"
         signer = _trusted(folder, raw, signed, chain, policy)
         if signer.who:
-            facts["signature"] = f"by {signer.who}, {signer.key}, as {signer.file} allows"
+            facts["signature"] = f"by {signer.who}, {signer.key}, listed in {signer.file}"
     elif policy.signers:
         lists = ", ".join(map(str, policy.signers))
         raise AuditMismatch(f"unsigned, but a signature from a key in {lists} is required", code=Code.RECORD_UNSIGNED)
@@ -338,7 +338,7 @@ def _results_fit(folder: Path, chain: Chain) -> None:
         summary = _load(folder, "summary.json")
         for name in ("status", "exit_code"):
             if summary[name] != end.get(name):
-                raise AuditMismatch(f"summary.json: {name} {summary[name]}, the ledger says {end.get(name)}")
+                raise AuditMismatch(f"summary.json: {name} is {summary[name]}, but the ledger records {end.get(name)}")
         for chapter in summary["chapters"]:
             number, status = chapter["number"], chapter["status"]
             if status != reported.pop(number, "not-run"):
@@ -352,7 +352,7 @@ def _results_fit(folder: Path, chain: Chain) -> None:
             ):
                 shown = _load(folder, chapter["notebook"])["metadata"]["papermill"]["status"]
                 if shown != status and not (chapter["error"] and shown in ("completed", "running")):
-                    raise AuditMismatch(f"{chapter['notebook']} is {shown}, the ledger says {status}")
+                    raise AuditMismatch(f"{chapter['notebook']} is {shown}, but the ledger records {status}")
         if reported:
             raise AuditMismatch(
                 f"summary.json: {subject(sorted(reported), 'is', 'are')} missing, though the ledger reports it"

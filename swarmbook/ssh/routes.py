@@ -58,7 +58,7 @@ class Route:
 
     def __str__(self) -> str:
         by = f" ({self.by})" if self.by else ""
-        return f"{self.login}{by}" + (f" by way of {self.jump}" if self.jump is not None else "")
+        return f"{self.login}{by}" + (f" via {self.jump}" if self.jump is not None else "")
 
 
 @dataclass(frozen=True)

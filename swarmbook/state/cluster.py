@@ -168,7 +168,7 @@ class Cluster:
         missing = [name for name in wanted if name not in have]
         if missing:
             raise OutOfOrder(
-                f"run phase 01 first: no machine exists for {', '.join(missing)}",
+                f"no machine exists for {', '.join(missing)}; run notebook 01 first",
                 where=str(self.file),
                 wanted=f"a machine for each of {', '.join(wanted)}",
                 seen=", ".join(have) or "no nodes",

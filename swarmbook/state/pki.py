@@ -326,9 +326,9 @@ def reason_to_renew(
     # One that ends with its authority is not replaced for that: the next one would end as soon.
     left = parsed.not_valid_after_utc - datetime.now(timezone.utc)
     if left < renew and parsed.not_valid_after_utc < issuer.not_valid_after_utc:
-        return f"ends in {max(left.days, 0)} days"
+        return f"expires in {max(left.days, 0)} days"
     if _uses(parsed) != set(use.value):
-        return "may be shown as something else"
+        return "has a different extended key usage"
     found, wanted = set(describe(certificate)), set(names)
     if wanted - found:
         return f"does not name {', '.join(sorted(wanted - found))}"

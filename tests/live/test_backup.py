@@ -95,7 +95,7 @@ def test_a_dropped_table_comes_back(lab: Lab) -> None:
     assert not any(secret in path.read_text(errors="replace") for path in lab.runs[-1].rglob("*") if path.is_file())
 
     ask(lab, NODES[1], "DROP TABLE app.kept")
-    lab.book("restore").refused(2, "RESTORE typed on a terminal", "--yes")
+    lab.book("restore").refused(2, "RESTORE typed at the prompt", "--yes")
     assert len(ask(lab, NODES[0], "SHOW DATABASES")) > 1, "it was not touched"
     lab.book("restore", "--yes").expect(0, f"{DATA}/replaced-1", "databases: app", "27 restore", "08 verify_galera")
     assert checksums(lab) == before

@@ -688,7 +688,9 @@ def test_second_cluster_with_init_scripts(lab: Lab) -> None:
         "wait_timeout": 30,  # of what only waits: a script at work is not ended
     }
     before = containers(lab, NODES)
-    lab.book("run", "--from", "07", **other).refused(2, "README: no script", "swarmbook explain init-scripts-refused")
+    lab.book("run", "--from", "07", **other).refused(
+        2, "README: not a script", "swarmbook explain init-scripts-refused"
+    )
     assert containers(lab, NODES) == before, "nothing was founded"
     (scripts / "README").unlink()
     other |= {"mariadb_unreplicated": ["app.cache"]}

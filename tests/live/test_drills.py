@@ -24,7 +24,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 def test_without_an_endpoint_it_says_what_to_do_first(lab: Lab) -> None:
     lab.need(lambda: lab.book("run", "--to", "08"))
-    lab.book("drill").refused(2, "run phase 20 first", "swarmbook run PARAMS --only 20")
+    lab.book("drill").refused(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")
     lab.book("run", "--only", "20").expect(0)
 
 

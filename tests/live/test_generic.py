@@ -107,7 +107,7 @@ def test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent(lab
         0,
         f"deploy@127.0.0.1:{port} (db1 in ",
         f"deploy@{inner}:22 (db2 in ",
-        "1.conf, line 4) by way of deploy@127.0.0.1",
+        "1.conf, line 4) via deploy@127.0.0.1",
     )
     lab.book("run", "--only", "01", env=env, **named).expect(0)
     assert lab.call([*program("swarmbook"), "ssh", "h2", "hostname"], env=env).expect(0).out == "h2\n"
@@ -297,7 +297,7 @@ def test_hosts_of_ones_own_have_walls_unasked(lab: Lab) -> None:
 def test_a_cluster_that_runs_is_not_forgotten(lab: Lab) -> None:
     lab.book("cancel", "--yes").refused(
         2,
-        "run phase 90 first: the cluster is still installed on h1, h2",
+        "the cluster is still installed on h1, h2; run notebook 90 first",
         "swarmbook destroy PARAMS",
         "swarmbook explain cluster-still-there",
     )

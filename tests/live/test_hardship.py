@@ -87,7 +87,7 @@ def test_killed_while_machines_are_made(lab: Lab) -> None:
 def test_out_of_order_without_a_swarm(lab: Lab, number: str) -> None:
     at(lab, "01")
     lab.book("run", "--only", number).refused(
-        2, "run phase 03 first", "n1 is not a swarm manager", "swarmbook run PARAMS --from 03"
+        2, "run notebook 03 first", "n1 is not a swarm manager", "swarmbook run PARAMS --from 03"
     )
 
 
@@ -271,7 +271,7 @@ def test_full_disk(lab: Lab) -> None:
 @pytest.mark.long
 def test_out_of_order_without_consul(lab: Lab) -> None:
     at(lab, "03")
-    lab.book("run", "--only", "05").refused(2, "run phase 04 first", "--from 04")
+    lab.book("run", "--only", "05").refused(2, "run notebook 04 first", "--from 04")
 
 
 @pytest.mark.long
@@ -302,8 +302,10 @@ def squat(machine: Any, port: int) -> None:
 @pytest.mark.long
 def test_out_of_order_without_the_overlay(lab: Lab) -> None:
     at(lab, "04")
-    lab.book("run", "--only", "07").refused(2, "run phase 06 first", "the network backend does not exist", "--from 06")
-    lab.book("run", "--only", "08").refused(2, "run phase 07 first: galera_n", "has no container", "--from 07")
+    lab.book("run", "--only", "07").refused(
+        2, "run notebook 06 first", "the network backend does not exist", "--from 06"
+    )
+    lab.book("run", "--only", "08").refused(2, "run notebook 07 first", "galera_n", "has no container", "--from 07")
 
 
 @pytest.mark.long

@@ -415,7 +415,7 @@ def test_a_member_whose_data_does_not_open_says_why_and_gets_a_copy(lab: Lab) ->
         why="its log does not name the cause",
     )
     lab.book("recover").refused(3, "no position is known for r3", "its log gives the reason", "--member NODE")
-    choose(lab, "r1", "LOSE UNKNOWN typed on a terminal")
+    choose(lab, "r1", "LOSE UNKNOWN typed at the prompt")
     all_serve(lab)
     assert rows(lab) == before
     lab.book("verify").expect(0)

@@ -242,7 +242,7 @@ def test_a_source_that_serves_is_not_lost(two: Two) -> None:
     two.second.book("standby", "--take-over", "lost", "--yes").refused(
         3, "still accepts writes", "--take-over switch", "swarmbook explain standby-lags"
     )
-    two.second.book("standby", "--take-over", "switch").refused(2, "PROMOTE typed on a terminal")
+    two.second.book("standby", "--take-over", "switch").refused(2, "PROMOTE typed at the prompt")
     assert takes_writes(two.second) == [] and len(takes_writes(two.first)) == 1
 
 

@@ -53,8 +53,8 @@ def tables(lab: Lab) -> list[tuple[Any, ...]]:
 def test_there_has_to_be_an_endpoint(lab: Lab) -> None:
     lab.book("use").refused(2, "no machines", "swarmbook run ")
     lab.need()
-    lab.book("use").refused(2, "run phase 20 first", "swarmbook run PARAMS --only 20")
-    lab.book("run", "--only", "09").expect(2, "run phase 20 first", "swarmbook run PARAMS --only 20")
+    lab.book("use").refused(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")
+    lab.book("run", "--only", "09").expect(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")
 
 
 def test_the_writer_is_killed_meanwhile(lab: Lab) -> None:

@@ -384,4 +384,4 @@ def test_destroy_leaves_nothing(lab: Lab) -> None:
         )
         assert "watch" not in lab.machine(node).sh("ls /var/lib/docker/volumes 2>/dev/null || true")
     lab.unbuilt()
-    lab.book("alerts").refused(2, "run phase 24 first", "swarmbook run PARAMS --only 24")
+    lab.book("alerts").refused(2, "run notebook 24 first", "swarmbook run PARAMS --only 24")

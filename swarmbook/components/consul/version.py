@@ -121,7 +121,9 @@ def raft_check(version: tuple[int, ...], configs: Mapping[str, Mapping[str, Any]
     is_open = bool(clients) and takes_raft_from_all(version)
     seen = "servers alone"
     if is_open:
-        seen = f"servers, and clients on {', '.join(clients)}" + ", as consul_source: debian accepts" * accepted
+        seen = (
+            f"servers, and clients on {', '.join(clients)}" + " (risk accepted with consul_source: debian)" * accepted
+        )
     wanted = "servers alone, or as accepted"
     return [Check("cluster", f"who may write raft ({_CVE})", wanted, seen, accepted or not is_open)]
 

@@ -84,7 +84,7 @@ def writer_now(book: Book) -> str:
         )
     if not any(one.term for one in says.values()):
         raise OutOfOrder(
-            "run phase 20 first: the endpoint is not deployed",
+            "the endpoint is not deployed; run notebook 20 first",
             where=f"cluster {book.cluster.name}",
             wanted="an elected writer and the HAProxy services",
             next="swarmbook run PARAMS --only 20",

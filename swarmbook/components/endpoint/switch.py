@@ -63,7 +63,7 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
     says = _agents(book, node)
     if not any(one.term for one in says.values()):
         raise OutOfOrder(
-            "run phase 20 first: writer election is not enabled, so every member accepts writes",
+            "writer election is not enabled, so every member accepts writes; run notebook 20 first",
             where=f"cluster {book.cluster.name}",
             next="swarmbook run PARAMS --only 20",
         )

@@ -30,10 +30,10 @@ def _unseen(node: Node) -> str:
     if node.near:
         return "this computer is on the nodes' own network"
     if node.jump is not None:
-        return "it is behind a jump host"
+        return "the node is behind a jump host"
     with contextlib.suppress(ValueError):
         if ipaddress.ip_address(node.public_address).is_loopback:
-            return "only its SSH is forwarded to this computer"
+            return "only the node's SSH port is forwarded to this computer"
     return ""
 
 
@@ -74,10 +74,16 @@ def judge_outside(params: Params, node: Node, opened: Sequence[Port], *, before_
     if not opened:
         return Check(node.name, _NAME, "shut", "shut", True)
     if not params.walled():
-        return Check(node.name, _NAME, "-", f"open at {node.public_address}: {listed}; no wall (firewall: never)", True)
+        return Check(
+            node.name,
+            _NAME,
+            "-",
+            f"open at {node.public_address}: {listed}; the firewall is disabled (firewall: never)",
+            True,
+        )
     seen = f"open at {node.public_address}: {listed}"
     if before_wall:
-        return Check(node.name, _NAME, "shut when 03 has run", f"{seen}; 03 shuts them", True)
+        return Check(node.name, _NAME, "shut when 03 has run", f"{seen}; notebook 03 closes them", True)
     return Check(
         node.name, _NAME, "shut", f"{seen}; to close them: swarmbook run PARAMS --only 03", False, Code.PORTS_OPEN
     )

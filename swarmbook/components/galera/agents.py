@@ -142,7 +142,7 @@ def ask_agents(book: Book, *, all_of_them: bool = True) -> Mapping[str, AgentSta
     silent = [name for name, says in found.items() if says is None]
     if len(silent) == len(found) or (silent and all_of_them):
         raise OutOfOrder(
-            f"run phase 07 first: no member agent responds on {', '.join(silent) or 'any node'}",
+            f"no member agent responds on {', '.join(silent) or 'any node'}; run notebook 07 first",
             where=", ".join(silent),
             wanted="a member that runs this version's image on every node in galera_nodes",
             next="swarmbook run PARAMS --from 07",

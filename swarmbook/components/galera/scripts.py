@@ -47,19 +47,19 @@ _NOT_TEXT = {
     ): "contains compressed data: correct its extension, or decompress it",
 }
 _REASONS = {
-    ".zip": "an archive: unpack it",
-    ".tar": "an archive: unpack it",
-    ".tgz": "an archive: unpack it",
-    ".tar.gz": "an archive: unpack it",
-    ".7z": "an archive: unpack it",
-    ".gz": "packed, but no .sql.gz: rename it if it is SQL",
-    ".xz": "packed, but no .sql.xz: rename it if it is SQL",
-    ".zst": "packed, but no .sql.zst: rename it if it is SQL",
-    ".bz2": "packed, but no .sql.bz2: rename it if it is SQL",
-    ".sql.lz4": "packed in a way that is not known: use gz, xz, zst or bz2",
-    ".dump": "no script names it: rename it to .sql, or have a script source it",
+    ".zip": "an archive: extract it",
+    ".tar": "an archive: extract it",
+    ".tgz": "an archive: extract it",
+    ".tar.gz": "an archive: extract it",
+    ".7z": "an archive: extract it",
+    ".gz": "compressed, but not named *.sql.gz: rename it if it contains SQL",
+    ".xz": "compressed, but not named *.sql.xz: rename it if it contains SQL",
+    ".zst": "compressed, but not named *.sql.zst: rename it if it contains SQL",
+    ".bz2": "compressed, but not named *.sql.bz2: rename it if it contains SQL",
+    ".sql.lz4": "unsupported compression format: use gz, xz, zst or bz2",
+    ".dump": "not used by any script: rename it to .sql, or source it from a script",
 }
-_OTHERWISE = "no script, and no script names it"
+_OTHERWISE = "not a script, and not used by any script"
 
 
 @dataclass(frozen=True)
@@ -114,9 +114,9 @@ def initial_scripts(folder: str, *, look: bool = True) -> Scripts:
     at = Path(folder).expanduser()
     if not at.is_dir():
         raise UsageError(
-            "the folder of initial scripts is not there",
+            "the init scripts directory does not exist",
             where=str(at.resolve()),
-            wanted=f"a folder with {_in_words()}",
+            wanted=f"a directory that contains {_in_words()}",
             next="correct mariadb_init_scripts in the parameters",
             code=Code.INIT_SCRIPTS_NOT_THERE,
         )
@@ -127,22 +127,22 @@ def initial_scripts(folder: str, *, look: bool = True) -> Scripts:
         wrong, scripts = _looked_at(entries)
     except OSError as error:
         raise UsageError(
-            "the folder of initial scripts cannot be read",
+            "the init scripts directory cannot be read",
             where=str(error.filename or at.resolve()),
             seen=str(error.strerror or error),
             next="make it readable, or correct mariadb_init_scripts in the parameters",
             code=Code.INIT_SCRIPTS_REFUSED,
         ) from None
     if not scripts.run and not wrong:
-        wrong = {".": f"no script in it: wanted {_in_words()}"}
+        wrong = {".": f"contains no scripts; expected {_in_words()}"}
     if wrong:
         raise UsageError(
-            f"{many(len(wrong), 'entry', 'entries')} of the folder of initial scripts would not be loaded, "
-            "and they are run only once: nothing was founded",
+            f"{many(len(wrong), 'entry', 'entries')} in the init scripts directory cannot be loaded, "
+            "and init scripts run only once; the cluster was not bootstrapped",
             where=str(at.resolve()),
-            wanted=f"{_in_words()}, and what they read",
+            wanted=f"{_in_words()}, and the files that these scripts read",
             seen="\n".join(f"{name}: {why}" for name, why in wrong.items()),
-            next="put right what is listed, or move it out of the folder",
+            next="correct the listed entries, or move them out of the directory",
             code=Code.INIT_SCRIPTS_REFUSED,
         )
     return scripts
@@ -172,11 +172,13 @@ def _looked_at(entries: Sequence[Path]) -> tuple[dict[str, str], Scripts]:
                 if name in others or name in {each.name for each in scripts}:
                     read.add(name)
                 else:
-                    wrong[path.name] = f"reads {name}, which is not in the folder: it is all that the script can see"
+                    wrong[path.name] = (
+                        f"reads {name}, which is not in the directory; a script cannot read files outside it"
+                    )
         except (OSError, EOFError, lzma.LZMAError, zlib.error, zstandard.ZstdError) as error:
             if isinstance(error, OSError) and error.filename:
                 raise
-            wrong[path.name] = f"cannot be unpacked: {error}"
+            wrong[path.name] = f"cannot be decompressed: {error}"
     wrong |= {name: _why(name) for name in others if name not in read}
     kept = tuple(path for path in files if path.name not in wrong)
     return wrong, Scripts(kept, tuple(path.name for path in kept if path in scripts and path.name not in read))
@@ -193,13 +195,13 @@ def _cannot_run(path: Path) -> str:
 
 def _no_file(path: Path) -> str:
     if path.is_dir():
-        return "a folder: the scripts of folders within are not run"
+        return "a directory: scripts in subdirectories are not run"
     if path.is_symlink() and not path.exists():
-        return "a link that leads nowhere"
+        return "a broken symbolic link"
     if not path.is_file():
-        return "no file"
+        return "not a regular file"
     if not path.name.isprintable() or "\\" in path.name:
-        return "a name with characters that cannot be printed"
+        return "the name contains a backslash or unprintable characters"
     return ""
 
 

@@ -52,7 +52,7 @@ def try_settings(host: Host, image: str, params: Params) -> None:
         raise UsageError(
             "the server rejects these settings; no member was changed",
             where=host.name,
-            wanted="settings and values that MariaDB has",
+            wanted="settings and values that MariaDB supports",
             seen="\n".join(wrong) or tried.stdout.strip()[-LAST_WORDS:] or f"exit {tried.exit}",
             next="correct mariadb_settings in the parameters",
             code=Code.SETTINGS_REFUSED,

@@ -143,7 +143,7 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
         )
     if not place.address:
         raise OutOfOrder(
-            f"run phase {phase} first: {service} has no container on {host.name}",
+            f"{service} has no container on {host.name}; run notebook {phase} first",
             where=host.name,
             wanted=f"a running container of the service {service}",
             next="swarmbook run PARAMS --from 07" if phase == "07" else "swarmbook run PARAMS --only 20",

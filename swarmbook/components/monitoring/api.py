@@ -191,7 +191,7 @@ def whereabouts(book: Book) -> tuple[str, str]:
     if found is None:
         ended = "; ".join(f"{node}: {place.ended}" for node, place in places.items() if place.ended)
         raise OutOfOrder(
-            "run phase 24 first: Prometheus is not running on any node",
+            "Prometheus is not running on any node; run notebook 24 first",
             where=f"cluster {book.cluster.name}",
             wanted=f"a running container of the service {service}",
             seen=ended or "none",

@@ -86,7 +86,9 @@ def _silent(local: Mapping[str, Local]) -> OutOfOrder:
     names = ", ".join(silent)
     missing = any(seen.silence == NOT_INSTALLED for seen in silent.values())
     return OutOfOrder(
-        f"run phase 03 first: Docker is not installed on {names}" if missing else f"Docker is not running on {names}",
+        f"Docker is not installed on {names}; run notebook 03 first"
+        if missing
+        else f"Docker is not running on {names}",
         where=names,
         wanted="a running Docker Engine",
         seen="\n".join(f"{name}: {seen.silence}: {seen.error}" for name, seen in silent.items()),

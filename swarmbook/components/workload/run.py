@@ -213,7 +213,7 @@ def _rows(member: str, acknowledged: int, found: Verdict | str) -> list[Check]:
         ),
         Check(
             member, "commits of unknown outcome", "there or not",
-            f"{unknown}: {found.unknown_there} there, {found.unknown_not} not", True
+            f"{unknown}: {found.unknown_there} present, {found.unknown_not} absent", True
         ),
         equal(member, "accounts together", TOTAL, found.total),
         equal(

@@ -198,7 +198,7 @@ class TakeBackup(Step[Backups, Params]):
         rows.append(equal("here", "restic's check of the repository", "no errors", seen.wrong or "no errors"))
         rows.append(Check(
             "here", "snapshots of this cluster", "1 or more, all complete",
-            f"{whole}, and {len(seen.own) - whole} not complete",
+            f"{whole} complete, {len(seen.own) - whole} incomplete",
             whole > 0 and (whole == len(seen.own) or not wanted.backup_keep or wanted.with_backups),
         ))  # fmt: skip
         if seen.repeated and not wanted.backup_keep and not wanted.with_backups:

@@ -164,7 +164,7 @@ class Deploy(Step[Agents, DesiredConsul]):
                 changes.append(Change(name, Action.AWAIT_AGENT, (f"{STACK}_{role}",)))
         for service, spec in wanted.document["services"].items():
             if seen.specs.get(service) != spec["deploy"]["labels"][stack.SPEC_LABEL]:
-                because = "it has changed" if service in seen.specs else ""
+                because = "its definition has changed" if service in seen.specs else ""
                 changes.append(Change("cluster", Action.DEPLOY, (f"{STACK}_{service}",), because=because))
         # Agents that are started with a key which the others do not know yet would be no one's neighbours: where Consul
         # does not say which keys it knows, another secret means another key.

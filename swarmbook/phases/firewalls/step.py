@@ -178,7 +178,7 @@ def _run_each(book: Book, scripts: Mapping[str, Script]) -> None:
 def _can_stand(host: str, wall: FirewallState) -> None:
     if not wall.tool:
         raise OutOfOrder(
-            f"run phase 02 first: nft is not installed on {host}",
+            f"nft is not installed on {host}; run notebook 02 first",
             where=host,
             wanted="the nftables package, which phase 02 installs",
             next="swarmbook run PARAMS --from 02",
@@ -201,10 +201,10 @@ def _differs(rules: str, wall: FirewallState) -> str:
     if not wall.loaded:
         return "not loaded"
     if wall.rules != sum_of(rules):
-        return "other rules"
+        return "different rules"
     if not wall.intact:
         return "changed by hand"
-    return "" if wall.boots else "not at boot"
+    return "" if wall.boots else "not enabled at boot"
 
 
 def stands(host: str, wall: FirewallState) -> Check:

@@ -57,7 +57,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
         there = _there(params.overlay_network)
         if not (book.fleet[manager].ask(there) or ask_with_leader(book, manager, there)):
             raise OutOfOrder(
-                f"run phase 06 first: the network {params.overlay_network} does not exist",
+                f"the network {params.overlay_network} does not exist; run notebook 06 first",
                 where=manager,
                 next="swarmbook run PARAMS --from 06",
             )

@@ -76,9 +76,9 @@ class DesiredSoftware:
         if not self.update:
             return ""
         if system.updates:
-            return f"{system.updates} updates wait"
+            return f"pending updates: {system.updates}"
         if system.lists_age is None or system.lists_age > _FRESH_S:
-            return "its lists of packages are old"
+            return "the package lists are out of date"
         return ""
 
 

@@ -167,7 +167,7 @@ def _alone(node: Node, facts: Facts) -> list[Check]:
         fine, fix = False, error.wanted or ""
     lacking = sorted({"overlay", "VXLAN"} - facts.kernel)
     without = {
-        "IPVS": "no virtual IPs, which the book does not use",
+        "IPVS": "no virtual IPs, which swarmbook does not use",
         "ESP": "no encrypted overlays",
         "device-mapper": "no LVM layouts",
     }
@@ -192,7 +192,15 @@ def _alone(node: Node, facts: Facts) -> list[Check]:
         ),
         Check(node.name, "kernel, to know", "-", ", ".join(notes), True),
         *(
-            [Check(node.name, "packages, to know", "-", f"{facts.packages} at work; 02 and 03 wait for it", True)]
+            [
+                Check(
+                    node.name,
+                    "packages, to know",
+                    "-",
+                    f"{facts.packages} is running; notebooks 02 and 03 wait for it",
+                    True,
+                )
+            ]
             if facts.packages
             else []
         ),
@@ -302,7 +310,7 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             node,
             "clock, from here",
             f"within {_SKEW_FROM_HERE_S:g} s of this computer's",
-            f"{abs(facts.clock[0]):.0f} s {'ahead of' if facts.clock[0] > 0 else 'behind'} it"
+            f"{abs(facts.clock[0]):.0f} s {'ahead of' if facts.clock[0] > 0 else 'behind'} this computer"
             if far
             else _apart(facts.clock),
             not far,
@@ -331,7 +339,7 @@ def _ports(params: Params, node: Node, facts: Facts) -> list[Check]:
     foreign = {port: who for port, who in taken.items() if not (facts.ours and who.replace("the kernel", "") in _OURS)}
     holders = ", ".join(f"{port} ({port.what}) by {who}" for port, who in foreign.items())
     free = len(wanted_ports(params)) - len(taken)
-    seen = f"held: {holders}" if foreign else f"{free} free" + (f", {len(taken)} the book's own" if taken else "")
+    seen = f"held: {holders}" if foreign else f"{free} free" + (f", {len(taken)} used by swarmbook" if taken else "")
     return [
         _row(
             node,
@@ -362,7 +370,7 @@ def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Received, l
     )
     if later:
         known = fine if others else "not tried"
-        fine = f"{known}; the firewall of {', '.join(sorted(later))} lets it in when 03 has run"
+        fine = f"{known}; the firewall of {', '.join(sorted(later))} allows the connections after notebook 03"
     rows = [
         _row(
             node,

@@ -137,7 +137,7 @@ def decide(members: Mapping[str, MemberState], known: Mapping[str, Position], pr
     assert best is not None
     if beyond := sorted({str(at) for at in known.values() if at.uuid != best.uuid or at.seqno > best.seqno}):
         return Verdict(refused=(f"the cluster previously reached {beyond[-1]}, but no member is now beyond {best}",))
-    return _continues(members, choice.best, f"no other member has more than its {best}")
+    return _continues(members, choice.best, f"no other member is ahead of its position {best}")
 
 
 def overrule(members: Mapping[str, MemberState], known: Mapping[str, Position], name: str) -> Verdict:
@@ -152,7 +152,7 @@ def overrule(members: Mapping[str, MemberState], known: Mapping[str, Position], 
     if verdict.chosen == name or not (verdict.chosen or verdict.refused):
         return verdict
     if not members[name].reached:
-        return Verdict(refused=(f"{name} does not answer",))
+        return Verdict(refused=(f"{name} does not respond",))
     if not members[name].usable:
         return Verdict(refused=(f"{name} has no usable data",))
     loss = loss_of(members, known, name)
@@ -177,19 +177,19 @@ def loss_of(members: Mapping[str, MemberState], known: Mapping[str, Position], n
         if at is None:
             uncounted.append(f"the position of {other} is unknown")
         elif at.uuid != own.uuid:
-            uncounted.append(f"{other} has another history, up to {at}")
+            uncounted.append(f"{other} has a different history, up to {at}")
         elif (seqno := parted(members[name].holds, member.holds)) is not None:
-            uncounted.append(f"{other} has another history from {seqno} to {at.seqno}")
+            uncounted.append(f"{other} has a divergent history from {seqno} to {at.seqno}")
         elif at.seqno > own.seqno:
             most = max(most, at.seqno)
-            counted.append(f"{other} reached {at.seqno}, and {name} has {own.seqno}")
+            counted.append(f"{other} reached {at.seqno}, but {name} is at {own.seqno}")
     if (once := max((at.seqno for at in known.values() if at.uuid == own.uuid), default=-1)) > most:
         most = once
-        counted.append(f"the cluster once reached {once}")
+        counted.append(f"the cluster previously reached {once}")
     if any(at.uuid != own.uuid for at in known.values()):
-        uncounted.append("the cluster once had another history")
+        uncounted.append("the cluster previously had a different history")
     return Loss(
-        None if uncounted else most - own.seqno, "; ".join([*counted, *uncounted]) or "no other member has more"
+        None if uncounted else most - own.seqno, "; ".join([*counted, *uncounted]) or "no other member is ahead"
     )
 
 

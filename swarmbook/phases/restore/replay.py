@@ -59,8 +59,8 @@ class ReplayPosition:
     beyond: str = ""
 
     def __str__(self) -> str:
-        at = f", started {shown(self.at)}" if self.at is not None else ", the last one of the backup"
-        return f"GTID {self.gtid}{at}" + (f"; left out from GTID {self.beyond} on" if self.beyond else "")
+        at = f", started {shown(self.at)}" if self.at is not None else ", the last transaction in the backup"
+        return f"GTID {self.gtid}{at}" + (f"; GTID {self.beyond} and later are excluded" if self.beyond else "")
 
 
 def replay(

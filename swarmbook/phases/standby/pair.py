@@ -160,7 +160,7 @@ def side_of(book: Book, domain: int) -> tuple[Side, str]:
     says = {node: one for node, one in agents.items() if isinstance(one, AgentStatus)}
     members = {node: one for node, one in asked.items() if isinstance(one, Member)}
     silent = {node: one for node, one in asked.items() if node not in members}
-    why = "; ".join(f"{node}: {getattr(one, 'what', 'no member serves')}" for node, one in silent.items())
+    why = "; ".join(f"{node}: {getattr(one, 'what', 'no member is serving')}" for node, one in silent.items())
     return Side(says, members, domain), why
 
 

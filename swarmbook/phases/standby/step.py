@@ -124,7 +124,7 @@ class Follow(Step[Pair, DesiredReplication]):
             # Behind which GTIDs moves on while a plan is read, so it is no part of what is approved.
             start = start_of(seen)
             followed = (seen.source.owner, wanted.row.hosts)
-            changes.append(Change("cluster", Action.FOLLOW, followed, because=f"behind GTID {start}"))
+            changes.append(Change("cluster", Action.FOLLOW, followed, because=f"after GTID {start}"))
         return changes
 
     def apply(self, book: Book, wanted: DesiredReplication, seen: Pair, changes: list[Change]) -> None:

@@ -374,7 +374,7 @@ class GenericProvider(Provider):
             raise
         if carrying:
             raise OutOfOrder(
-                f"run phase 90 first: the cluster is still installed on {', '.join(carrying)}",
+                f"the cluster is still installed on {', '.join(carrying)}; run notebook 90 first",
                 where=", ".join(carrying),
                 wanted="hosts from which the cluster has been removed, because phase 91 only deletes the local files needed to reach them",
                 seen=f"{' or '.join(_OURS)} exists",

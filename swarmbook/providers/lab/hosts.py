@@ -84,7 +84,7 @@ def stand_up(params: Params, root: Path) -> list[str]:
         _give_user(machines, name, login.user, params.wait_timeout)
 
     fan_out(one, {name: name for name in logins})
-    return [f"{name} at {logins[name]}, among themselves {addresses[name]}" for name in new]
+    return [f"{name} at {logins[name]}, private address {addresses[name]}" for name in new]
 
 
 def _give_user(machines: Machines, name: str, user: str, timeout_s: float) -> None:

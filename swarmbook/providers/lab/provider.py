@@ -103,7 +103,7 @@ class LabProvider(Provider):
         there = self._there()
         if there is None:
             # Without an engine there is no way to look: the machines of the inventory may still exist.
-            note = "no Docker Engine runs here"
+            note = "no local Docker Engine is running"
             return [
                 Found(node.name, node.id, MachineState.UNKNOWN, node.private_address, node.public_address, note)
                 for node in self._book.cluster.nodes

@@ -227,7 +227,7 @@ class SoftLayerProvider:
         return {
             instance.hostname: self._shown(
                 f"instance {instance.id} is "
-                f"{instance.power.lower() or 'in no known state'}{instance.transaction and f': {instance.transaction}'}"
+                f"{instance.power.lower() or 'in an unknown state'}{instance.transaction and f': {instance.transaction}'}"
             )
             for instance in self._instances()
             if self._is_ours(instance)

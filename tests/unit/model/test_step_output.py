@@ -66,7 +66,7 @@ def test_a_long_command_is_cut_after_it_was_masked() -> None:
     register("s3cr3t-value")
     text = "x" * 595 + "s3cr3t-value" + "y" * 9000
     (command,) = StepOutput(commands=(Command("sw1", text, 0, 0.1),)).to_json()["commands"]
-    assert len(command["text"]) < 650 and "characters more" in command["text"] and "s3cr3" not in command["text"]
+    assert len(command["text"]) < 650 and "more characters" in command["text"] and "s3cr3" not in command["text"]
 
 
 def test_the_data_of_a_step_is_smaller_than_its_page() -> None:

@@ -118,9 +118,9 @@ def test_open_ports_are_a_finding_before_the_wall_and_a_failure_behind_it() -> N
     assert row(ON, []) == (True, Code.CHECK_FAILED, "shut")
     ok, code, seen = row(ON, OPEN)
     assert (ok, code) == (False, Code.PORTS_OPEN) and "open at 198.51.100.1: 2377/tcp (swarm)" in seen
-    assert row(ON, OPEN, before=True)[0] and "03 shuts them" in row(ON, OPEN, before=True)[2]
+    assert row(ON, OPEN, before=True)[0] and "03 closes them" in row(ON, OPEN, before=True)[2]
     without = ON.model_copy(update={"firewall": "never"})
-    assert row(without, OPEN)[0] and "no wall" in row(without, OPEN)[2]
+    assert row(without, OPEN)[0] and "the firewall is disabled" in row(without, OPEN)[2]
 
 
 @pytest.mark.parametrize(
@@ -128,7 +128,7 @@ def test_open_ports_are_a_finding_before_the_wall_and_a_failure_behind_it() -> N
     [
         (machine(near="10.0.0.254"), "on the nodes' own network"),
         (machine(jump=Jump(Endpoint("198.51.100.9", 22), "ssh-ed25519 J")), "behind a jump host"),
-        (machine(public="127.0.0.1"), "only its SSH is forwarded"),
+        (machine(public="127.0.0.1"), "only the node's SSH port is forwarded"),
     ],
 )
 def test_what_cannot_be_seen_from_here_is_not_said_to_be_shut(node: Node, why: str) -> None:

@@ -93,7 +93,7 @@ def test_what_cannot_be_known(book: PlannedBook) -> None:
 
 def test_nodes_that_nobody_will_make(book: PlannedBook) -> None:
     book.cluster.save_nodes(book.cluster.nodes[:1], "lab")
-    with pytest.raises(OutOfOrder, match="run phase 01 first: no machine exists for sw2"):
+    with pytest.raises(OutOfOrder, match="no machine exists for sw2; run notebook 01 first"):
         _ = book.nodes
 
 
@@ -185,7 +185,7 @@ def test_what_costs_asks_for_the_order(from_nothing: Callable[..., Plan]) -> Non
 
 
 def test_part_of_the_book_needs_what_comes_before(from_nothing: Callable[..., Plan]) -> None:
-    with pytest.raises(OutOfOrder, match="run phase 01 first"):
+    with pytest.raises(OutOfOrder, match="run notebook 01 first"):
         from_nothing(["03"])
     assert from_nothing(["91"]).changes == []
 
@@ -201,7 +201,7 @@ def test_no_engine_where_there_were_machines(
     assert machines is not None and {(c.host, c.action) for c in machines.changes} == {
         (f"sw{n}", Action.START_MACHINE) for n in (1, 2, 3)
     }
-    assert all("no Docker Engine runs here" in c.because for c in machines.changes)
+    assert all("no local Docker Engine is running" in c.because for c in machines.changes)
     assert all(s.unknown for s in plan.steps if s.phase > "01")
     assert not any(c.action in NEW_NODE for _, c in plan.changes)
 

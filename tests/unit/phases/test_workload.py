@@ -90,7 +90,7 @@ def test_what_does_not_hold_is_a_row_that_fails(verdict: Verdict | str, said: st
     rows = _rows("galera-sw1", 70, verdict)
     assert [row for row in rows if not row.ok and said in row.seen], rows
     assert all(row.ok for row in _rows("galera-sw1", 70, FINE))
-    assert "3: 1 there, 2 not" in {row.seen for row in _rows("galera-sw1", 70, FINE)}
+    assert "3: 1 present, 2 absent" in {row.seen for row in _rows("galera-sw1", 70, FINE)}
 
 
 def test_one_application_at_a_time(home: Path) -> None:

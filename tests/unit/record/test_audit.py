@@ -235,7 +235,7 @@ def test_signers_named_by_the_environment_and_by_git(run: Path, home: Path, monk
     (home / LISTS[1]).unlink()
     (home / "gitconfig").write_text(f'[gpg "ssh"]\n allowedSignersFile = {home}/signers\n')
     monkeypatch.setenv("GIT_CONFIG_GLOBAL", str(home / "gitconfig"))
-    assert f"as {home}/signers allows" in audit(run, home).signature
+    assert f"listed in {home}/signers" in audit(run, home).signature
     (home / "other").write_text("# no one\n")
     monkeypatch.setenv("SWARMBOOK_ALLOWED_SIGNERS", str(home / "other"))
     misfit(run, f"not among the allowed signers of {home}/other")
@@ -283,10 +283,10 @@ def retell(folder: Path, change: Callable[[dict[str, Any]], None], name: str) ->
         (
             NOTEBOOK,
             lambda d: d["metadata"]["papermill"].update(status="failed"),
-            "02_post_provision.ipynb is failed, the ledger says completed",
+            "02_post_provision.ipynb is failed, but the ledger records completed",
         ),
         (NOTEBOOK, lambda d: d.clear(), "not in the format that swarmbook writes"),
-        ("summary.json", lambda d: d.update(exit_code=1), "summary.json: exit_code 1, the ledger says 0"),
+        ("summary.json", lambda d: d.update(exit_code=1), "summary.json: exit_code is 1, but the ledger records 0"),
         ("summary.json", lambda d: d["chapters"][1].update(status="failed"), "05 verify_swarm is failed"),
         ("summary.json", lambda d: d["chapters"].pop(), "05 is missing"),
     ],

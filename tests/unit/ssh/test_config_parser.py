@@ -143,14 +143,14 @@ def test_jump_hosts_have_entries_of_their_own(config: Path) -> None:
     assert hops(ways["n2"]) == ["web@first.example.com:2200", "hop@10.9.9.1:2022", "last@10.9.9.9:2022"]
     assert hops(ways["n3"]) == ["ops@203.0.113.1:2201", "last@db3.db.example.com:23"]
     assert hops(ways["n4"]) == ["me@10.0.0.11:2222"], "what the parameters say goes before"
-    assert f"db2 in {config}, line 8" in str(ways["n1"]) and "by way of ops@203.0.113.1:2201" in str(ways["n1"])
+    assert f"db2 in {config}, line 8" in str(ways["n1"]) and "via ops@203.0.113.1:2201" in str(ways["n1"])
     one = RouteSettings(config.parent, str(config), jump="bastion").ways(["n1=db1", "n2=two-hops"])
     assert all(hops(way)[:-1] == ["ops@203.0.113.1:2201"] for way in one.values())
 
 
 def test_without_a_configuration_nothing_is_looked_up(config: Path) -> None:
     ways = RouteSettings(config.parent, key="~/.ssh/key", jump="x@j:24").ways(["n1=db1", "n2=a@[fd00::1]:23"])
-    assert [str(way) for way in ways.values()] == ["root@db1:22 by way of x@j:24", "a@fd00::1:23 by way of x@j:24"]
+    assert [str(way) for way in ways.values()] == ["root@db1:22 via x@j:24", "a@fd00::1:23 via x@j:24"]
     assert [each.value for each in ways["n1"].files] == [str(config.parent / "key")]
 
 

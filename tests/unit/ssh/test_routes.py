@@ -159,9 +159,7 @@ def test_each_host_with_the_key_of_its_entry_by_way_of_two_jump_hosts(
     assert Cluster("lab", tmp_path).nodes == nodes, "and read again"
     assert with_hosts.wait(["n1", "n2"]) == nodes and not cluster.key_file.exists()
     offers = with_hosts.offers(["n1", "n2"])
-    assert (
-        "one in " in offers[0].what and f"{ME}@127.0.0.1:{two.port}" in offers[1].what and "by way of" in offers[1].what
-    )
+    assert "one in " in offers[0].what and f"{ME}@127.0.0.1:{two.port}" in offers[1].what and " via " in offers[1].what
     assert any(str(other) in check.seen and "n2" in check.name for check in with_hosts.prerequisites())
     # A host key that changed is refused, on the way too.
     far.stop()

@@ -95,7 +95,7 @@ def test_an_inventory_that_is_not_readable(text: str) -> None:
 def test_nodes_that_were_not_provisioned(node: MakeNode) -> None:
     cluster = Cluster("lab")
     cluster.save_nodes([node("sw1")], "lab")
-    with raises(Code.OUT_OF_ORDER, "run phase 01 first", "sw2, sw3") as caught:
+    with raises(Code.OUT_OF_ORDER, "run notebook 01 first", "sw2, sw3") as caught:
         cluster.require_nodes(["sw1", "sw2", "sw3"], "02")
     assert "swarmbook run PARAMS --only 01" in str(caught.value)
 

@@ -131,10 +131,10 @@ def test_reasons(authority: CertificateAuthority, tmp_path: Path) -> None:
     leaf = leaf_of(authority, "a", NAMES, days=10, renew_days=0).certificate
     other = CertificateAuthority(tmp_path / "other", "swarmbook lab CA")
     assert reason(leaf, authority.certificate, NAMES, 5) is None
-    assert reason(leaf, authority.certificate, NAMES, 30) == "ends in 9 days"
+    assert reason(leaf, authority.certificate, NAMES, 30) == "expires in 9 days"
     assert reason(leaf, authority.certificate, [*NAMES, "z", "b"], 5) == "does not name b, z"
     assert reason(leaf, authority.certificate, NAMES[1:], 5) == "names sw1", "so that it passes for what it is no more"
-    assert reason(leaf, authority.certificate, NAMES, 5, KeyUsage.SERVER) == "may be shown as something else"
+    assert reason(leaf, authority.certificate, NAMES, 5, KeyUsage.SERVER) == "has a different extended key usage"
     assert reason(leaf, other.certificate, NAMES, 5) == "signed by another CA"
     for garbage in (
         b"",
@@ -147,7 +147,7 @@ def test_reasons(authority: CertificateAuthority, tmp_path: Path) -> None:
 
 def test_an_ended_certificate_has_no_negative_days(authority: CertificateAuthority) -> None:
     leaf = leaf_of(authority, "a", NAMES, days=0, renew_days=0).certificate
-    assert reason(leaf, authority.certificate, NAMES, 0) == "ends in 0 days"
+    assert reason(leaf, authority.certificate, NAMES, 0) == "expires in 0 days"
 
 
 def test_a_certificate_without_names(authority: CertificateAuthority) -> None:

@@ -33,7 +33,7 @@ def test_the_versions_that_took_raft_from_all(version: tuple[int, ...], takes: b
     [
         ((1, 8, 7), SERVERS, False, True, "servers alone"),
         ((1, 8, 7), WITH_CLIENT, False, False, "servers, and clients on sw4"),
-        ((1, 8, 7), WITH_CLIENT, True, True, "servers, and clients on sw4, as consul_source: debian accepts"),
+        ((1, 8, 7), WITH_CLIENT, True, True, "servers, and clients on sw4 (risk accepted with consul_source: debian)"),
         ((1, 22, 5), WITH_CLIENT, False, True, "servers alone"),
     ],
 )

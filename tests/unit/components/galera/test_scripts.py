@@ -91,24 +91,28 @@ def test_a_word_in_the_middle_of_a_statement_sources_nothing(folder: Path, sql: 
 @pytest.mark.parametrize(
     ("name", "content", "why"),
     [
-        ("seed.zip", b"PK", "seed.zip: an archive: unpack it"),
-        ("seed.tar.gz", b"", "seed.tar.gz: an archive: unpack it"),
-        ("seed.gz", b"", "seed.gz: packed, but no .sql.gz"),
-        ("seed.dump", b"", "seed.dump: no script names it"),
-        ("README.md", b"read me", "README.md: no script, and no script names it"),
-        (".gitkeep", b"", ".gitkeep: no script"),
-        ("bad.sql.gz", b"not packed", "bad.sql.gz: cannot be unpacked"),
+        ("seed.zip", b"PK", "seed.zip: an archive: extract it"),
+        ("seed.tar.gz", b"", "seed.tar.gz: an archive: extract it"),
+        ("seed.gz", b"", "seed.gz: compressed, but not named *.sql.gz"),
+        ("seed.dump", b"", "seed.dump: not used by any script"),
+        ("README.md", b"read me", "README.md: not a script, and not used by any script"),
+        (".gitkeep", b"", ".gitkeep: not a script"),
+        ("bad.sql.gz", b"not packed", "bad.sql.gz: cannot be decompressed"),
         ("zero.sql.gz", b"", "zero.sql.gz: empty"),
         ("zero.sql.zst", b"", "zero.sql.zst: empty"),
-        ("zero.sql.xz", b"", "zero.sql.xz: cannot be unpacked"),
+        ("zero.sql.xz", b"", "zero.sql.xz: cannot be decompressed"),
         ("failed.sql.gz", gzip.compress(b"", mtime=0), "failed.sql.gz: empty"),
-        ("corrupt.sql.gz", gzip.compress(CREATE, mtime=0)[:10] + b"\xff" * 20, "corrupt.sql.gz: cannot be unpacked"),
-        ("bad.sql.zst", b"not packed", "bad.sql.zst: cannot be unpacked"),
+        (
+            "corrupt.sql.gz",
+            gzip.compress(CREATE, mtime=0)[:10] + b"\xff" * 20,
+            "corrupt.sql.gz: cannot be decompressed",
+        ),
+        ("bad.sql.zst", b"not packed", "bad.sql.zst: cannot be decompressed"),
         ("windows.sql", CREATE.decode().encode("utf-16"), "windows.sql: encoded as UTF-16"),
         ("renamed.sql", gzip.compress(CREATE, mtime=0), "renamed.sql: contains compressed data"),
-        ("cut.sql.xz", lzma.compress(CREATE * 1000)[:40], "cut.sql.xz: cannot be unpacked"),
-        ("out.sql", b"source ../other.sql;\n", "out.sql: reads ../other.sql, which is not in the folder"),
-        ("out.sql", b"\\. /tmp/x.sql\n", "out.sql: reads /tmp/x.sql, which is not in the folder"),
+        ("cut.sql.xz", lzma.compress(CREATE * 1000)[:40], "cut.sql.xz: cannot be decompressed"),
+        ("out.sql", b"source ../other.sql;\n", "out.sql: reads ../other.sql, which is not in the directory"),
+        ("out.sql", b"\\. /tmp/x.sql\n", "out.sql: reads /tmp/x.sql, which is not in the directory"),
     ],
 )
 def test_what_would_not_be_loaded_is_refused_with_the_reason(folder: Path, name: str, content: bytes, why: str) -> None:
@@ -125,13 +129,18 @@ def test_everything_that_is_wrong_is_told_at_once(folder: Path) -> None:
     os.mkfifo(folder / "pipe.sql")
     (folder / "new\nline.sql").write_bytes(CREATE)
     with raises(
-        Code.INIT_SCRIPTS_REFUSED, "5 entries", "dump.sql: a folder", "gone.sql: a link", "pipe.sql: no file", "b.zip"
+        Code.INIT_SCRIPTS_REFUSED,
+        "5 entries",
+        "dump.sql: a directory",
+        "gone.sql: a broken symbolic link",
+        "pipe.sql: not a regular file",
+        "b.zip",
     ):
         initial_scripts(str(folder))
 
 
 def test_a_folder_without_a_script_is_refused(folder: Path) -> None:
-    with raises(Code.INIT_SCRIPTS_REFUSED, "no script in it"):
+    with raises(Code.INIT_SCRIPTS_REFUSED, "contains no scripts"):
         initial_scripts(str(folder))
     assert initial_scripts(str(folder), look=False).files == ()
 

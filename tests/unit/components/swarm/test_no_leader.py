@@ -36,7 +36,7 @@ class Manager:
 
 
 @pytest.mark.parametrize(
-    ("leader", "error", "words"), [(True, OutOfOrder, "run phase 07 first"), (False, WorldError, SAID)]
+    ("leader", "error", "words"), [(True, OutOfOrder, "run notebook 07 first"), (False, WorldError, SAID)]
 )
 def test_a_member_without_a_container(
     monkeypatch: pytest.MonkeyPatch, leader: bool, error: type[Exception], words: str

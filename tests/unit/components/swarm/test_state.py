@@ -49,7 +49,7 @@ def test_05_names_a_stopped_engine_and_what_starts_it() -> None:
     ("silence", "code", "what"),
     [
         ("stopped", Code.ENGINE_STOPPED, "Docker is not running on sw3"),
-        (NOT_INSTALLED, Code.OUT_OF_ORDER, "run phase 03 first: Docker is not installed on sw3"),
+        (NOT_INSTALLED, Code.OUT_OF_ORDER, "Docker is not installed on sw3; run notebook 03 first"),
     ],
 )
 def test_what_needs_the_swarm_says_which_engine_is_missing(silence: str, code: Code, what: str) -> None:

@@ -138,7 +138,7 @@ def test_what_is_only_to_be_known() -> None:
         if check.host == "s1"
     }
     assert "no DNS response within" in seen["name servers, to know"] and "for s2" in seen["name servers, to know"]
-    assert seen["packages, to know"] == "apt-get (process 7) at work; 02 and 03 wait for it"
+    assert seen["packages, to know"] == "apt-get (process 7) is running; notebooks 02 and 03 wait for it"
     assert all(check.ok for check in rows(unanswered=("s2",), packages="apt-get (process 7)"))
 
 
@@ -199,7 +199,10 @@ def test_a_wall_that_does_not_know_a_new_node_yet_is_no_failure() -> None:
         found = judge(PARAMS.view("01"), NODES, seen, shut)
         return next(check for check in found if (check.host, check.name) == ("s1", "ports of the others"))
 
-    assert row({"10.0.0.2"}).ok and row({"10.0.0.2"}).seen == "not tried; the firewall of s2 lets it in when 03 has run"
+    assert (
+        row({"10.0.0.2"}).ok
+        and row({"10.0.0.2"}).seen == "not tried; the firewall of s2 allows the connections after notebook 03"
+    )
     for admits in (set[str](), {"10.0.0.1", "10.0.0.2"}):
         assert not row(admits).ok and row(admits).code is Code.PORTS_CLOSED
 
@@ -332,4 +335,4 @@ def test_nodes_that_agree_with_each_other_may_all_be_wrong() -> None:
     all_behind = {name: replace(facts, clock=(-900.0, 0.1)) for name, facts in SEEN.items()}
     wrong = [check for check in judge(PARAMS.view("01"), NODES, all_behind, HEARD) if not check.ok]
     assert {(check.host, check.name) for check in wrong} == {("s1", "clock, from here"), ("s2", "clock, from here")}
-    assert "900 s behind it" in wrong[0].seen and wrong[0].code is Code.CLOCKS_DIFFER
+    assert "900 s behind this computer" in wrong[0].seen and wrong[0].code is Code.CLOCKS_DIFFER

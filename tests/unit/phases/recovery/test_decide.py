@@ -165,7 +165,7 @@ def test_what_others_met(members: Mapping[str, MemberState], known: Mapping[str,
 
 def test_what_a_choice_costs_is_counted() -> None:
     members = {"sw1": crashed(40), "sw2": crashed(57), "sw3": WAS_AT_30}
-    assert loss_of(members, {}, "sw2") == Loss(0, "no other member has more")
+    assert loss_of(members, {}, "sw2") == Loss(0, "no other member is ahead")
     assert loss_of(members, {}, "sw1").transactions == 17
     assert loss_of({**members, "sw3": UNREACHED}, {}, "sw2").transactions is None
     assert loss_of({**members, "sw3": crashed(9, B)}, {}, "sw2").transactions is None

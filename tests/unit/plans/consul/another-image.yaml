@@ -5,5 +5,5 @@ observed:
   secrets: wanted
   tokens: wanted
 changes:
-  - {host: cluster, action: deploy, things: [consul_server], because: it has changed}
-  - {host: cluster, action: deploy, things: [consul_client], because: it has changed}
+  - {host: cluster, action: deploy, things: [consul_server], because: its definition has changed}
+  - {host: cluster, action: deploy, things: [consul_client], because: its definition has changed}

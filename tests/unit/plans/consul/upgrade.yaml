@@ -8,5 +8,5 @@ observed:
   deployed: [1, 22, 5]
   version: [2, 0, 4]
 changes:
-  - {host: cluster, action: deploy, things: [consul_server], because: it has changed}
-  - {host: cluster, action: deploy, things: [consul_client], because: it has changed}
+  - {host: cluster, action: deploy, things: [consul_server], because: its definition has changed}
+  - {host: cluster, action: deploy, things: [consul_client], because: its definition has changed}

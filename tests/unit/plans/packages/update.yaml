@@ -4,5 +4,5 @@ observed:
   sw1: {release: {ID: debian, VERSION_ID: "13"}, installed: [fdisk, lvm2, ca-certificates], updates: 7}
   sw2: {release: {ID: debian, VERSION_ID: "13"}, installed: [fdisk, lvm2, btrfs-progs, ca-certificates]}
 changes:
-  - {host: sw1, action: update, because: 7 updates wait}
+  - {host: sw1, action: update, because: "pending updates: 7"}
   - {host: sw1, action: install, things: [btrfs-progs]}
