@@ -465,7 +465,7 @@ packets-too-large:
   codes: [packets-too-large]
   means: The path MTU between two nodes is smaller than the MTU of their interfaces. Small packets get through, but a Galera state transfer would hang.
   fix: |
-    Set the same MTU on all links between the nodes. Alternatively, set `overlay_mtu` to the path MTU minus 50 bytes, or minus 76 for an encrypted overlay.
+    Set the same MTU on all links between the nodes, and test with `swarmbook run PARAMS --only 06`. Alternatively, set `overlay_mtu` to the path MTU minus 50 bytes, or minus 76 for an encrypted overlay.
   test: tests/live/test_preflight.py::test_a_link_that_is_narrower_than_it_says
 
 # -- disks and engines -------------------------------------------------------------------------------------------------

@@ -180,7 +180,8 @@ def outage(rows: list[Row]) -> str:
         [
             "The database is down. It resumes by itself once every member has reported and no commit can be lost.",
             *waiting,
-            "Bring back any missing member. To compare the members or to continue without one, run: swarmbook recover PARAMS",
+            "Start the machine and the service of each missing member. To list the services: swarmbook ssh NODE docker service ls",
+            "To compare the members, or to continue without one: swarmbook recover PARAMS",
         ]
     )
 

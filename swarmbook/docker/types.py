@@ -162,6 +162,7 @@ class Service:
         update: State of its last update: ``completed``, ``updating``, ``paused`` and so on; empty where it was never
             updated, and where the last one has not begun.
         rolls: Whether its last update replaces containers; one of labels, say, does not, and never has a state.
+        stopped: It is scaled to zero replicas.
     """
 
     id: str
@@ -169,6 +170,7 @@ class Service:
     labels: Mapping[str, str]
     update: str
     rolls: bool = False
+    stopped: bool = False
 
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> Service:
@@ -184,6 +186,7 @@ class Service:
             labels=labels(spec.get("Labels")),
             update=word(str((entry.get("UpdateStatus") or {}).get("State") or "")),
             rolls=bool(before) and before.get("TaskTemplate") != spec.get("TaskTemplate"),
+            stopped=spec.get("Mode", {}).get("Replicated", {}).get("Replicas") == 0,
         )
 
 

@@ -74,6 +74,16 @@ def test_after_a_power_cut_of_all_they_come_back_by_themselves(lab: Lab) -> None
 
 
 @pytest.mark.long
+def test_a_member_that_was_scaled_to_zero_is_reported_and_started_again(lab):
+    lab.need()
+    lab.machine("r1").sh("docker service scale --detach galera_r1=0")
+    until(lambda: states(lab)["r1"] == "no member")
+    lab.book("recover").refused(2, "galera_r1", "swarmbook run PARAMS --from 07")
+    lab.book("run", "--from", "07").expect(0)
+    all_serve(lab)
+
+
+@pytest.mark.long
 def test_a_donor_that_one_member_misses_late_takes_no_one_with_it(lab: Lab) -> None:
     """Its joiner must not leave before the group has let go of it: the third member would be one of three, and stop for good."""
     lab.need()

@@ -110,11 +110,14 @@ def deploy(
 def specs(engine: Engine, stack: str) -> dict[str, str]:
     """Return the hash on each service of a stack, by name without the stack's.
 
+    The hash of a service that was scaled to zero is empty, so that the service is deployed again.
+
     Args:
         engine: A manager's.
         stack: The stack's name.
     """
-    return {name: service.labels.get(SPEC_LABEL, "") for name, service in engine.stack_services(stack).items()}
+    services = engine.stack_services(stack)
+    return {name: "" if service.stopped else service.labels.get(SPEC_LABEL, "") for name, service in services.items()}
 
 
 def salt_of(cluster: Cluster) -> bytes:

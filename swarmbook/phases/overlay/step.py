@@ -162,6 +162,16 @@ class Create(Step[Overlay, Network]):
                 next="install the same Docker version on all nodes, and run again",
             )
         if seen.network is not None:
+            fits = [seen.network.mtu <= inner_mtu(mtu, seen.network.encrypted) for mtu in seen.mtu.values()]
+            if seen.network != wanted and any(fits) and not all(fits):
+                raise WorldError(
+                    f"the nodes have different MTUs, and the smallest is too small for the network {wanted.name}",
+                    where=min(seen.mtu, key=seen.mtu.__getitem__),
+                    wanted=f"links that carry the network's packets of {seen.network.mtu} bytes",
+                    seen=", ".join(f"{name}: MTU {mtu}" for name, mtu in seen.mtu.items()),
+                    next="give all nodes the same MTU; then: swarmbook run PARAMS --only 06",
+                    code=Code.PACKETS_TOO_LARGE,
+                )
             if seen.network != wanted:
                 raise WorldError(
                     f"the network {wanted.name} already exists with different settings",

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import SwarmbookError, UsageError, WaitTimeout, WorldError
+from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WaitTimeout, WorldError
 from swarmbook.base.text import subject
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -16,6 +16,7 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import of_service, service_name
 from swarmbook.components.galera.positions import keep_positions
 from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.phases.recovery.collect import look_around
@@ -254,7 +255,25 @@ def _rejoin(book: Book, names: list[str], stuck: tuple[str, ...]) -> None:
             for name in late:
                 service = service_name(book.params, name)
                 manager.run(sh("docker service update --force --detach @{service} >/dev/null", service=service))
-    _serves(book, names)
+    try:
+        _serves(book, names, min(_COMES_ALONG_S, book.params.wait_timeout))
+    except WaitTimeout:
+        _require_services(book, names)
+        _serves(book, names)
+
+
+def _require_services(book: Book, names: list[str]) -> None:
+    """Refuse to wait for members that the swarm will not start."""
+    try:
+        specs = stack.specs(book.engine(require_swarm(book)), book.params.mariadb_cluster_name)
+    except SwarmbookError:  # running members can rejoin while the swarm has no leader
+        return
+    if stopped := [service_name(book.params, name) for name in names if not specs.get(name)]:
+        raise OutOfOrder(
+            "the database is serving, but some members cannot rejoin: their services are removed or scaled to zero",
+            where=", ".join(stopped),
+            next="swarmbook run PARAMS --from 07",
+        )
 
 
 def _serves(book: Book, names: list[str], limit_s: float | None = None) -> None:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 
 from swarmbook.book.book import Book
+from swarmbook.components.backup.services import backup_stack
 from swarmbook.components.consul.api import api, steadily
 from swarmbook.components.galera.probe import Member, found_on
 from swarmbook.components.galera.stack import own_secrets
@@ -46,14 +47,12 @@ class Topology:
     gone: tuple[str, ...] = ()
 
 
-def _stacks(node: str, own: str) -> Probe[tuple[str, ...]]:
+def _stacks(node: str, own: Collection[str]) -> Probe[tuple[str, ...]]:
     """Ask for the stacks of other databases that run a member on a node: its service is STACK_NODE."""
 
     def read(facts: Facts) -> tuple[str, ...]:
         services = {name(line) for line in facts["services"] if line}
-        return tuple(
-            sorted(s.removesuffix(f"_{node}") for s in services if s.endswith(f"_{node}") and s != f"{own}_{node}")
-        )
+        return tuple(sorted({s.removesuffix(f"_{node}") for s in services if s.endswith(f"_{node}")} - set(own)))
 
     script = sh("docker ps --format '{{.Label \"com.docker.swarm.service.name\"}}' | sort -u | as services")
     return Probe(script, read)
@@ -114,7 +113,8 @@ def extent_of(book: Book) -> Topology:
             lambda host: host.ask(found_on(book.params, host.name, spec=specs[host.name], port=False)), asked
         )
         strangers = whole.fleet.each(
-            lambda host: host.ask(_stacks(host.name, cluster)), [n for n in leaving if n not in gone]
+            lambda host: host.ask(_stacks(host.name, [cluster, backup_stack(book.params)])),
+            [n for n in leaving if n not in gone],
         )
         server = next((n for n in stay if n in swarm and swarm[n].labels.get("consul") == "server"), None)
         wanted = {*book.params.members(), *book.params.without}

@@ -93,7 +93,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.restore.probe:place_on": [(Params(), "sw1")],
     "swarmbook.components.galera.replication_source:followed_by": [("galera_sw1",)],
     "swarmbook.phases.standby.probe:member_on": [(Params(), "sw1")],
-    "swarmbook.phases.scale.observe:_stacks": [("sw1", "galera")],
+    "swarmbook.phases.scale.observe:_stacks": [("sw1", ["galera"])],
     "swarmbook.phases.overlay.endpoints:from_place": [(OverlayEndpoint("10.200.0.2", "a" * 64, 4242), {"sw2": "10.200.0.3"}, 1450)],
     "swarmbook.phases.overlay.step:links": [("10.0.0.1",)],
     "swarmbook.phases.overlay.step:network_named": [("backend",)],
