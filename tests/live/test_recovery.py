@@ -78,7 +78,7 @@ def test_a_member_that_was_scaled_to_zero_is_reported_and_started_again(lab):
     lab.need()
     lab.machine("r1").sh("docker service scale --detach galera_r1=0")
     until(lambda: states(lab)["r1"] == "no member")
-    lab.book("recover").refused(2, "galera_r1", "swarmbook run PARAMS --from 07")
+    lab.book("recover").refused(3, "galera_r1", "swarmbook run PARAMS --from 07")
     lab.book("run", "--from", "07").expect(0)
     all_serve(lab)
 

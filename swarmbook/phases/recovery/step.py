@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WaitTimeout, WorldError
+from swarmbook.base.errors import SwarmbookError, UsageError, WaitTimeout, WorldError
 from swarmbook.base.text import subject
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -269,10 +269,11 @@ def _require_services(book: Book, names: list[str]) -> None:
     except SwarmbookError:  # running members can rejoin while the swarm has no leader
         return
     if stopped := [service_name(book.params, name) for name in names if not specs.get(name)]:
-        raise OutOfOrder(
+        raise WorldError(
             "the database is serving, but some members cannot rejoin: their services are removed or scaled to zero",
             where=", ".join(stopped),
             next="swarmbook run PARAMS --from 07",
+            code=Code.MEMBER_DOWN,
         )
 
 
