@@ -34,7 +34,7 @@ def main(run: Path) -> int:
     pictures = [
         base64.b64decode(found[1]).decode()
         for page in pages
-        if (found := re.match('<img alt="Members[^>]* src="data:image/svg.xml;base64,([^"]*)"', page))
+        if (found := re.match('<img alt="Member states[^>]* src="data:image/svg.xml;base64,([^"]*)"', page))
     ]
     if not pictures:
         print(f"{run}: no member joined in this run")

@@ -170,7 +170,7 @@ def test_the_board_turns_green_and_red_and_green_again(lab: Lab, address: str, p
 def test_07_draws_how_the_members_began(lab: Lab) -> None:
     cells = read(lab.home / "notebooks" / PHASES["07"].file)["cells"]
     reported = re.search(
-        r'alt="Members[^"]*"',
+        r'alt="Member states[^"]*"',
         "".join("".join(out.get("data", {}).get("text/html", "")) for cell in cells for out in cell.get("outputs", [])),
     )
     assert reported is not None
