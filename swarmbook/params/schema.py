@@ -321,12 +321,12 @@ class Params(BaseModel):
     )
     backup_repository: Repository = _p(
         "",
-        "11 12 26 27",
+        "11 12 13 26 27",
         "restic repository: a local directory, or an sftp:, rest: or s3: address; empty: backups/CLUSTER in the project directory",
     )
     backup_password: SecretReference = _p(
         "generate",
-        "11 12 26 27",
+        "11 12 13 26 27",
         "repository password, required to read any backup: generate, env:NAME or file:PATH",
     )
     backup_keep: Kept = _p(
@@ -336,7 +336,7 @@ class Params(BaseModel):
     )
     backup_verify: bool = _p(False, "26", "run a test restore after the backup and read every table")
     archive_days: int = _p(7, "11 26", "how far back a point-in-time restore can go, in days", ge=1, le=99)
-    backup_timeout: int = _p(14400, "11 12 26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800)
+    backup_timeout: int = _p(14400, "11 12 13 26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800)
     backup_maintain: bool = _p(
         False,
         "26",
