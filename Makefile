@@ -80,7 +80,7 @@ test-systems: $(DEV) ## build a cluster on each supported node system, and check
 	@$(PYTEST) -n $(AT_ONCE) -m systems tests/live --durations=0
 
 .PHONY: test-vm
-test-vm: $(DEV) ## build, reboot, power off and destroy a cluster on three virtual machines (requires root)
+test-vm: $(DEV) ## test clusters on virtual machines, including reboots and a 1 GB node (requires root)
 	@tools/needs.sh root ssh docker mmdebstrap mkfs.ext4 patchelf ip cc restic
 	@$(PYTEST) -x tests/live/test_vm.py tests/live/test_small_vm.py --durations=0
 

@@ -34,5 +34,4 @@ def test_automatic_sizing_fits_one_core_and_one_gigabyte(docker_engine, make_lab
         book(lab, "backup").expect(0)
         book(lab, "verify").expect(0)
         assert vm.sh("awk '$1 == \"oom_kill\" { print $2 }' /proc/vmstat") == "0"
-        book(lab, "cancel", "--yes").expect(0)
     shutil.rmtree(tmp_path)
