@@ -166,7 +166,7 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
         facts["signature"] = f"signed by {key}, not checked against any allowed_signers"
         signer = _trusted(folder, raw, signed, chain, policy)
         if signer.who:
-            facts["signature"] = f"by {signer.who}, {signer.key}, listed in {signer.file}"
+            facts["signature"] = f"by {signer.who}, {signer.key}, as {signer.file} allows"
     elif policy.signers:
         lists = ", ".join(map(str, policy.signers))
         raise AuditMismatch(f"unsigned, but a signature from a key in {lists} is required", code=Code.RECORD_UNSIGNED)

@@ -235,7 +235,7 @@ def test_signers_named_by_the_environment_and_by_git(run: Path, home: Path, monk
     (home / LISTS[1]).unlink()
     (home / "gitconfig").write_text(f'[gpg "ssh"]\n allowedSignersFile = {home}/signers\n')
     monkeypatch.setenv("GIT_CONFIG_GLOBAL", str(home / "gitconfig"))
-    assert f"listed in {home}/signers" in audit(run, home).signature
+    assert f"as {home}/signers allows" in audit(run, home).signature
     (home / "other").write_text("# no one\n")
     monkeypatch.setenv("SWARMBOOK_ALLOWED_SIGNERS", str(home / "other"))
     misfit(run, f"not among the allowed signers of {home}/other")
