@@ -255,11 +255,12 @@ def _rejoin(book: Book, names: list[str], stuck: tuple[str, ...]) -> None:
             for name in late:
                 service = service_name(book.params, name)
                 manager.run(sh("docker service update --force --detach @{service} >/dev/null", service=service))
+    first_s = min(_COMES_ALONG_S, book.params.wait_timeout / 2)
     try:
-        _serves(book, names, min(_COMES_ALONG_S, book.params.wait_timeout))
+        _serves(book, names, first_s)
     except WaitTimeout:
         _require_services(book, names)
-        _serves(book, names)
+        _serves(book, names, book.params.wait_timeout - first_s)
 
 
 def _require_services(book: Book, names: list[str]) -> None:
