@@ -393,7 +393,7 @@ def _check_names(p: Params, bad: set[str]) -> Iterator[Mistake]:
     watchers = ("prometheus", "node-exporter", "mysqld-exporter")
     for stranger in [name for name in dict.fromkeys(p.nodes) if name in watchers and "nodes" not in bad]:
         yield Mistake(0, "nodes", f"{stranger} is reserved for a monitoring service", "rename the node")
-    if p.mariadb_cluster_name.endswith(tuple(f"-{each}" for each in (*roles, "endpoint", "watch", "backup"))):
+    if p.mariadb_cluster_name.endswith(tuple(f"-{each}" for each in (*roles, "endpoint", "watch"))):
         yield Mistake(
             0, "mariadb_cluster_name", f"{p.mariadb_cluster_name} could conflict with the endpoint or monitoring services of another database", "choose another name, such as galera"
         )  # fmt: skip

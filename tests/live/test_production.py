@@ -40,7 +40,7 @@ def test_the_nodes_back_up_and_archive_but_cannot_delete(lab, outside):
     assert backup.complete and archived(lab).scheduled
     assert not changes(lab.book("plan", "--only", "11", "--json"))
     curl = f'curl -s -o /dev/null -w %{{http_code}} -X DELETE -u "$(cat /run/secrets/login)" {outside.url[5:]}snapshots/{backup.id}'
-    assert lab.machine("p1").sh(f"docker exec $(docker ps -q --filter name=galera-backup_p1) sh -c '{curl}'") == "403"
+    assert lab.machine("p1").sh(f"docker exec $(docker ps -q --filter name=galera_backup_p1) sh -c '{curl}'") == "403"
     assert not [
         file for file in (lab.home / "runs").rglob("*") if file.is_file() and PASSWORD.encode() in file.read_bytes()
     ]

@@ -111,8 +111,8 @@ def test_backups_survive_a_node_that_deletes_everything(s3, make_lab, tmp_path):
         "backup_node_login=env:WRONG",
         env={**env, "WRONG": "nodes:Vo4ieghu8eeNgei"},
     ).refused(3, "refused the login", "signature")
-    lab.machine("s1").sh("docker stack rm galera-backup")
-    until(lambda: not lab.machine("s1").sh("docker ps -q --filter name=galera-backup"))
+    lab.machine("s1").sh("docker stack rm galera_backup")
+    until(lambda: not lab.machine("s1").sh("docker ps -q --filter name=galera_backup"))
     time.sleep(1.1)  # versions have times in whole seconds
     before = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
     time.sleep(1.1)

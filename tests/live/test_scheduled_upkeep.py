@@ -49,7 +49,7 @@ def assert_restorable(lab):
 
 
 def schedulers(lab):
-    return sorted(lab.machine("u2").sh("docker stack services --format '{{.Name}}' galera-backup").split())
+    return sorted(lab.machine("u2").sh("docker stack services --format '{{.Name}}' galera_backup").split())
 
 
 def test_a_full_repository_is_reported_and_loses_nothing(lab, outside):
@@ -131,7 +131,7 @@ def test_the_schedule_follows_the_nodes(lab):
     insert(lab)
     lab.params["nodes"] = ["u2", "u3", "u4"]
     lab.book("scale", "--yes").expect(0)
-    assert schedulers(lab) == [f"galera-backup_{node}" for node in lab.params["nodes"]]
+    assert schedulers(lab) == [f"galera_backup_{node}" for node in lab.params["nodes"]]
     insert(lab)
     assert_restorable(lab)
     lab.book("run").expect(0)

@@ -20,8 +20,8 @@ __all__ = ["backup_stack", "document", "metrics_folder", "node_repository"]
 
 
 def backup_stack(params: Params) -> str:
-    """Return the name of the schedulers' stack."""
-    return f"{params.mariadb_cluster_name}-backup"
+    """Return the name of the schedulers' stack. No database can have this name, because it contains an underscore."""
+    return f"{params.mariadb_cluster_name}_backup"
 
 
 def metrics_folder(params: Params) -> str:

@@ -44,7 +44,7 @@ def test_a_container_that_stops_during_a_probe_gives_no_answer():
     error = (
         " OCI runtime exec failed: exec failed: unable to start container process: error executing setns process\r\n"
     )
-    assert report_of("galera-backup_sw1").answer(f"status\n{error}", "sw1") == Report()
+    assert report_of("galera_backup_sw1").answer(f"status\n{error}", "sw1") == Report()
     assert agents_of(Params(), "sw1").answer(f"container\n {'a' * 12}\nsays\n{error}", "sw1") is None
 
 

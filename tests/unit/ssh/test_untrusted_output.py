@@ -59,7 +59,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.diagnosis.status:row_of": [("sw1",)],
     "swarmbook.book.shared_probes:_noted": [(LOCAL, [])],
     "swarmbook.components.monitoring.alertmanager:deliveries": [("galera-watch_prometheus",)],
-    "swarmbook.phases.scheduled_backups:report_of": [("galera-backup_sw1",)],
+    "swarmbook.phases.scheduled_backups:report_of": [("galera_backup_sw1",)],
     "swarmbook.components.consul.probe:on_node": [()],
     "swarmbook.phases.destroy.probe:remains_on": [("lab", ""), ("lab", "/srv/mariadb/galera", ("consul", "galera"))],
     "swarmbook.phases.destroy.step:_tasks": [(), ("--all",)],
