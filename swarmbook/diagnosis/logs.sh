@@ -24,7 +24,7 @@ section 'network: addresses, routes, listeners' "ip -br addr; ip route; ss -Hltn
 section 'kernel: last messages' "dmesg --time-format iso | tail -n 60"
 
 if ! command -v docker >/dev/null; then
-    say 'engine: none' 'Docker is not installed (03 does that); so there is no swarm, no Consul, no member.'
+    say 'engine: none' 'Docker is not installed, so there are no swarm, Consul or Galera logs. Notebook 03 installs Docker.'
     exit 0
 fi
 if [ -n "$SINCE" ]; then from="--since @$SINCE"; since="--since $SINCE"; else from=""; since=""; fi
@@ -32,7 +32,7 @@ section 'engine: state, settings' 'systemctl status --no-pager --lines 0 docker.
 section 'engine: journal' "journalctl --no-pager --utc -o short-iso -u docker.service -u containerd.service -n $TAIL $from"
 
 if ! answer=$(timeout -k 2 6 docker version --format '{{.Server.Version}}' 2>&1); then
-    say 'engine: does not answer' "docker version: ${answer:-no answer within 6 s, so it does not answer}"
+    say 'engine: does not answer' "docker version: ${answer:-the engine does not respond (timeout: 6 s)}"
 else
     section 'engine: info, images, containers' 'docker info; docker images; docker ps -a --no-trunc --format "{{.ID}} {{.Names}} {{.Status}}"'
     section 'swarm: nodes, services, tasks' '
@@ -42,7 +42,7 @@ else
                 docker service ps --no-trunc --format "{{.Name}} on {{.Node}}: {{.DesiredState}}, {{.CurrentState}} {{.Error}}" "$s"
             done
         else
-            docker info --format "this node is {{.Swarm.LocalNodeState}}, no manager {{.Swarm.Error}}"
+            docker info --format "this node is not a manager; swarm state: {{.Swarm.LocalNodeState}} {{.Swarm.Error}}"
         fi'
     section 'swarm: networks, overlay peers' 'docker network ls; docker network inspect $(docker network ls -q --filter driver=overlay) --format "{{.Name}} {{json .IPAM.Config}} {{json .Options}} peers {{json .Peers}}"'
     ask_consul='export CONSUL_HTTP_TOKEN_FILE=/run/consul/agent-token CONSUL_CACERT=/run/consul/ca.pem
@@ -53,7 +53,7 @@ else
     # Only ids are taken into commands: an image chooses its labels itself, and they are shown, never run.
     for id in $(timeout -k 2 6 docker ps -aq --filter label=com.docker.swarm.service.name); do
         case $id in *[!0-9a-f]*) continue ;; esac
-        count=$((count + 1)); [ "$count" -le 14 ] || { say 'swarm: more containers' 'only the 14 newest are read'; break; }
+        count=$((count + 1)); [ "$count" -le 14 ] || { say 'swarm: more containers' 'logs are collected from the 14 newest containers only'; break; }
         service=$(timeout -k 2 6 docker inspect --format '{{index .Config.Labels "com.docker.swarm.service.name"}}' "$id" | tr -cd 'A-Za-z0-9_.-' | cut -c1-80)
         stack=$(timeout -k 2 6 docker inspect --format '{{index .Config.Labels "com.docker.stack.namespace"}}' "$id" | tr -cd 'A-Za-z0-9_.-')
         state=$(timeout -k 2 6 docker inspect --format '{{.State.Status}}' "$id" | tr -cd a-z)

@@ -162,10 +162,10 @@ def test_a_list_without_our_archive_and_a_release_that_is_not_there(
 ) -> None:
     release = site / "consul" / VERSION
     refused(install("9.9.9"), tmp_path, "consul_9.9.9_SHA256SUMS cannot be fetched")
-    refused(install("../1.2.3"), tmp_path, "is no version")
+    refused(install("../1.2.3"), tmp_path, "is not a valid version")
     (release / SUMS).write_text(f"{'0' * 64}  consul_{VERSION}_darwin_amd64.zip\n")
     sign(signers[0], release)
-    refused(install(), tmp_path, "does not name consul_")
+    refused(install(), tmp_path, "has no checksum for consul_")
 
 
 @pytest.mark.parametrize("first", ["missing", "challenge", "stranger"])
