@@ -1,4 +1,4 @@
-"""What a backup and a restore cost, against MariaDB's own tool and a plain copy of the files; in figures.
+"""Compare backup and restore times with mariadb-backup alone and with a plain file copy.
 
 Usage: python -m benchmarks.backup [--gb 1] [--repeat 3] [--out bench-results/]
 
@@ -32,6 +32,15 @@ from tools.lab import Failed, Lab, a_lab, columns, interrupt, machine
 
 #: Rows of a statement, and bytes of a row: what no compression makes smaller by much.
 _ROWS, _BYTES = 100_000, 1024
+#: Table labels for the keys of copies.json.
+_LABELS = {
+    "backup: the step": "backup step",
+    "copy of the files": "file copy",
+    "trial: restored, every table read": "test restore step",
+    "backup --verify: the command": "swarmbook backup --verify",
+    "restore: fetched, prepared, in place": "restore step",
+    "restore: the command, until verified": "swarmbook restore",
+}
 
 
 def _run(machines: Machines, node: str, script: Script) -> ExecResult:
@@ -99,7 +108,7 @@ def main(arguments: Sequence[str]) -> int:
         0, or the exit code of a command that failed.
     """
     parser = argparse.ArgumentParser(prog="python -m benchmarks.backup", description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--gb", type=float, default=1.0, metavar="GB", help="of data (default: 1)")
+    parser.add_argument("--gb", type=float, default=1.0, metavar="GB", help="size of the data (default: 1)")
     parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds (default: 3)")
     parser.add_argument("--out", type=Path, default=Path("bench-results"), metavar="FOLDER")
     options = parser.parse_args(arguments)
@@ -122,7 +131,7 @@ def main(arguments: Sequence[str]) -> int:
         return 130
     middle = {what: statistics.median(each[what] for each in found) for what in found[0]}
     worst = {what: max(each[what] for each in found) for what in found[0]}
-    print(columns([["", "seconds", "worst"], *([what, f"{middle[what]:.1f}", f"{worst[what]:.1f}"] for what in middle)]))  # fmt: skip
+    print(columns([["", "median (s)", "worst (s)"], *([_LABELS.get(what, what), f"{middle[what]:.1f}", f"{worst[what]:.1f}"] for what in middle)]))  # fmt: skip
     return 0
 
 

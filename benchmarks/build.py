@@ -1,4 +1,4 @@
-"""Zero to verified with warm images, for several sizes of a lab: seconds per phase, the second run, what the notebooks cost.
+"""Time lab builds of several sizes with cached images: each phase, a second run, and the notebook overhead.
 
 Usage: python -m benchmarks.build [--nodes 3 5 7] [--repeat N] [--profile] [--floor] [--out bench-results/]
 
@@ -171,17 +171,17 @@ def table(sizes: Sequence[Size]) -> str:
     head = [
         "seconds",
         "total",
-        "least",
+        "CPU per core",
         *(name[:2] for name in names),
         "other",
         "changes",
         "kernels+imports",
-        "most a notebook",
-        "GiB more",
+        "max overhead",
+        "memory (GiB)",
     ]
     rows = [head]
     for size in sizes:
-        for what, run in ((f"{size.nodes} nodes", size.fresh), (f"{size.nodes} nodes, again", size.again)):
+        for what, run in ((f"{size.nodes} nodes", size.fresh), (f"{size.nodes} nodes, second run", size.again)):
             rows.append(
                 [
                     what,
@@ -226,9 +226,9 @@ def run(lab: Lab, what: str, which: str = "") -> _Run:
         memory_gib=round(sampler.memory / 2**30, 2),
         late_seconds=round(max(found.late_s, default=0.0), 3),
     )
-    words = f"{wall:.1f} s, {found.bound_s:.1f} s if the cores never waited, {measured.changes} changes"
+    words = f"{wall:.1f} s, {found.bound_s:.1f} s of CPU time per core, {measured.changes} changes"
     print(f"{what}{which}: {words}", flush=True)
-    return _Run(measured, found, svg_of_costs(record, counted, found, f"Where the time went: {what}"))
+    return _Run(measured, found, svg_of_costs(record, counted, found, f"Time profile: {what}"))
 
 
 def _keep(runs: Sequence[_Run], file: Path, *, tell: bool) -> None:
@@ -246,12 +246,12 @@ def warm_up(out: Path, *, tell: bool) -> Measured | None:
     if engine is None or not labelled_images(engine, LABEL):
         began = time.time()
         with a_lab(3) as lab:
-            cold = run(lab, "3 nodes, with engine and images still to come")
+            cold = run(lab, "3 nodes, cold start")
         # An engine that was only stopped may have had them.
         if all(image.created >= int(began) for image in labelled_images(ensure_engine(), LABEL)):
             _keep([cold], out / "profile-cold", tell=tell)
             fresh = cold.measured
-    print(f"images made warm: {warm_images():.1f} s, not counted", flush=True)
+    print(f"prepared the images in {warm_images():.1f} s (not included in the results)", flush=True)
     return fresh
 
 
@@ -264,16 +264,16 @@ def bench(nodes: int, repeat: int, out: Path, *, tell: bool, floor: bool) -> Siz
         beside = nodes == 3 or turn == repeat // 2
         with a_lab(nodes) as lab:
             fresh.append(run(lab, f"{nodes} nodes", which))
-            again.append(run(lab, f"{nodes} nodes, again", which))
+            again.append(run(lab, f"{nodes} nodes, second run", which))
             if tell and beside:
                 empties.append(lab.run_without_steps())
                 print(f"{nodes} nodes, the notebooks without their steps{which}: {empties[-1]:.1f} s", flush=True)
         if floor and beside:
             try:
                 floors.append(sum(raw_commands(nodes).values()))
-                print(f"{nodes} nodes by raw docker commands{which}: {floors[-1]:.1f} s", flush=True)
+                print(f"{nodes} nodes with raw docker commands{which}: {floors[-1]:.1f} s", flush=True)
             except Failed as error:  # the book's own figures are worth keeping
-                print(f"{nodes} nodes by raw docker commands{which}: {error}", flush=True)
+                print(f"{nodes} nodes with raw docker commands{which}: {error}", flush=True)
     _keep(fresh, out / f"profile-{nodes}", tell=tell)
     _keep(again, out / f"profile-{nodes}-again", tell=tell)
     first, second = ([each.measured for each in runs] for runs in (fresh, again))
@@ -314,28 +314,30 @@ def _arguments(arguments: Sequence[str]) -> argparse.Namespace:
         type=int,
         default=1,
         metavar="N",
-        help="how often each size is built; medians are shown (default: 1)",
+        help="builds per size; medians are shown (default: 1)",
     )
     parser.add_argument(
         "--out",
         type=Path,
         default=ROOT / "bench-results",
         metavar="FOLDER",
-        help="where the results go (default: bench-results)",
+        help="output folder (default: bench-results)",
     )
     parser.add_argument(
-        "--profile", action="store_true", help="print what each step and each host cost, and the critical path"
+        "--profile",
+        action="store_true",
+        help="print the time and resource use of each step and host, and the critical path",
     )
     parser.add_argument(
         "--floor",
         action="store_true",
-        help="measure the fewest raw docker commands beside it (benchmarks/raw_docker.py)",
+        help="also measure a baseline build with raw docker commands (benchmarks/raw_docker.py)",
     )
     options = parser.parse_args(arguments)
     if not all(1 <= n <= 50 for n in options.nodes):
-        parser.error("--nodes: between 1 and 50 each")
+        parser.error("--nodes: each size must be between 1 and 50")
     if options.repeat < 1:
-        parser.error("--repeat: 1 or more")
+        parser.error("--repeat must be at least 1")
     return options
 
 
@@ -356,13 +358,13 @@ def main(arguments: Sequence[str]) -> int:
         print(error, file=sys.stderr)
         return error.code
     except KeyboardInterrupt:
-        print("interrupted; what was built has been taken away", file=sys.stderr)
+        print("interrupted; the temporary lab was removed", file=sys.stderr)
         return 130
     print(f"\n{table(sizes)}\n")
     print(
         columns(
             [
-                ["target", "wanted", "measured", "", "what stands in the way"],
+                ["metric", "target", "measured", "result", "bottleneck"],
                 *([t.what, t.wanted, t.seen, t.verdict, t.why] for t in targets(sizes, cold)),
             ],
             left=(0, 1, 2, 3, 4),

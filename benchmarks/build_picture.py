@@ -44,19 +44,19 @@ def svg(sizes: Sequence[Size], caption: str) -> str:
     bottom = top + len(sizes) * (2 * bar + gap + 20)
     height = bottom + 40
     total = "; ".join(
-        f"{s.nodes} nodes {s.fresh.wall_seconds:.1f} s, again {s.again.wall_seconds:.1f} s" for s in sizes
+        f"{s.nodes} nodes {s.fresh.wall_seconds:.1f} s, second run {s.again.wall_seconds:.1f} s" for s in sizes
     )
     out = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" role="img" '
-        f'aria-label="{escape(f"Seconds from nothing to a verified cluster: {total}", quote=True)}">',
+        f'aria-label="{escape(f"Time to build and verify a cluster: {total}", quote=True)}">',
         f"<style>{_STYLE}</style>",
         f'<rect class="panel" x="0.5" y="0.5" width="{width - 1}" height="{height - 1}" rx="8"/>',
-        '<text class="ink head" x="20" y="30">From nothing to a verified cluster, images warm</text>',
+        '<text class="ink head" x="20" y="30">Time to build and verify a cluster, with cached images</text>',
         f'<text class="faint" x="20" y="49">{escape(caption)}</text>',
     ]
     x, y = 20.0, 66
     for name in [*names, "other"]:  # the legend, in as many lines as it takes
-        label = name.replace("_", " ") if name != "other" else "around the notebooks"
+        label = name.replace("_", " ") if name != "other" else "runner overhead"
         long = 17 + 6.5 * len(label) + 16
         if x + long > width - 10:
             x, y = 20.0, y + 20

@@ -18,6 +18,7 @@ from benchmarks.sampler import Sample
 from swarmbook.base.calls import Call, Kind
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.text import by_number, cut
+from swarmbook.base.titles import title_of
 from swarmbook.model.record import Record
 from swarmbook.render.drawing import busy, picture, stretches, words_at
 from tools.lab import columns
@@ -25,7 +26,7 @@ from tools.lab import columns
 __all__ = ["AROUND", "Cost", "Counted", "Profile", "Work", "profile", "svg", "text"]
 
 #: What is not a step's: kernels that start, imports, notebooks that are saved.
-AROUND = "around the steps"
+AROUND = "notebook overhead"
 #: A step below this many seconds is shown with the others of its kind.
 _SHORT_S = 0.3
 #: How many steps of the critical path are named.
@@ -145,7 +146,7 @@ def profile(record: Record, counted: Counted, cores: int) -> Profile:
         cores: How many this computer has.
     """
     steps = (
-        _cost(f"{step.number} {step.title}", step.began, step.began + step.seconds, counted)
+        _cost(f"{step.number} {title_of('step', step.title)}", step.began, step.began + step.seconds, counted)
         for step in record.steps
         if step.began
     )
@@ -184,7 +185,7 @@ def critical_path(found: Profile) -> list[str]:
     for cost in sorted((*found.steps, found.around), key=lambda cost: -cost.work.seconds)[:_NAMED]:
         waiting = max(cost.work.seconds - cost.work.cpu_s / found.cores, 0.0)
         host = f"; slowest host: {cost.slowest}" if cost.slowest else ""
-        lines.append(f"{cost.what}: {cost.work.seconds:.1f} s, {waiting:.1f} s of them waiting{host}")
+        lines.append(f"{cost.what}: {cost.work.seconds:.1f} s, including {waiting:.1f} s idle{host}")
     return lines
 
 
@@ -195,15 +196,15 @@ def text(found: Profile) -> str:
     """Render for a terminal: a table by step, one by host, and the critical path."""
     long = [step for step in found.steps if step.work.seconds >= _SHORT_S]
     short = [step.work for step in found.steps if step.work.seconds < _SHORT_S]
-    together = [Cost(f"{len(short)} steps below {_SHORT_S:g} s", sum(short, Work()))] if short else []
-    steps = [["step", "seconds", "cores busy", "MB sent", "logins", "SSH", "docker", "idle", "slowest host"]]
+    together = [Cost(f"{len(short)} steps under {_SHORT_S:g} s", sum(short, Work()))] if short else []
+    steps = [["step", "seconds", "CPU time", "MB sent", "logins", "SSH", "docker", "idle", "slowest host"]]
     for cost in (*long, *together, found.around, found.whole):
         could = cost.work.seconds * found.cores
         idle = max(1 - cost.work.cpu_s / could, 0.0) if could else 0.0
         steps.append([cut(cost.what, 52), *_cells(cost.work), f"{idle:.0%}", cost.slowest])
-    hosts = [["host", "seconds in calls", "cores busy", "MB received", "logins", "SSH", "docker"]]
+    hosts = [["host", "seconds in calls", "CPU time", "MB received", "logins", "SSH", "docker"]]
     hosts += [[host, *_cells(work)] for host, work in found.whole.hosts.items()]
-    path = "\n  ".join(["The critical path, longest first:", *critical_path(found)])
+    path = "\n  ".join(["Critical path, longest steps first:", *critical_path(found)])
     return "\n\n".join([columns(steps, left=(0, 8)), columns(hosts), path])
 
 
@@ -246,8 +247,8 @@ def svg(record: Record, counted: Counted, found: Profile, title: str) -> str:
     top = 62
     drawn = [words_at("ink name", 16, 26, title)]
     gap = seconds - found.bound_s
-    words = f"{seconds:.1f} s; the cores were busy for {found.whole.work.cpu_s:.1f} s: {found.bound_s:.1f} s if all {found.cores} always were, {gap:.1f} s are waiting"
-    drawn += [words_at("faint", 16, 46, words), words_at("ink", 16, top + _HIGH / 2, f"busy, of {found.cores} cores")]
+    words = f"{seconds:.1f} s elapsed, {found.whole.work.cpu_s:.1f} s of CPU time on {found.cores} cores; per core: {found.bound_s:.1f} s busy, {gap:.1f} s idle"
+    drawn += [words_at("faint", 16, 46, words), words_at("ink", 16, top + _HIGH / 2, f"CPU use ({found.cores} cores)")]
     points = [f"M{_LEFT} {top + _HIGH}"]
     cpu_s = [_at(counted.samples, began + seconds * piece / pieces).cpu_s for piece in range(pieces + 1)]
     for piece, (one, two) in enumerate(pairwise(cpu_s)):
@@ -264,7 +265,13 @@ def svg(record: Record, counted: Counted, found: Profile, title: str) -> str:
             drawn.append(words_at("ink", 16, y + 13, cut(f"{chapter.number} {chapter.name}", 20)))
             for step in own:
                 begin = step.began - began
-                drawn += _bars([(begin, begin + step.seconds)], y, 16, scale, f"{step.title}: {step.seconds:.1f} s")
+                drawn += _bars(
+                    [(begin, begin + step.seconds)],
+                    y,
+                    16,
+                    scale,
+                    f"{title_of('step', step.title)}: {step.seconds:.1f} s",
+                )
             drawn += _figures(sum((s.work for s in found.steps if s.what.startswith(chapter.number)), Work()), y + 13)
             y += 22
     y += 10
@@ -280,7 +287,7 @@ def svg(record: Record, counted: Counted, found: Profile, title: str) -> str:
         drawn.append(tag("path", class_="grid", d=f"M{x:.0f} {top} V{y + 4}", fill="none"))
         drawn.append(words_at("faint", f"{x:.0f}", y + 20, f"{seconds * tick / 4:.0f} s", "middle"))
     y += 50
-    drawn.append(words_at("ink name", 16, y, "The critical path, longest first"))
+    drawn.append(words_at("ink name", 16, y, "Critical path, longest steps first"))
     for line in critical_path(found):
         y += 18
         drawn.append(words_at("ink", 16, y, line))

@@ -24,7 +24,7 @@ FILE = ROOT / "bench-results" / "first-hour.md"
 #: Words of technical text that are read in a minute, with a look at what they are about.
 PACE = 150
 PARAMS = "params/lab.yaml"
-KILLS = "The writer's container is killed"
+KILLS = "kill the writer's container"
 ACTIVATE = ". .venv/bin/activate"
 #: Seconds for which the application works, and after which its writer is killed.
 WORKS_S, KILLED_S = 30, 8
@@ -96,9 +96,9 @@ def page(rows: list[tuple[str, str, float, float]], gap: str) -> str:
         "# The first hour",
         "",
         "The time that a new user needs from a fresh clone to a failover.",
-        f"Reading is counted by words, {PACE} a minute; commands were timed in a fresh clone with an empty home, on {date.today()}, with {here['cores']} cores and {here['memory_gib']:.0f} GiB.",
+        f"Reading time is estimated at {PACE} words per minute. Commands were timed in a fresh clone with an empty home directory, on {date.today()}, with {here['cores']} cores and {here['memory_gib']:.0f} GiB.",
         "",
-        "| | command | reading | waiting | so far |",
+        "| | command | reading | waiting | elapsed |",
         "| --- | --- | ---: | ---: | ---: |",
     ]
     for what, command, reading, waiting in rows:
@@ -117,18 +117,16 @@ def main() -> int:
     subprocess.run([sys.executable, "-m", "swarmbook", "prune"], cwd=ROOT, check=True)
     with tempfile.TemporaryDirectory(prefix="first-hour-") as name:
         one = Newcomer(Path(name))
-        one.does("Read what it is", reads=("README.md",))
-        one.does("Get it", f"git clone -q {ROOT} swarmbook")
+        one.does("Read the README", reads=("README.md",))
+        one.does("Clone the repository", f"git clone -q {ROOT} swarmbook")
         one.rows[-1] = (one.rows[-1][0], "git clone ... swarmbook", *one.rows[-1][2:])
         try:
-            one.does("Have it build everything once", "make run")
-            one.does("Have `swarmbook` on the path of this shell", ACTIVATE)
+            one.does("Build the lab cluster", "make run")
+            one.does("Activate the virtual environment", ACTIVATE)
             one.shell = f"{ACTIVATE}\n"
             notebooks = sorted(path.name for path in (ROOT / "notebooks").glob("0[0-8]*.ipynb"))
-            one.does("Read the notebooks that did it, 00 to 08", reads=tuple(f"notebooks/{each}" for each in notebooks))
-            one.does(
-                "Give applications one address", f"swarmbook run {PARAMS} --only 20", ("notebooks/20_endpoint.ipynb",)
-            )
+            one.does("Read notebooks 00 to 08", reads=tuple(f"notebooks/{each}" for each in notebooks))
+            one.does("Deploy the endpoint", f"swarmbook run {PARAMS} --only 20", ("notebooks/20_endpoint.ipynb",))
             begun = time.monotonic()
             use = one.start(f"swarmbook use {PARAMS} --seconds {WORKS_S}")
             time.sleep(KILLED_S)  # the learner watches
@@ -136,13 +134,18 @@ def main() -> int:
             said = one.end(use)
             took = (time.monotonic() - begun) / 60
             one.rows += [
-                ("Let an application work", f"swarmbook use {PARAMS}", words("notebooks/09_use_it.ipynb") / PACE, took),
-                (f"... and kill the member that it writes to: the commands are in 09, under *{KILLS}*", "", 0.0, 0.0),
+                (
+                    "Run the sample application",
+                    f"swarmbook use {PARAMS}",
+                    words("notebooks/09_use_it.ipynb") / PACE,
+                    took,
+                ),
+                ("Kill the writer with the commands in notebook 09", "", 0.0, 0.0),
             ]
             print(said)
         finally:
             if one.book.exists():
-                one.does("Take it all away", "make destroy")
+                one.does("Destroy the cluster", "make destroy")
         gap = next(" ".join(line.split()) for line in said.splitlines() if "longest time without a commit" in line)
         FILE.parent.mkdir(exist_ok=True)
         FILE.write_text(page(one.rows, gap), "utf-8")

@@ -1,4 +1,4 @@
-"""Many hosts without many machines: what your computer needs for ten, fifty and a hundred of them, and how that grows.
+"""Measure how run time and memory use on the control host scale with the number of simulated hosts.
 
 Usage: python -m benchmarks.hosts [--hosts 10 50 100] [--repeat 3] [--delay 0.2] [--out bench-results/]
 
@@ -192,11 +192,11 @@ _WANTED = 1.3
 _SHOWN = {
     "plan_s": "plan",
     "first_s": "first run",
-    "again_s": "again",
+    "again_s": "second run",
     "bare_s": "paramiko alone",
-    "login_s": "log in",
-    "ask_s": "ask",
-    "work_s": "its work",
+    "login_s": "login",
+    "ask_s": "probes",
+    "work_s": "CPU time",
     "memory_mb": "memory",
     "report_mb": "report",
 }
@@ -211,16 +211,16 @@ def growth(few: Mapping[str, float], many: Mapping[str, float]) -> list[str]:
     """
     hosts = f"{many['hosts']} hosts"
     lines = [
-        f"{_SHOWN[name]}: {hosts} take {many[name] / few[name]:.1f} times as long as {few['hosts']}; wanted: {_WANTED:g}"
+        f"{_SHOWN[name]}: {hosts} take {many[name] / few[name]:.1f} times as long as {few['hosts']}; target: at most {_WANTED:g}"
         for name in ("plan_s", "first_s", "again_s")
     ]
     both = many["login_s"] + many["ask_s"]
     return [
         *lines,
-        f"What stands in the way: of the {both:.1f} s that it takes to log in to {hosts} and ask them, the runner's own work on one core "
-        f"is {many['work_s']:.1f} s, and another core plays the hosts",
-        f"A second run may take {(_WANTED - 1) * few['again_s']:.1f} s longer for {hosts}; paramiko alone takes "
-        f"{many['bare_s'] - few['bare_s']:.1f} s longer for its {many['logins']:g} logins and {many['commands']:g} commands a host",
+        f"Bottleneck: logging in to {hosts} and probing them takes {both:.1f} s. The runner's CPU time on one core "
+        f"is {many['work_s']:.1f} s, and another core simulates the hosts",
+        f"The target allows a second run to take {(_WANTED - 1) * few['again_s']:.1f} s longer for {hosts}; paramiko alone takes "
+        f"{many['bare_s'] - few['bare_s']:.1f} s longer for its {many['logins']:g} logins and {many['commands']:g} commands per host",
     ]
 
 
@@ -228,10 +228,12 @@ def main(arguments: Sequence[str]) -> int:
     """Measure, and say how it grows."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.hosts", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--hosts", type=int, nargs="+", default=[10, 50, 100], metavar="N")
-    parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds for each number (default: 3)")
-    parser.add_argument("--delay", type=float, default=0.2, metavar="S", help="seconds of each answer (default: 0.2)")
+    parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds per host count (default: 3)")
     parser.add_argument(
-        "--out", type=Path, default=Path("bench-results"), metavar="FOLDER", help="where many.json goes"
+        "--delay", type=float, default=0.2, metavar="S", help="response delay in seconds (default: 0.2)"
+    )
+    parser.add_argument(
+        "--out", type=Path, default=Path("bench-results"), metavar="FOLDER", help="output folder for many.json"
     )
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)

@@ -1,4 +1,4 @@
-"""What changes of a running cluster cost an application: restarts, more nodes and fewer, and the endpoint itself; in figures.
+"""Measure how rolling restarts, scaling and the endpoint affect a running application.
 
 Usage: python -m benchmarks.operate [--repeat 5] [--only roll scale proxy calm] [--seconds 3600] [--busy 28] [--out bench-results/]
 
@@ -133,9 +133,9 @@ def under_load(lab: Lab, what: str, act: Callable[[], float], most_s: float = _M
         if not checks.failed:
             clean(book)
     found = ran.figures
-    wrong = tuple(f"{one.host}, {one.name}: wanted {one.wanted}, seen {one.seen}" for one in checks.failed)
+    wrong = tuple(f"{one.host}, {one.name}: expected {one.wanted}, actual {one.seen}" for one in checks.failed)
     if found.undone:
-        wrong += (f"{what}: {found.undone} transfers failed at a second try",)
+        wrong += (f"{what}: {found.undone} transfers failed after a retry",)
     return Change(
         what, took[0], found.gap_s, found.gap_at - began[0], found.acknowledged, found.again, found.undone, wrong
     )
@@ -172,9 +172,9 @@ def calm(lab: Lab, seconds: float, cores: int) -> Change:
         return seconds
 
     before = group_number(lab)
-    change = under_load(lab, f"untouched, {cores} processes beside", wait, seconds + 300)
+    change = under_load(lab, f"no change, {cores} stress-ng processes", wait, seconds + 300)
     groups = group_number(lab) - before
-    left = (f"members left each other behind: the group changed {groups} times",) if groups else ()
+    left = (f"cluster membership changed unexpectedly {groups} times",) if groups else ()
     return replace(change, groups=groups, wrong=change.wrong + left)
 
 
@@ -190,7 +190,7 @@ def per_second(said: str) -> float:
     """
     found = re.search(r"transactions:\s+\d+\s+\((\d+(?:\.\d+)?) per sec", said)
     if found is None:
-        raise ValueError(f"sysbench does not say how many transactions it made: {said[-500:]!r}")
+        raise ValueError(f"no transaction rate in the sysbench output: {said[-500:]!r}")
     return float(found[1])
 
 
@@ -254,7 +254,17 @@ def _sysbench(file: Path, verb: str) -> str:
 def summary(changes: Sequence[Change], ways: dict[str, list[float]]) -> str:
     """Put all into a table: the median, and the worst."""
     rows = [
-        ["change", "tries", "seconds", "worst", "longest gap", "commits", "at a second try", "failed twice", "groups"]
+        [
+            "change",
+            "runs",
+            "median (s)",
+            "worst (s)",
+            "write pause",
+            "commits",
+            "retried",
+            "failed twice",
+            "view changes",
+        ]
     ]
     for what in dict.fromkeys(one.what for one in changes):
         tries = [one for one in changes if one.what == what]
@@ -268,7 +278,7 @@ def summary(changes: Sequence[Change], ways: dict[str, list[float]]) -> str:
     if ways:
         middle = {way: statistics.median(values) for way, values in ways.items()}
         cost = 1 - middle["endpoint"] / middle["member"]
-        text += f"\noltp_read_write, transactions per second: {middle['member']:.1f} at the member, {middle['endpoint']:.1f} by the endpoint: it costs {cost:.1%}"
+        text += f"\noltp_read_write, transactions per second: {middle['member']:.1f} direct, {middle['endpoint']:.1f} through the endpoint ({cost:.1%} overhead)"
     return text
 
 
@@ -285,11 +295,13 @@ def main(arguments: Sequence[str]) -> int:
         0, or 1 where something went wrong or a command failed.
     """
     parser = argparse.ArgumentParser(prog="python -m benchmarks.operate", description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--repeat", type=int, default=5, metavar="N", help="tries of each (default: 5)")
+    parser.add_argument("--repeat", type=int, default=5, metavar="N", help="runs per scenario (default: 5)")
     parser.add_argument("--only", nargs="+", choices=WHAT, default=WHAT[:3], metavar="WHAT", help=", ".join(WHAT))
-    parser.add_argument("--seconds", type=float, default=3600, metavar="N", help="how long it is calm (default: 3600)")
     parser.add_argument(
-        "--busy", type=int, default=28, metavar="N", help="processes of stress-ng meanwhile (default: 28)"
+        "--seconds", type=float, default=3600, metavar="N", help="duration of the calm scenario (default: 3600)"
+    )
+    parser.add_argument(
+        "--busy", type=int, default=28, metavar="N", help="stress-ng processes in the calm scenario (default: 28)"
     )
     parser.add_argument("--out", type=Path, default=Path("bench-results"), metavar="FOLDER")
     options = parser.parse_args(arguments)
@@ -312,7 +324,9 @@ def main(arguments: Sequence[str]) -> int:
                 _write(options.out, changes, ways)
             for turn in range(options.repeat):
                 if "roll" in options.only:
-                    changes.append(under_load(lab, "each of 3 restarted", lambda: lab.command("roll", "members")))
+                    changes.append(
+                        under_load(lab, "rolling restart of 3 members", lambda: lab.command("roll", "members"))
+                    )
                     print(f"{turn + 1}: {changes[-1]}", flush=True)
                     _write(options.out, changes, ways)
                 if "scale" in options.only:

@@ -1,4 +1,4 @@
-"""How long a cluster takes to serve again after all its machines lost their power; in figures.
+"""Measure a cluster's recovery time after all its machines lose power.
 
 Usage: python -m benchmarks.outage [--nodes 3] [--repeat 5] [--out bench-results/]
 
@@ -38,6 +38,12 @@ from tools.lab import Failed, Lab, a_lab, columns, interrupt, machine
 
 #: Seconds that machines may take to serve again.
 _MOST_S = 600.0
+#: Table labels for the keys of outage.json.
+_LABELS = {
+    "power, from the last engine": "automatic, from the last Docker start",
+    "power, from the power": "automatic, from power-on",
+    "recover": "swarmbook recover",
+}
 
 
 @contextlib.contextmanager
@@ -101,7 +107,7 @@ def serves(book: Book, machines: Machines) -> float:
         return bool(seen.get("state_comment") == "Synced" and seen.get("cluster_status") == "Primary" and seen.get("cluster_size") == len(nodes))  # fmt: skip
 
     found = each(
-        nodes, lambda node: first(machines, node, in_member(book, node, "galera-status"), right, f"{node} serves")
+        nodes, lambda node: first(machines, node, in_member(book, node, "galera-status"), right, f"{node} is Synced")
     )
     return max(found.values())
 
@@ -116,7 +122,7 @@ def power(lab: Lab, rng: random.Random) -> tuple[float, float]:
         for node in order:
             machines.power_on(node)
         engines = each(
-            order, lambda node: first(machines, node, sh("docker version"), lambda _: True, f"{node}'s engine answers")
+            order, lambda node: first(machines, node, sh("docker version"), lambda _: True, f"{node}'s engine responds")
         )
         last = serves(book, machines)
     return last - max(engines.values()), last - begun
@@ -127,12 +133,15 @@ def recover(lab: Lab) -> float:
     with opened(lab) as (book, machines):
         nodes = book.params.nodes
         hold = sh("echo 9999999999 > @{file}", file=f"{data_folder(book.params)}/hold")
-        each(nodes, lambda node: first(machines, node, hold, lambda _: True, f"{node} holds"))
+        each(
+            nodes,
+            lambda node: first(machines, node, hold, lambda _: True, f"automatic recovery is suspended on {node}"),
+        )
         for node in nodes:
             machines.power_off(node)
         for node in nodes:
             machines.power_on(node)
-        each(nodes, lambda node: first(machines, node, sh("docker version"), lambda _: True, f"{node}'s engine answers"))  # fmt: skip
+        each(nodes, lambda node: first(machines, node, sh("docker version"), lambda _: True, f"{node}'s engine responds"))  # fmt: skip
     begun = time.monotonic()
     lab.command("recover")
     with opened(lab) as (book, machines):
@@ -157,7 +166,7 @@ def main(arguments: Sequence[str]) -> int:
     """
     parser = argparse.ArgumentParser(prog="python -m benchmarks.outage", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--nodes", type=int, default=3, metavar="N", help="size of the lab (default: 3)")
-    parser.add_argument("--repeat", type=int, default=5, metavar="N", help="tries of each (default: 5)")
+    parser.add_argument("--repeat", type=int, default=5, metavar="N", help="runs per scenario (default: 5)")
     parser.add_argument("--out", type=Path, default=Path("bench-results"), metavar="FOLDER")
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
@@ -185,12 +194,12 @@ def main(arguments: Sequence[str]) -> int:
     except KeyboardInterrupt:
         return 130
     table = [
-        [what, str(len(values)), f"{statistics.median(values):.1f}", f"{max(values):.1f}"]
+        [_LABELS[what], str(len(values)), f"{statistics.median(values):.1f}", f"{max(values):.1f}"]
         for what, values in found.items()
     ]
-    print(columns([["outage", "tries", "seconds", "worst"], *table]))
+    print(columns([["recovery", "runs", "median (s)", "worst (s)"], *table]))
     if lost:
-        print(f"rows that are missing: {lost}", file=sys.stderr)
+        print(f"missing rows: {lost}", file=sys.stderr)
     return 1 if lost else 0
 
 

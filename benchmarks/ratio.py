@@ -1,4 +1,4 @@
-"""Compare the book's speed with raw docker commands, on the same computer in the same minutes.
+"""Compare the build times of swarmbook and raw docker commands, run back to back on this computer.
 
 Usage: python -m benchmarks.ratio [--repeat 1] [--keep]
 
@@ -61,24 +61,22 @@ def verdict(now: Measured, kept: Sequence[Measured]) -> str:
         now: The new one.
         kept: The earlier ones, oldest first.
     """
-    said = (
-        f"{NODES} nodes take {now.ratio:.2f} of what raw docker commands do ({now.book_s:.1f} s and {now.raw_s:.1f} s)"
-    )
+    said = f"{NODES} nodes take {now.ratio:.2f} times as long as with raw docker commands ({now.book_s:.1f} s and {now.raw_s:.1f} s)"
     alike = [each.ratio for each in kept if each.cores == now.cores][-LAST:]
     if not alike:
-        return f"{said}; none was kept on {now.cores} cores to compare it with"
+        return f"{said}; no saved result for {now.cores} cores to compare with"
     before = statistics.median(alike)
     change = now.ratio / before - 1
-    word = "SLOWER" if change > NOTABLE else "faster" if change < -NOTABLE else "as before"
-    return f"{said}; {word}: {before:.2f} is the median of the last {len(alike)} kept, {change:+.0%}"
+    word = "SLOWER" if change > NOTABLE else "faster" if change < -NOTABLE else "unchanged"
+    return f"{said}; {word}: {before:.2f} is the median of the last {len(alike)} saved results, {change:+.0%}"
 
 
 def drawn(kept: Sequence[Measured]) -> str:
     """Draw the quotients over time."""
     last = datetime.fromisoformat(kept[-1].date)
     points = [((datetime.fromisoformat(each.date) - last).total_seconds(), each.ratio) for each in kept]
-    title = f"From nothing to {NODES} verified nodes: the book's time over that of raw docker commands"
-    return curves([Curve("the book", points), Curve("raw", [(at, 1.0) for at, _ in points])], title, now=last)
+    title = f"Time to build and verify {NODES} nodes, relative to raw docker commands"
+    return curves([Curve("swarmbook", points), Curve("raw", [(at, 1.0) for at, _ in points])], title, now=last)
 
 
 def measure(repeat: int) -> Measured:
@@ -100,11 +98,11 @@ def measure(repeat: int) -> Measured:
 def main(arguments: Sequence[str]) -> int:
     """Measure, compare, tell; keep it, if asked."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--repeat", type=int, default=1, metavar="N", help="how often each is built (default: 1)")
+    parser.add_argument("--repeat", type=int, default=1, metavar="N", help="builds per method (default: 1)")
     parser.add_argument(
         "--keep",
         action="store_true",
-        help="add it to docs/speed.json, and chart all results in bench-results/speed.svg",
+        help="add the result to docs/speed.json, and chart all results in bench-results/speed.svg",
     )
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)

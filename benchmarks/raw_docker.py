@@ -1,4 +1,4 @@
-"""The floor: the same cluster by the fewest raw docker commands, timed. What a person in a hurry would type, and nothing that makes it safe.
+"""Time a baseline build of the same cluster with the fewest raw docker commands, without security or checks.
 
 Usage: python -m benchmarks.raw_docker [--nodes 3] [--repeat 1]
 
@@ -77,7 +77,7 @@ def newest(name: str) -> str:
     """
     found = docker("images", "--format", "{{.Repository}}:{{.Tag}}", f"{PREFIX}{name}").split()
     if not found:
-        raise Failed(f"docker images {PREFIX}{name}", 2, "there is none yet; first: make run")
+        raise Failed(f"docker images {PREFIX}{name}", 2, "image not found; build it with: make run")
     return found[0]
 
 
@@ -111,7 +111,7 @@ class Floor:
             except Failed as error:
                 said = str(error)
             time.sleep(0.2)
-        raise Failed(script, 1, f"not in {_WAIT_S:g} s: {wanted}; last: {said}")
+        raise Failed(script, 1, f"timed out after {_WAIT_S:g} s waiting for {wanted!r}; last output: {said}")
 
     # -- what is typed -----------------------------------------------------------------------------------------------------
 
@@ -216,9 +216,9 @@ def measure(nodes: int) -> Mapping[str, float]:
 def main(arguments: Sequence[str]) -> int:
     """Measure, and tell."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--nodes", type=int, default=3, metavar="N", help="size (default: 3)")
-    parser.add_argument("--repeat", type=int, default=1, metavar="N", help="how often (default: 1)")
-    parser.add_argument("--json", action="store_true", help="for programs")
+    parser.add_argument("--nodes", type=int, default=3, metavar="N", help="number of nodes (default: 3)")
+    parser.add_argument("--repeat", type=int, default=1, metavar="N", help="number of builds (default: 1)")
+    parser.add_argument("--json", action="store_true", help="print the result as JSON")
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
     try:
@@ -232,9 +232,9 @@ def main(arguments: Sequence[str]) -> int:
     if options.json:
         print(json.dumps({"nodes": options.nodes, "parts": found, "seconds": totals}))
         return 0
-    rows = [["seconds", *found[0], "all"], *([str(at), *(f"{s:.1f}" for s in each.values()), f"{total:.1f}"] for at, (each, total) in enumerate(zip(found, totals), 1))]  # fmt: skip
+    rows = [["seconds", *found[0], "total"], *([str(at), *(f"{s:.1f}" for s in each.values()), f"{total:.1f}"] for at, (each, total) in enumerate(zip(found, totals), 1))]  # fmt: skip
     print(columns(rows))
-    print(f"{options.nodes} nodes by raw docker commands: median {statistics.median(totals):.1f} s")
+    print(f"{options.nodes} nodes with raw docker commands: median {statistics.median(totals):.1f} s")
     return 0
 
 

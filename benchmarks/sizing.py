@@ -143,7 +143,7 @@ def main(arguments: Sequence[str]) -> int:
     """
     parser = argparse.ArgumentParser(prog="python -m benchmarks.sizing", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--nodes", type=int, default=1, metavar="N", help="size of the lab (default: 1)")
-    parser.add_argument("--repeat", type=int, default=2, metavar="N", help="measurements of each (default: 2)")
+    parser.add_argument("--repeat", type=int, default=2, metavar="N", help="runs per configuration (default: 2)")
     parser.add_argument("--gb", type=float, default=1.0, metavar="GB", help="size of the data (default: 1)")
     parser.add_argument("--seconds", type=int, default=30, metavar="N", help="length of a measurement (default: 30)")
     parser.add_argument("--out", type=Path, default=Path("bench-results"), metavar="FOLDER")

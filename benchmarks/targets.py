@@ -57,10 +57,8 @@ def obstacle(wall_s: float, least_s: float, most_s: float) -> str:
     if wall_s <= most_s:
         return ""
     if least_s > most_s:
-        return f"the cores: they are at work for {least_s:.1f} s, and {most_s:.1f} s are wanted"
-    return (
-        f"waiting: {wall_s - least_s:.1f} s; the cores are at work for {least_s:.1f} s, and {most_s:.1f} s are wanted"
-    )
+        return f"CPU: {least_s:.1f} s per core; the target is {most_s:.1f} s"
+    return f"waiting: {wall_s - least_s:.1f} s; CPU: {least_s:.1f} s per core; the target is {most_s:.1f} s"
 
 
 def targets(sizes: Sequence[Size], cold: Measured | None = None) -> list[Target]:
@@ -79,15 +77,15 @@ def _notebook(size: Size) -> Target:
     costs = ((cost, name, run) for run in (size.fresh, size.again) for name, cost in run.costs.items())
     cost, name, run = max(costs, key=lambda each: each[0])
     others = max((each for other, each in run.costs.items() if other != name), default=0.0)
-    why = f"kernels and imports: {run.kernel_seconds + run.import_seconds:.1f} s in all; no other takes over {others:.2f} s"
-    what, met = f"a notebook beyond its steps, {size.nodes} nodes", cost <= NOTEBOOK_S
+    why = f"kernels and imports: {run.kernel_seconds + run.import_seconds:.1f} s in total; next highest overhead: {others:.2f} s"
+    what, met = f"notebook overhead, {size.nodes} nodes", cost <= NOTEBOOK_S
     return Target(what, f"at most {NOTEBOOK_S} s", f"{cost:.2f} s ({name[:2]})", met, "" if met else why)
 
 
 def _late(size: Size) -> Target:
     late = max(size.fresh.late_seconds, size.again.late_seconds)
-    why = "" if late <= LATE_S else "a wait pauses longer after a slow poll, and after 20 s"
-    return Target(f"last pause of a wait, {size.nodes} nodes", f"at most {LATE_S} s", f"{late:.2f} s", not why, why)
+    why = "" if late <= LATE_S else "the polling interval grows after a slow poll, and after 20 s of waiting"
+    return Target(f"final polling interval, {size.nodes} nodes", f"at most {LATE_S} s", f"{late:.2f} s", not why, why)
 
 
 def _cold(run: Measured | None) -> Target:
@@ -96,13 +94,13 @@ def _cold(run: Measured | None) -> Target:
         return Target(what, wanted, "", None)
     why = obstacle(run.wall_seconds, run.bound_seconds, COLD_S)
     if why:
-        why += f"; 01, which builds the images, takes {next(iter(run.phases.values())):.1f} s"
+        why += f"; notebook 01, which builds the images, takes {next(iter(run.phases.values())):.1f} s"
     return Target(what, wanted, f"{run.wall_seconds:.1f} s", not why, why)
 
 
 def _three(size: Size | None) -> list[Target]:
-    first = ("zero to verified, 3 nodes", f"at most {THREE_NODES_S:.0f} s")
-    floor = ("... against raw docker commands", f"at most {TO_FLOOR} of them")
+    first = ("build and verify, 3 nodes", f"at most {THREE_NODES_S:.0f} s")
+    floor = ("... relative to raw docker commands", f"at most {TO_FLOOR} times")
     if size is None:
         return [Target(*first, "", None), Target(*floor, "", None)]
     wall, least = size.fresh.wall_seconds, size.fresh.bound_seconds
@@ -115,7 +113,7 @@ def _three(size: Size | None) -> list[Target]:
 
 
 def _larger(nodes: int, times: float, by: Mapping[int, Size]) -> Target:
-    what, wanted = f"zero to verified, {nodes} nodes", f"at most {times:g} times 3 nodes"
+    what, wanted = f"build and verify, {nodes} nodes", f"at most {times:g} times the 3-node build"
     if 3 not in by or nodes not in by:
         return Target(what, wanted, "", None)
     three, run = by[3].fresh.wall_seconds, by[nodes].fresh

@@ -1,4 +1,4 @@
-"""How long a member takes to catch up, against mariadb-backup by hand; in figures.
+"""Compare the duration of state transfers (SST and IST) with a manual copy using mariadb-backup.
 
 Usage: python -m benchmarks.transfers [--gb 2] [--transactions 720000] [--repeat 3] [--out bench-results/]
 
@@ -85,7 +85,7 @@ def transferred(lab: Lab, method: str) -> float:
         node = book.params.members()[-1]
         found = book.fleet[node].ask(found_on(book.params, node)).transfer
     if not found.startswith(method):
-        raise Failed(f"{node} should have got its data by {method}", 1, found)
+        raise Failed(f"expected {node} to receive its data by {method}", 1, found)
     return float(found.rsplit(", ", 1)[-1].removesuffix(" s"))
 
 
@@ -111,7 +111,7 @@ def missed(book: Book, machines: Machines, transactions: int) -> None:
     for _ in range(turns):
         each([str(one) for one in range(_WRITERS)], lambda _: _done(machines, writer, in_member(book, writer, f'mariadb -u root --delimiter=// -e "{block}"')))  # fmt: skip
     machines.power_on(node)
-    first(machines, node, sh("docker version"), lambda _: True, f"{node}'s engine answers")
+    first(machines, node, sh("docker version"), lambda _: True, f"{node}'s engine responds")
     serves(book, machines)
 
 
@@ -133,8 +133,8 @@ def main(arguments: Sequence[str]) -> int:
         0, or the exit code of a command that failed.
     """
     parser = argparse.ArgumentParser(prog="python -m benchmarks.transfers", description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--gb", type=float, default=2.0, metavar="GB", help="of data (default: 2)")
-    parser.add_argument("--transactions", type=int, default=720_000, metavar="N", help="that are missed (default: 720000)")  # fmt: skip
+    parser.add_argument("--gb", type=float, default=2.0, metavar="GB", help="size of the data (default: 2)")
+    parser.add_argument("--transactions", type=int, default=720_000, metavar="N", help="transactions to commit while the member is down (default: 720000)")  # fmt: skip
     parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds (default: 3)")
     parser.add_argument("--out", type=Path, default=Path("bench-results"), metavar="FOLDER")
     options = parser.parse_args(arguments)
@@ -159,7 +159,7 @@ def main(arguments: Sequence[str]) -> int:
     except KeyboardInterrupt:
         return 130
     middle = {what: statistics.median(each[what] for each in found) for what in found[0]}
-    print(columns([["", "seconds", "by hand"], *([what, f"{value:.1f}", f"{value / middle['by hand']:.2f}"] for what, value in middle.items())]))  # fmt: skip
+    print(columns([["", "median (s)", "ratio to manual copy"], *([what, f"{value:.1f}", f"{value / middle['by hand']:.2f}"] for what, value in middle.items())]))  # fmt: skip
     return 0
 
 

@@ -48,7 +48,7 @@ def main(path: str) -> int:
         now = node_of[writer_now(book)]
         switch_writer(book, next(node for node in params.members() if node not in (first, now)))
 
-    todo = [(HANDED_S, "hands over", hand_over), (KILLED_S, "killed", kill)]
+    todo = [(HANDED_S, "planned switchover", hand_over), (KILLED_S, "writer killed", kill)]
     threads: list[threading.Thread] = []
     failed: list[SwarmbookError] = []
 
@@ -74,8 +74,8 @@ def main(path: str) -> int:
             clean(book)
     finally:
         book.close()
-    words = " and ".join(f"{what} at {at:.0f} s" for at, what in broken)
-    title = f"An application at work: its writer is {words.replace('and hands', 'and the next one hands')}"
+    words = ", ".join(f"{what} at {at:.0f} s" for at, what in broken)
+    title = f"Failover under load: {words}"
     FILE.write_text(picture(ran.seen, title=title) + "\n", encoding="utf-8")
     for error in failed:
         print(error)

@@ -29,7 +29,7 @@ def test_the_kernel_s_counts_are_read() -> None:
 def a_run() -> Record:
     """Ten seconds: a step of four, and one of two."""
     send = StepRecord("03", "build_swarm", "Send", "completed", seconds=4.0, began=101.0)
-    look = StepRecord("05", "verify_swarm", "Look", "completed", seconds=2.0, began=106.0)
+    look = StepRecord("05", "verify_swarm", "Look from outside", "completed", seconds=2.0, began=106.0)
     chapters = tuple(
         ChapterRecord(step.number, step.chapter, "completed", seconds=step.seconds, steps=(step,))
         for step in (send, look)
@@ -67,15 +67,16 @@ def test_each_step_and_each_host_gets_what_was_counted_meanwhile() -> None:
 
 def test_the_critical_path_names_whom_each_step_waited_for() -> None:
     assert critical_path(profile(a_run(), COUNTED, 2)) == [
-        "03 Send: 4.0 s, 0.0 s of them waiting; slowest host: sw2 3.0 s",
-        "around the steps: 4.0 s, 1.5 s of them waiting",
-        "05 Look: 2.0 s, 1.0 s of them waiting; slowest host: sw1 0.5 s",
+        "03 Send: 4.0 s, including 0.0 s idle; slowest host: sw2 3.0 s",
+        "notebook overhead: 4.0 s, including 1.5 s idle",
+        "05 Check the firewall: 2.0 s, including 1.0 s idle; slowest host: sw1 0.5 s",
     ]
 
 
 def test_the_picture_says_it_in_words() -> None:
     drawn = svg(a_run(), COUNTED, profile(a_run(), COUNTED, 2), "Where the time went")
-    assert "7.5 s if all 2 always were, 2.5 s are waiting" in drawn and "slowest host: sw2" in drawn
+    assert "per core: 7.5 s busy, 2.5 s idle" in drawn and "slowest host: sw2" in drawn
+    assert "Look from outside" not in drawn, "steps are shown by title, not by ID"
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ SAID = """SQL statistics:
 
 def test_sysbench_is_read() -> None:
     assert per_second(SAID) == 61.66
-    with pytest.raises(ValueError, match="how many transactions"):
+    with pytest.raises(ValueError, match="no transaction rate"):
         per_second("FATAL: unable to connect")
 
 
@@ -25,7 +25,7 @@ def test_median_and_worst_and_what_the_endpoint_costs() -> None:
     tries = [Change("each of 3 restarted", seconds, 0.4, 9.0, 100, 2, 0, ()) for seconds in (30.0, 50.0, 31.0)]
     said = summary(tries, {"member": [100.0, 90.0, 110.0], "endpoint": [95.0, 97.0, 60.0]})
     assert "31.0" in said and "50.0" in said and " 300 " in said
-    assert "100.0 at the member, 95.0 by the endpoint: it costs 5.0%" in said
+    assert "100.0 direct, 95.0 through the endpoint (5.0% overhead)" in said
 
 
 def test_a_failure_shows_its_error_and_the_end() -> None:

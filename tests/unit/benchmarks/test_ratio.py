@@ -18,13 +18,13 @@ def test_a_slower_book_is_told() -> None:
 
 
 def test_noise_is_no_news() -> None:
-    assert "as before" in verdict(measured(105.0), KEPT)
+    assert "unchanged" in verdict(measured(105.0), KEPT)
     assert "faster" in verdict(measured(60.0), KEPT)
 
 
 def test_only_computers_of_a_kind_are_compared() -> None:
-    assert "the last 1 kept" in verdict(measured(20.0, cores=16), KEPT)
-    assert "none was kept on 4 cores" in verdict(measured(20.0, cores=4), KEPT)
+    assert "the last 1 saved" in verdict(measured(20.0, cores=16), KEPT)
+    assert "no saved result for 4 cores" in verdict(measured(20.0, cores=4), KEPT)
 
 
 def test_the_picture_has_dates() -> None:

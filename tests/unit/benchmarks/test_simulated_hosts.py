@@ -38,10 +38,10 @@ def test_growth_is_held_against_the_target() -> None:
     few["bare_s"] = 3.0
     many |= {"bare_s": 6.0, "logins": 3, "commands": 12}
     assert growth(few, many) == [
-        "plan: 100 hosts take 1.0 times as long as 10; wanted: 1.3",
-        "first run: 100 hosts take 4.7 times as long as 10; wanted: 1.3",
-        "again: 100 hosts take 1.0 times as long as 10; wanted: 1.3",
-        "What stands in the way: of the 7.6 s that it takes to log in to 100 hosts and ask them, the runner's own work on one core is 6.5 s, "
-        "and another core plays the hosts",
-        "A second run may take 2.4 s longer for 100 hosts; paramiko alone takes 3.0 s longer for its 3 logins and 12 commands a host",
+        "plan: 100 hosts take 1.0 times as long as 10; target: at most 1.3",
+        "first run: 100 hosts take 4.7 times as long as 10; target: at most 1.3",
+        "second run: 100 hosts take 1.0 times as long as 10; target: at most 1.3",
+        "Bottleneck: logging in to 100 hosts and probing them takes 7.6 s. The runner's CPU time on one core is 6.5 s, "
+        "and another core simulates the hosts",
+        "The target allows a second run to take 2.4 s longer for 100 hosts; paramiko alone takes 3.0 s longer for its 3 logins and 12 commands per host",
     ]

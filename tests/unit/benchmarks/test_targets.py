@@ -16,7 +16,7 @@ def size(nodes: int, fresh_s: float, least_s: float, again_s: float, floor_s: fl
 
 @pytest.mark.parametrize(
     ("wall_s", "least_s", "words"),
-    [(9.0, 5.0, ""), (15.0, 12.0, "the cores: they are at work for 12.0 s"), (15.0, 4.0, "waiting: 11.0 s")],
+    [(9.0, 5.0, ""), (15.0, 12.0, "CPU: 12.0 s"), (15.0, 4.0, "waiting: 11.0 s")],
 )
 def test_what_stands_in_the_way(wall_s: float, least_s: float, words: str) -> None:
     assert obstacle(wall_s, least_s, 10.0).startswith(words) and bool(words) == bool(obstacle(wall_s, least_s, 10.0))
@@ -25,20 +25,20 @@ def test_what_stands_in_the_way(wall_s: float, least_s: float, words: str) -> No
 def test_each_target_has_its_verdict_and_a_missed_one_its_reason() -> None:
     found = {target.what: target for target in targets([size(3, 29.0, 19.0, 11.0, 60.0), size(7, 70.0, 60.0, 7.0)])}
     assert {what: target.verdict for what, target in found.items()} == {
-        "zero to verified, 3 nodes": "met",
-        "... against raw docker commands": "met",
-        "zero to verified, 7 nodes": "missed",
-        "zero to verified, 15 nodes": "not measured",
+        "build and verify, 3 nodes": "met",
+        "... relative to raw docker commands": "met",
+        "build and verify, 7 nodes": "missed",
+        "build and verify, 15 nodes": "not measured",
         "second run, 3 nodes": "missed",
         "second run, 7 nodes": "met",
-        "a notebook beyond its steps, 3 nodes": "met",
-        "a notebook beyond its steps, 7 nodes": "met",
-        "last pause of a wait, 3 nodes": "met",
-        "last pause of a wait, 7 nodes": "met",
+        "notebook overhead, 3 nodes": "met",
+        "notebook overhead, 7 nodes": "met",
+        "final polling interval, 3 nodes": "met",
+        "final polling interval, 7 nodes": "met",
         "3 nodes without images (make prune bench)": "not measured",
     }
     assert all(bool(target.why) == (target.verdict == "missed") for target in found.values())
-    assert found["zero to verified, 7 nodes"].why.startswith("the cores: they are at work for 60.0 s, and 40.6 s")
+    assert found["build and verify, 7 nodes"].why.startswith("CPU: 60.0 s per core; the target is 40.6 s")
     assert found["second run, 3 nodes"].why.endswith("the notebooks without any step take 4.5 s")
 
 
