@@ -1,7 +1,7 @@
-"""Known vulnerabilities of what is locked, by pip-audit, which asks the Python Package Index.
+"""Check the locked dependencies for known vulnerabilities, using pip-audit and PyPI's data.
 
-Exit codes: 0 none is known, 1 there are some, 3 nothing could be said. pip-audit itself ends with 0 where it could ask
-for nothing at all, so its report is read here.
+Exit codes: 0 no known vulnerabilities, 1 vulnerabilities found, 3 audit incomplete. pip-audit exits with 0 even if it
+skipped every package, so this tool reads its report.
 """
 
 from __future__ import annotations
@@ -83,11 +83,11 @@ def _reachable(lock: Path) -> str:
 def main(arguments: list[str] | None = None) -> int:
     """Audit every lock file."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--if-reachable", action="store_true", help="exit 0 where the data cannot be reached")
+    parser.add_argument("--if-reachable", action="store_true", help="exit 0 if vulnerability data is unavailable")
     wanted = parser.parse_args(arguments)
     locks = [ROOT / "requirements" / f"{name}.txt" for name in LOCKS]
     if why := _reachable(locks[0]):
-        print(f"not audited: the index does not give PyPI's data on vulnerabilities ({why})")
+        print(f"not audited: the package index does not provide PyPI's vulnerability data ({why})")
         return 0 if wanted.if_reachable else 3
     code = 0
     for lock in locks:

@@ -87,7 +87,7 @@ def broken_links() -> list[str]:
             name, _, anchor = link.partition("#")
             target = (page.parent / name).resolve() if name else page
             if not target.exists() or (anchor and target.suffix == ".md" and anchor not in _anchors(target)):
-                found.append(f"{page.relative_to(ROOT)}: the link {link} leads nowhere")
+                found.append(f"{page.relative_to(ROOT)}: broken link: {link}")
     return found
 
 

@@ -56,7 +56,7 @@ class Failed(Exception):
         first = next((number for number, line in enumerate(lines) if line.lstrip().startswith("where: ")), 0)
         error = lines[max(first - 1, 0) : first + 4] if 0 < first < len(lines) - len(tail) else []
         said = "\n".join(f"  {line}" for line in [*error, *(["..."] if error else []), *tail])
-        super().__init__(f"{command}: exit {code}; the end of what it said:\n{said}")
+        super().__init__(f"{command}: exit {code}; last lines of output:\n{said}")
         self.code = code
 
 
@@ -164,7 +164,7 @@ class Lab:
             self.command("cancel", "--yes")
         except Failed as error:
             print(
-                f"{error}\nLeft behind. To take it away: SWARMBOOK_HOME={self.home} swarmbook cancel {self.params} --yes",
+                f"{error}\nThe lab was not removed. To remove it: SWARMBOOK_HOME={self.home} swarmbook cancel {self.params} --yes",
                 file=sys.stderr,
             )
             return
@@ -178,7 +178,7 @@ def a_lab(nodes: int, source: Path = ROOT) -> Iterator[Lab]:
     try:
         yield lab
     finally:
-        with _unbroken("taking the lab away"):
+        with _unbroken("removing the lab"):
             lab.end()
 
 

@@ -60,9 +60,7 @@ def lint(path: Path) -> list[Finding]:
     phase = path.stem[:2]
     if phase not in PHASES or path.name != PHASES[phase].file:
         return [
-            Finding(
-                path, None, "no phase of that name: the file is called NN_NAME.ipynb, as swarmbook.model.phases has it"
-            )
+            Finding(path, None, "unknown phase: the file name must match an NN_NAME.ipynb in swarmbook.model.phases")
         ]
     if not cells:
         return [Finding(path, None, "empty")]
@@ -112,39 +110,39 @@ Findings = Iterator[tuple["int | None", str]]
 def _format(data: dict[str, Any], cells: list[Cell]) -> Findings:
     version = f"{data.get('nbformat')}.{data.get('nbformat_minor')}"
     if version != "4.5":
-        yield None, f"nbformat {version}, wanted 4.5 (cells with ids)"
+        yield None, f"nbformat {version}, expected 4.5 (cells with ids)"
     seen: dict[str, int] = {}
     for cell, raw in zip(cells, data["cells"]):
         id = raw.get("id")
         if not isinstance(id, str) or not _ID.match(id):
-            yield cell.number, "no id, or one that nbformat does not take"
+            yield cell.number, "missing or invalid cell id"
         elif id in seen:
-            yield cell.number, f"has the id {id!r} of cell {seen[id]}"
+            yield cell.number, f"duplicate id {id!r}, also used by cell {seen[id]}"
         else:
             seen[id] = cell.number
         if raw.get("outputs") or raw.get("execution_count") is not None:
             yield (
                 cell.number,
-                "carries outputs or an execution count: clear them (jupyter nbconvert --clear-output --inplace)",
+                "contains outputs or an execution count: clear them (jupyter nbconvert --clear-output --inplace)",
             )
         if "papermill" in raw["metadata"] or "execution" in raw["metadata"]:
-            yield cell.number, "carries the metadata of an execution"
+            yield cell.number, "contains execution metadata"
     if "papermill" in data.get("metadata", {}):
-        yield None, "carries the metadata of a papermill run"
+        yield None, "contains papermill metadata"
 
 
 def _first(cell: Cell) -> Findings:
     if cell.kind != "markdown":
         yield (
             cell.number,
-            "the first cell is markdown: title, what it does, what it can break, how to undo it, how long it takes",
+            "the first cell must be markdown: title, what it does, what it can break, how to undo it, how long it takes",
         )
         return
     if len(_headings(cell, 1)) != 1:
-        yield cell.number, f"{len(_headings(cell, 1))} H1, wanted exactly one"
+        yield cell.number, f"{len(_headings(cell, 1))} H1 headings, expected exactly one"
     for words in HEADER:
         if words not in cell.source:
-            yield cell.number, f"does not say “{words}”"
+            yield cell.number, f"the introduction is missing “{words}”"
 
 
 def _parameters(phase: str, cells: list[Cell]) -> Findings:
@@ -152,19 +150,19 @@ def _parameters(phase: str, cells: list[Cell]) -> Findings:
     if len(tagged) != 1 or tagged[0].kind != "code":
         yield (
             (tagged[1].number if tagged[1:] else None),
-            f"{len(tagged)} cells tagged `parameters`, wanted exactly one code cell",
+            f"{len(tagged)} cells tagged `parameters`, expected exactly one code cell",
         )
         return
     cell = tagged[0]
     if not cell.folded:
         yield (
             cell.number,
-            'the parameters cell is not folded, and the page would open with it: "jupyter": {"source_hidden": true}',
+            'the parameters cell must be collapsed; add to its metadata: "jupyter": {"source_hidden": true}',
         )
     try:
         body = ast.parse(cell.source).body
     except SyntaxError as error:
-        yield cell.number, f"the parameters cell is not Python: {error.msg} in line {error.lineno}"
+        yield cell.number, f"the parameters cell is not valid Python: {error.msg} in line {error.lineno}"
         return
     lines = cell.source.splitlines()
     have = []
@@ -175,7 +173,7 @@ def _parameters(phase: str, cells: list[Cell]) -> Findings:
             or not isinstance(statement.target, ast.Name)
             or statement.value is None
         ):
-            yield cell.number, f"only `name: type = default  # help` may stand here, not: {line}"
+            yield cell.number, f"expected `name: type = default  # help`, found: {line}"
             continue
         name = statement.target.id
         have.append(name)
@@ -193,21 +191,21 @@ def _parameters(phase: str, cells: list[Cell]) -> Findings:
             or comment != f"# {field.description}"
             or annotation != _annotation(field.annotation).partition("[")[0]
         ):
-            yield cell.number, f"not as the schema has it: {line}\n    wanted: {parameter_line(name)}"
+            yield cell.number, f"differs from the schema: {line}\n    expected: {parameter_line(name)}"
     wanted = phase_params(phase)
     for name in [n for n in have if n not in wanted]:
-        yield cell.number, f"{name} is no parameter of phase {phase}"
+        yield cell.number, f"{name} is not a parameter of phase {phase}"
     for name in [n for n in wanted if n not in have]:
         yield cell.number, f"missing: {parameter_line(name)}"
     if sorted(have) == sorted(wanted) and have != wanted:
         yield cell.number, f"not in the schema's order: {', '.join(wanted)}"
     if any(c.kind == "code" for c in cells[: cell.number - 1]):
-        yield cell.number, "code stands before the parameters cell"
+        yield cell.number, "the parameters cell must be the first code cell"
     following = next((c for c in cells[cell.number :] if c.kind == "code"), None)
     if following is None or "bootstrap" not in following.tags:
         yield (
             (following.number if following else None),
-            "the code cell after the parameters opens the book and is tagged `bootstrap`",
+            "the code cell after the parameters must open the book and be tagged `bootstrap`",
         )
 
 
@@ -217,7 +215,7 @@ def _code(cells: list[Cell]) -> Findings:
             continue
         for line in cell.source.splitlines():
             if re.match(r"\s*(async\s+)?(def|class)\s", line):
-                yield cell.number, f"defines something; that belongs into the library: {line.strip()}"
+                yield cell.number, f"functions and classes belong in the library: {line.strip()}"
             if re.match(r"\s*[!%]", line):
                 yield cell.number, f"runs a shell command or a magic: {line.strip()}"
         if {"parameters", "bootstrap"} & set(cell.tags):
@@ -227,7 +225,7 @@ def _code(cells: list[Cell]) -> Findings:
         if len(cell.source.strip().splitlines()) > STEP_LINES:
             yield (
                 cell.number,
-                f"{len(cell.source.strip().splitlines())} lines, wanted at most {STEP_LINES}: the logic belongs into the library",
+                f"{len(cell.source.strip().splitlines())} lines, expected at most {STEP_LINES}: move the logic into the library",
             )
         before = cells[cell.number - 2] if cell.number > 1 else None
         if before is None or before.kind != "markdown" or len(_headings(before, 2)) != 1:
@@ -241,7 +239,7 @@ def _shadows(phase: str, cells: list[Cell]) -> Findings:
             r"^from swarmbook\.phases import (.+)$", cell.source if cell.kind == "code" else "", re.MULTILINE
         ):
             for name in {name.strip() for name in match[1].split(",")} & set(phase_params(phase)):
-                yield cell.number, f"imports {name}, which is a parameter of this notebook: its value is gone"
+                yield cell.number, f"imports {name}, which shadows a parameter of this notebook"
 
 
 def _steps(phase: str, cells: list[Cell]) -> Findings:
@@ -273,7 +271,7 @@ def _explore(cells: list[Cell]) -> Findings:
 def _last(cells: list[Cell]) -> Findings:
     cell = cells[-1]
     if cell.kind != "markdown" or "Conclusion" not in _headings(cell, 2):
-        yield cell.number, "the last cell is markdown with “## Conclusion”"
+        yield cell.number, "the last cell must be markdown with “## Conclusion”"
     elif not re.search(r"\bNext\b[^\n]*\]\([^)\s]+\)", cell.source):
         yield cell.number, "the conclusion has no link on a line that says “Next”"
 
@@ -285,7 +283,7 @@ def _links(path: Path, cells: Iterable[Cell]) -> Findings:
         for target in _LINK.findall("\n".join(_prose(cell))):
             file = target.partition("#")[0]
             if file and not re.match(r"[a-z][a-z0-9+.-]*:", target) and not (path.parent / file).exists():
-                yield cell.number, f"the link {target} leads nowhere"
+                yield cell.number, f"broken link: {target}"
 
 
 #: Names of others, as those write them.
@@ -311,7 +309,7 @@ def _spelling(cells: Iterable[Cell]) -> Findings:
     for cell in cells:
         for line in _prose(cell) if cell.kind == "markdown" else ():
             for word in misspelt(line):
-                yield cell.number, f"{word} is written {_WRITTEN[word.lower()]}"
+                yield cell.number, f"{word} should be spelled {_WRITTEN[word.lower()]}"
 
 
 def _page(path: Path) -> Findings:
@@ -358,7 +356,7 @@ def main(arguments: list[str]) -> int:
     if not arguments:
         there = {path.stem for path in paths}
         findings += [
-            Finding(ROOT / "notebooks" / phase.file, None, "not there")
+            Finding(ROOT / "notebooks" / phase.file, None, "file not found")
             for phase in PHASES.values()
             if phase.file.removesuffix(".ipynb") not in there
         ]

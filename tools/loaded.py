@@ -1,4 +1,4 @@
-"""Builds labs on a computer that is kept busy, one after the other: slow is not broken.
+"""Build labs one at a time under CPU load, to check that builds succeed on a slow computer.
 
 Usage: python tools/loaded.py [--nodes 7] [--managers 3] [--runs 10] [--busy 1]
 
@@ -55,8 +55,8 @@ def main(arguments: Sequence[str]) -> int:
     """Run the rounds, and say how each ended."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--nodes", type=int, default=7, metavar="N", help="size of each lab (default: 7)")
-    parser.add_argument("--managers", type=int, metavar="N", help="how many of them are managers (default: 3)")
-    parser.add_argument("--runs", type=int, default=10, metavar="N", help="how many labs (default: 10)")
+    parser.add_argument("--managers", type=int, metavar="N", help="number of swarm managers (default: 3)")
+    parser.add_argument("--runs", type=int, default=10, metavar="N", help="number of builds (default: 10)")
     parser.add_argument("--busy", type=int, default=1, metavar="N", help="cores that stress-ng keeps busy (default: 1)")
     options = parser.parse_args(arguments)
     managers = options.managers or managers_for(options.nodes)

@@ -30,7 +30,7 @@ def main() -> int:
     seed = int(sys.argv[2]) if len(sys.argv) > 2 else date.today().toordinal()
     drawn = random.Random(seed).sample(list(enumerate(rows())), count)
     failed = [number for number, row in drawn if not _holds(number, row)]
-    print(f"{count} rows of seed {seed}: {', '.join(map(str, failed)) + ' failed' if failed else 'all hold'}")
+    print(f"{count} rows with seed {seed}: {', '.join(map(str, failed)) + ' failed' if failed else 'all passed'}")
     return 1 if failed else 0
 
 
@@ -62,7 +62,7 @@ def _holds(number: int, row: dict[str, object]) -> bool:
             fine = fine and call("destroy", str(file), "--yes")
         finally:
             call("cancel", str(file), "--yes")
-    print(f"row {number}: {'holds' if fine else 'FAILED'}: {json.dumps(given)}", flush=True)
+    print(f"row {number}: {'passed' if fine else 'FAILED'}: {json.dumps(given)}", flush=True)
     return fine
 
 

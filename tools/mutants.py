@@ -1,4 +1,4 @@
-"""Makes small mistakes in modules, one at a time, and says which of them no unit test notices.
+"""Mutate modules, one change at a time, and report the mutants that survive the unit tests.
 
 Usage: python tools/mutants.py [--seed N] [--count N] [--jobs N] [--tests PATH]... MODULE...
 
@@ -77,33 +77,33 @@ def variants(node: ast.AST) -> Iterator[tuple[str, ast.expr | str]]:
         for index, op in enumerate(node.ops):
             other = copy.deepcopy(node)
             other.ops[index] = _COMPARED[type(op)]()
-            yield "another comparison", other
+            yield "comparison changed", other
     elif isinstance(node, ast.BoolOp):
         other_op = ast.Or() if isinstance(node.op, ast.And) else ast.And()
         yield "and/or", ast.BoolOp(other_op, node.values)
         for index in range(len(node.values)):
             left = [value for number, value in enumerate(node.values) if number != index]
-            yield "operand left out", left[0] if len(left) == 1 else ast.BoolOp(node.op, left)
+            yield "operand removed", left[0] if len(left) == 1 else ast.BoolOp(node.op, left)
     elif isinstance(node, ast.UnaryOp) and isinstance(node.op, ast.Not):
-        yield "turned round", node.operand
+        yield "condition negated", node.operand
     elif isinstance(node, ast.Call):
         for keyword in node.keywords:
             if keyword.arg and keyword.arg not in _DISPLAYED:
                 yield (
-                    f"{keyword.arg} left out",
+                    f"{keyword.arg} removed",
                     ast.Call(node.func, node.args, [k for k in node.keywords if k is not keyword]),
                 )
     elif isinstance(node, ast.Constant):
         if isinstance(node.value, bool):
-            yield "another constant", ast.Constant(not node.value)
+            yield "constant changed", ast.Constant(not node.value)
         elif isinstance(node.value, int):
-            yield "another constant", ast.Constant(node.value + 1)
+            yield "constant changed", ast.Constant(node.value + 1)
         elif isinstance(node.value, str) and node.value and " " not in node.value:
-            yield "another constant", ast.Constant(f"{node.value}x")
+            yield "constant changed", ast.Constant(f"{node.value}x")
     elif isinstance(node, (ast.AugAssign, ast.Raise, ast.Continue, ast.Break)) or (
         isinstance(node, ast.Expr) and isinstance(node.value, ast.Call)
     ):
-        yield "left out", "pass"
+        yield "removed", "pass"
 
 
 def children(node: ast.AST) -> Iterator[ast.AST]:
@@ -135,7 +135,7 @@ def mutants(file: str, source: bytes) -> Iterator[Mutant]:
     def walk(node: ast.AST) -> Iterator[Mutant]:
         found = list(variants(node))
         if isinstance(node, (ast.If, ast.While, ast.IfExp)):
-            found += [("turned round", ast.UnaryOp(ast.Not(), node.test))]
+            found += [("condition negated", ast.UnaryOp(ast.Not(), node.test))]
         for kind, instead in found:
             at = node.test if isinstance(node, (ast.If, ast.While, ast.IfExp)) else node
             assert isinstance(at, (ast.expr, ast.stmt)) and at.end_lineno is not None and at.end_col_offset is not None
@@ -191,7 +191,7 @@ def runs(tree: Tree, modules: list[str], tests: list[str]) -> tuple[dict[str, di
     began = time.monotonic()
     code = tree.python(*measured, "-m", "pytest", "-q", "-p", "mutants_context", "-p", "no:cacheprovider", *tests)
     if code != 0:
-        raise SystemExit(f"the tests do not pass as they are: pytest {' '.join(tests)} gave {code}")
+        raise SystemExit(f"the tests fail without mutations: pytest {' '.join(tests)} exited with {code}")
     data = coverage.CoverageData(str(tree.folder / "mutants.data"))
     data.read()
     found: dict[str, dict[int, set[str]]] = {}
@@ -207,9 +207,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("modules", nargs="+", metavar="MODULE")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--count", type=int, default=20, help="mistakes in each module")
+    parser.add_argument("--count", type=int, default=20, help="mutants per module")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1)
-    parser.add_argument("--tests", action="append", help="which tests may notice (default: tests/unit)")
+    parser.add_argument("--tests", action="append", help="tests to run (default: tests/unit)")
     given = parser.parse_args()
     draw, chosen = random.Random(given.seed), list[tuple[Mutant, list[str]]]()
     with tempfile.TemporaryDirectory(prefix="mutants-") as place:

@@ -36,14 +36,14 @@ package() {
         gpg | gpgv | curl | unzip) echo "$1" ;;  # a signed release, and refused ones
         promtool)                                # tries alerts' rules; Debian 12 has it in prometheus's own package
             if apt-cache show promtool > /dev/null 2>&1; then echo promtool; else echo prometheus; fi ;;
-        *) echo "tools/needs.sh knows no program $1" >&2; exit 2 ;;
+        *) echo "tools/needs.sh: unknown program $1" >&2; exit 2 ;;
     esac
 }
 
 if [ "${1-}" = root ]; then
     shift
     if [ "$(id -u)" != 0 ]; then
-        echo "these tests need root: they start machines with a kernel of their own, and look at every process" >&2
+        echo "these tests need root: they start machines with their own kernel and inspect every process" >&2
         exit 2
     fi
 fi
@@ -54,7 +54,7 @@ for program; do
 done
 [ -n "$packages" ] || exit 0
 if [ "$(id -u)" != 0 ] || ! command -v apt-get > /dev/null; then
-    echo "the tests lack$programs; on Debian or Ubuntu: sudo apt-get install$packages" >&2
+    echo "missing programs for the tests:$programs; on Debian or Ubuntu: sudo apt-get install$packages" >&2
     exit 2
 fi
 echo "installing$packages, which the tests need"

@@ -73,10 +73,12 @@ def checked_version(wanted: str, current: str, tags: list[str]) -> str:
     try:
         version = Version(wanted or current)
     except InvalidVersion:
-        raise Refused(f"{wanted} is no version; wanted: one like 1.2.3") from None
+        raise Refused(f"{wanted} is not a valid version (example: 1.2.3)") from None
     released = [Version(tag[1:]) for tag in tags if re.fullmatch(r"v\d[\w.]*", tag)]
     if version in released:
-        raise Refused(f"{version} is released already (tag v{version}); name the next: make release VERSION=...")
+        raise Refused(
+            f"{version} is released already (tag v{version}); specify a new version: make release VERSION=..."
+        )
     if released and version < max(released):
         raise Refused(f"{version} is older than {max(released)}, which is released")
     return str(version)
@@ -89,10 +91,10 @@ def dated(changelog: str, version: str, day: str) -> str:
         Refused: Nothing is unreleased, or the version has a heading already.
     """
     if re.search(rf"^## \[?{re.escape(version)}\]?( |$)", changelog, re.MULTILINE):
-        raise Refused(f"CHANGELOG.md has {version} already")
+        raise Refused(f"CHANGELOG.md already has a section for {version}")
     before, heading, rest = changelog.partition("\n## Unreleased\n")
     if not heading or not _ENTRY.search(re.split(r"^## ", rest, maxsplit=1, flags=re.MULTILINE)[0]):
-        raise Refused("CHANGELOG.md has nothing under '## Unreleased': say what changes for those who use swarmbook")
+        raise Refused("CHANGELOG.md has nothing under '## Unreleased': describe the user-visible changes")
     return f"{before}{heading}\n## {version} - {day}\n{rest}"
 
 
@@ -106,7 +108,7 @@ def signing_key(root: Path, named: str) -> str:
     if not key and subprocess.run(["git", "config", "gpg.format"], cwd=root, capture_output=True).stdout == b"ssh\n":
         key = run("git", "config", "--type=path", "--default=", "user.signingkey", cwd=root)
     if not key or not Path(key).expanduser().is_file():
-        raise Refused(f"no key to sign with{f' at {key}' if key else ''}: make release SIGNING_KEY=~/.ssh/id_ed25519")
+        raise Refused(f"no signing key{f' at {key}' if key else ''}: make release SIGNING_KEY=~/.ssh/id_ed25519")
     return str(Path(key).expanduser().absolute())
 
 
@@ -183,9 +185,9 @@ def try_out(dist: Path, version: str, aside: Path) -> None:
             if name == "pipx":
                 said = run(str(aside / "bin" / "swarmbook"), "--version", cwd=aside)
             if wheel not in fetched or not said.endswith(f" {version}"):
-                raise Refused(f"{name} did not install {wheel}: it fetched {fetched}, and that says: {said}")
+                raise Refused(f"{name} did not install {wheel}: it fetched {fetched}, and --version printed: {said}")
             fetched.clear()
-            print(f"{name} installed it from an index on this computer: {said}")
+            print(f"{name} installed the wheel from a local index: {said}")
 
 
 def sign(dist: Path, key: str) -> None:
@@ -205,7 +207,7 @@ def release(root: Path, wanted: str, named_key: str) -> str:
     """
     git = partial(run, "git", cwd=root)
     if changed := git("status", "--porcelain"):
-        raise Refused(f"the tree has changes that are not committed:\n{changed}")
+        raise Refused(f"the working tree has uncommitted changes:\n{changed}")
     found = re.search(r'^version = "(.*)"$', (root / "pyproject.toml").read_text("utf-8"), re.MULTILINE)
     assert found
     version = checked_version(wanted, found[1], git("tag", "--list").split())
@@ -242,14 +244,14 @@ def main(arguments: list[str] | None = None) -> int:
     try:
         version = release(root, wanted.version, wanted.signing_key)
     except Refused as why:
-        print(f"no release: {why}", file=sys.stderr)
+        print(f"release aborted: {why}", file=sys.stderr)
         return 2
     except subprocess.CalledProcessError as error:
-        print(f"no release: {' '.join(map(str, error.cmd))} failed", file=sys.stderr)
+        print(f"release aborted: {' '.join(map(str, error.cmd))} failed", file=sys.stderr)
         return 1
     for file in sorted((root / "dist").iterdir()):
         print(f"{file.stat().st_size:>10,}  dist/{file.name}")
-    print(f"swarmbook {version}: committed and tagged here. To publish it:\n  git push --follow-tags")
+    print(f"swarmbook {version}: committed and tagged locally. To publish it:\n  git push --follow-tags")
     print("  twine upload dist/*.whl dist/swarmbook-*[0-9].tar.gz")
     return 0
 

@@ -1,4 +1,4 @@
-"""Drills: each fault is done to a lab while an application works, and every acknowledged commit is accounted for.
+"""Inject each fault into a lab cluster under load, and verify every acknowledged commit.
 
 Usage: python -m tools.drills [--seeds 3] [--first 1] [--only FAULT...] [--params FILE] [--docs]
 
@@ -71,24 +71,29 @@ def main(arguments: Sequence[str]) -> int:
         0 where all was kept and all was whole again by itself, 1 where not, 2 for a usage error.
     """
     parser = argparse.ArgumentParser(prog="python -m tools.drills", description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--seeds", type=int, default=3, metavar="N", help="tries of each fault (default: 3)")
+    parser.add_argument("--seeds", type=int, default=3, metavar="N", help="runs per fault (default: 3)")
     parser.add_argument(
         "--first",
         type=int,
         default=1,
         metavar="N",
-        help="first seed (default: 1); what docs/drills.json has of earlier ones stays",
+        help="first seed (default: 1); results for lower seeds are kept from docs/drills.json",
     )
     parser.add_argument(
         "--only", nargs="+", choices=list(FAULTS), default=list(FAULTS), metavar="FAULT", help=", ".join(FAULTS)
     )
     parser.add_argument(
-        "--params", type=Path, metavar="FILE", help="a lab that is there and has its endpoint (default: one of its own)"
+        "--params",
+        type=Path,
+        metavar="FILE",
+        help="parameter file of a running lab with the endpoint (default: build a temporary lab)",
     )
     parser.add_argument(
-        "--out", type=Path, default=Path("bench-results"), metavar="FOLDER", help="where drills.json goes"
+        "--out", type=Path, default=Path("bench-results"), metavar="FOLDER", help="output folder for drills.json"
     )
-    parser.add_argument("--docs", action="store_true", help="write the page in docs, too")
+    parser.add_argument(
+        "--docs", action="store_true", help="also update docs/drills.json and docs/what-happens-when.md"
+    )
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
     results, said = _earlier(options.first)

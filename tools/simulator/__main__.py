@@ -18,7 +18,7 @@ from tools.simulator.schedule import Schedule
 def main() -> int:
     """Return 1 if a schedule fails."""
     parser = argparse.ArgumentParser(prog="python -m tools.simulator", description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--schedules", type=int, default=100_000, help="per cluster size (default: 100000)")
+    parser.add_argument("--schedules", type=int, default=100_000, help="schedules per cluster size (default: 100000)")
     parser.add_argument("--members", type=int, nargs="+", choices=range(2, 8), default=[3, 5])
     parser.add_argument("--first", type=int, default=0, metavar="SEED")
     options = parser.parse_args()

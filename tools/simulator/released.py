@@ -31,12 +31,14 @@ def last_view_is_enough(member: Member, report: Report, peers: Sequence[Report])
     if most.name not in {each.name for each in last}:
         return decision
     view = tuple(sorted((each.name, there[each.name].ticket) for each in last))
-    return Decision(Action.RESUME, "all of the last view are back", view=view, history=member.uuid, forks=member.forks)
+    return Decision(
+        Action.RESUME, "all members of the last view have returned", view=view, history=member.uuid, forks=member.forks
+    )
 
 
 def last_alone_is_enough(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
     """Bootstrap if this member was alone in its last primary view, and no member that serves has answered for 5 s."""
     decision = current_rules(member, report, peers)
     if len(_last_view(member, decision)) == 1:
-        return Decision(Action.BOOTSTRAP, "it was alone in the last view", 5)
+        return Decision(Action.BOOTSTRAP, "this member was alone in the last view", 5)
     return decision

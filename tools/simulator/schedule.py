@@ -80,7 +80,9 @@ class Schedule:
                 if all(
                     each.condition is Condition.SOUND and each.uuid == self.members[0].uuid for each in self.members
                 ):
-                    raise Violation("the members wait for an operator, although all have sound data of one history")
+                    raise Violation(
+                        "the members wait for an operator, although all have intact data with the same history"
+                    )
                 self._do(self._operator, self.rng.choice(self.members))
         raise Violation(f"no recovery: {[(each.name, each.state, self._decide(each).why) for each in self.members]}")
 

@@ -1,4 +1,4 @@
-"""``make docs``: builds ``site/``, or says why not.
+"""Build the documentation site in site/.
 
 Usage: python -m tools.site [--run RUN ...] [--out FOLDER]
 """
@@ -58,7 +58,7 @@ def main(arguments: list[str]) -> int:
     """Build the site; returns the exit code."""
     parser = argparse.ArgumentParser(prog="make docs", description=__doc__)
     parser.add_argument(
-        "--run", type=Path, nargs="+", help="runs' folders; by default the newest run of the whole book, and later ones"
+        "--run", type=Path, nargs="+", help="run directories to show (default: the newest complete run and later runs)"
     )
     parser.add_argument("--out", type=Path, default=ROOT / "site")
     options = parser.parse_args(arguments)

@@ -35,7 +35,7 @@ def held(runs: Sequence[Path]) -> tuple[Path, ...]:
         report = audit(run, home())
         if report.exit_code:
             raise UsageError(
-                "the site shows no run that fails its audit",
+                "a run that fails its audit cannot be included in the site",
                 where=str(run),
                 seen=report.finding,
                 next=report.next or f"swarmbook audit {run}",

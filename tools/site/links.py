@@ -54,5 +54,5 @@ def faults(site: Path) -> list[str]:
             if not target.is_file() or (
                 target.suffix == ".html" and unquote(parts.fragment) not in read(target).places
             ):
-                found.append(f"{page.relative_to(site)}: the link {link} leads nowhere")
+                found.append(f"{page.relative_to(site)}: broken link: {link}")
     return found

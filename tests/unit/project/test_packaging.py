@@ -225,7 +225,7 @@ def test_what_the_tests_need_is_named_in_one_line(root: Path, tmp_path: Path) ->
     done = needs("chromium", "linux.uml")
     assert done.returncode == 2 and done.stdout == ""
     assert done.stderr.splitlines() == [
-        "the tests lack chromium linux.uml; on Debian or Ubuntu: sudo apt-get install chromium user-mode-linux"
+        "missing programs for the tests: chromium linux.uml; on Debian or Ubuntu: sudo apt-get install chromium user-mode-linux"
     ]
     assert needs("root", "sh").returncode == 2
     (tmp_path / "chromium").symlink_to("/bin/true")

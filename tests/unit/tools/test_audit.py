@@ -55,7 +55,7 @@ def answers(monkeypatch: pytest.MonkeyPatch, tool: ModuleType, *reports: list[di
         ([[CLEAN], [CLEAN, HURT], [CLEAN]], 1, "paramiko 3.3.0: PYSEC-2023-1 CVE-2023-48795; fixed in: 3.4.0"),
         ([[CLEAN], [HURT], [UNKNOWN]], 1, "arrow: Dependency not found"),
         ([[CLEAN], [UNKNOWN], [CLEAN]], 3, "arrow: Dependency not found"),
-        ([[UNKNOWN]], 3, "not audited: the index does not give PyPI's data"),
+        ([[UNKNOWN]], 3, "not audited: the package index does not provide"),
         (["ConnectionError: Failed to resolve 'pypi.org'"], 3, "Failed to resolve"),
         ([[CLEAN], "ConnectionError: reset"], 3, "dev.txt: not audited: ConnectionError: reset"),
     ],

@@ -26,7 +26,7 @@ def test_a_version_that_can_be_released(wanted: str, current: str, tags: list[st
 @pytest.mark.parametrize(
     ("wanted", "tags", "why"),
     [
-        ("next", [], "next is no version"),
+        ("next", [], "next is not a valid version"),
         ("", ["v0.1.0"], "released already"),
         ("0.1", ["v0.1.0"], "released already"),
         ("0.9", ["v0.1.0", "v0.10.0"], "older than 0.10.0"),
@@ -42,7 +42,7 @@ def test_what_was_unreleased_gets_its_version_and_day() -> None:
     assert said.startswith("# Changelog\n\n## Unreleased\n\n## 0.2.0 - 2026-12-19\n\n### Added\n- A thing.\n")
     with pytest.raises(Refused, match="nothing under"):
         dated(said, "0.3.0", "2026-12-20")
-    with pytest.raises(Refused, match=r"has 0\.2\.0 already"):
+    with pytest.raises(Refused, match=r"already has a section for 0\.2\.0"):
         dated(said, "0.2.0", "2026-12-20")
 
 

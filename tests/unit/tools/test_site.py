@@ -90,8 +90,8 @@ def test_pages_that_stay_the_same_are_not_written_again(tmp_path: Path) -> None:
         ('<a href="folder/">', ""),
         ('<a href="https://example.org/">', ""),
         ('<img src="data:image/png;base64,">', ""),
-        ('<a href="b.html#there">', "b.html#there leads nowhere"),
-        ('<a href="c.html">', "c.html leads nowhere"),
+        ('<a href="b.html#there">', "broken link: b.html#there"),
+        ('<a href="c.html">', "broken link: c.html"),
         ('<script src="https://example.org/x.js">', "<script> loads https://example.org/x.js"),
     ],
 )
