@@ -143,12 +143,12 @@ class Agent:
             try:
                 done = self._once()
             except ServerError as error:
-                self._note(f"the server does not answer: {error}")
+                self._note(f"the server does not respond: {error}")
                 self.word = replace(Status(), why=str(error))
                 self._view = self._status = ""
                 done, answered, listens = True, False, not isinstance(error, NoServer)
             if (how := self._outcast.due(self._status, time.monotonic())) is not None:
-                log(f"out of the group, and no way leads back: {how.name} for the server, which starts again")
+                log(f"the server has left the cluster and cannot rejoin; sending {how.name} to restart it")
                 end(how)
             if self._memory.stopping and (done or time.monotonic() > until):
                 return
@@ -264,7 +264,7 @@ class Agent:
             return
         if wanted == durability.AT_ONCE:
             self._server.ask("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS;")
-        log(f"{durability.VARIABLE} is {wanted} now")
+        log(f"set {durability.VARIABLE} to {wanted}")
 
     def _able(self, seen: Observation) -> Iterator[str]:
         """Give the names of the other members that say that they are Synced; while only a wish is open, of no one but its member."""
@@ -310,7 +310,7 @@ class Agent:
                 self._server.ask("UNLOCK TABLES;")
             if not failed:
                 return
-            log(f"not fenced yet ({attempt + 1}): {failed[0]}")
+            log(f"cannot set read_only (attempt {attempt + 1}): {failed[0]}")
         raise ServerError(failed[0])
 
     def _others(self, seen: Observation) -> list[str]:
@@ -334,7 +334,11 @@ class Agent:
             rows = self._server.ask(*as_options(timeouts))
         failed = [each[0] for each in rows if each[0].startswith("ERROR")]
         self._patience.is_set(timeouts)
-        log(f"not set: {failed[0]}" if failed else f"silent members are suspected after {timeouts.suspect_s:g} s")
+        log(
+            f"cannot set the timeouts: {failed[0]}"
+            if failed
+            else f"set evs.suspect_timeout to {timeouts.suspect_s:g} s"
+        )
 
     def serve_as_writer(self) -> None:
         """Do the writer's work that may block, in a thread of its own: find other members for the readers, and run the events."""
@@ -380,7 +384,7 @@ class Agent:
         )
         for each in rows:
             if each[0].startswith("ERROR"):
-                log(f"not {to.name or 'given away'}: {each[0]}")
+                log(f"cannot change the writer to {to.name or 'none'}: {each[0]}")
 
     # -- what it says ----------------------------------------------------------------------------------------------
 
@@ -407,9 +411,9 @@ class Agent:
             follows=seen.following.source if seen.following is not None else "",
             replica=self._follower.replica if mine else None,
         )
-        text = "writer" if self.word.writer == 200 else "reader" if self.word.reader == 200 else "neither"
-        fence = "fenced" if seen.read_only else "open"
-        self._note(f"{text}: {self._state}, {fence}, term {self.word.term}, writer {self.word.who or 'no one'}")
+        text = "writer" if self.word.writer == 200 else "reader" if self.word.reader == 200 else "not serving"
+        fence = "read-only" if seen.read_only else "writable"
+        self._note(f"{text}: {self._state}, {fence}, term {self.word.term}, writer {self.word.who or 'none'}")
 
     def _note(self, text: str) -> None:
         if text != self._said:

@@ -33,7 +33,7 @@ def is_ordered(settings: Settings) -> bool:
     if not _MARK.exists():
         if _USED.exists() and not _DONE.exists():
             raise Failure(
-                "an earlier bootstrap did not finish. Run phase 07 again: it moves the incomplete datadir aside and starts over"
+                "an earlier bootstrap did not finish. Run notebook 07 again: it moves the incomplete datadir aside and starts over"
             )
         return False
     if _DONE.exists():
@@ -42,7 +42,7 @@ def is_ordered(settings: Settings) -> bool:
         raise Failure(f"{_MARK} exists, but {DATA} is not empty. Remove that file, or move the data away")
     if not settings.founding or _MARK.read_text("utf-8").strip() != settings.founding:
         raise Failure(
-            f"{_MARK} belongs to another deployment, so no cluster is bootstrapped. Run phase 07 to remove it"
+            f"{_MARK} belongs to another deployment, so no cluster is bootstrapped. Run notebook 07 to remove it"
         )
     return True
 
@@ -128,7 +128,7 @@ def _run_script(processes: Processes, name: str, client: list[str]) -> None:
     if code:
         show_errors(output, f"{name}: ")
         raise Failure(
-            f"init.d/{name} ended with exit code {code}; its last lines are above. Fix the script and run phase 07 again, "
+            f"init.d/{name} ended with exit code {code}; its last lines are above. Fix the script and run notebook 07 again, "
             "which moves the incomplete datadir aside"
         )
 

@@ -41,7 +41,7 @@ class Client:
         client = self._client
         if client is None or client.poll() is not None:
             if not _listens():  # a client that is started in vain costs more than a look
-                raise NoServer("no server listens yet")
+                raise NoServer("the server is not listening yet")
             client = self._client = subprocess.Popen(
                 [
                     "mariadb",
@@ -77,10 +77,10 @@ class Client:
         while True:
             ready, _, _ = select.select([pipe], [], [], max(0.0, until - time.monotonic()))
             if not ready:
-                raise ServerError("no answer in time")
+                raise ServerError("the query timed out")
             read = os.read(pipe, 65536)
             if not read:
-                raise ServerError((left or b"the client has ended").decode(errors="replace").strip()[:200])
+                raise ServerError((left or b"the client exited").decode(errors="replace").strip()[:200])
             *lines, left = (left + read).split(b"\n")
             for line in lines:
                 text = line.decode(errors="replace")

@@ -52,7 +52,7 @@ def _sql(query: str, timeout_s: float) -> str:
     except subprocess.TimeoutExpired:
         raise _NoAnswer(f"no answer within {timeout_s} s") from None
     if done.returncode:
-        raise _NoAnswer(" ".join(done.stderr.split()) or f"the client ended with {done.returncode}")
+        raise _NoAnswer(" ".join(done.stderr.split()) or f"the client exited with code {done.returncode}")
     return done.stdout
 
 

@@ -73,7 +73,7 @@ def checks(said: Mapping[str, Any], before: Mapping[str, Any], starting: str) ->
         before: What it said when it last knew, if that still holds: a writer has to be known as one, a member need not.
         starting: What is still to be done before the member serves, in words; mostly empty.
     """
-    status, note = "critical", "the server does not answer (starting, joining, or down)"
+    status, note = "critical", "the server does not respond (starting, joining, or down)"
     if known := said if said.get("fresh") else before:
         state, primary = known["state"], known["primary"]
         note = f"{state}, {'Primary' if primary else 'not Primary'}, cluster size {known['members']}"
@@ -132,7 +132,7 @@ class Consul:
                 if name.lower() == b"content-length":
                     length = int(value)
             if length > _MOST:
-                raise ValueError(f"an answer of {length} bytes")
+                raise ValueError(f"the response is too large: {length} bytes")
             said = answer.read(length if length >= 0 else 300)
         if length < 0:
             self.close()
@@ -203,7 +203,7 @@ class Registration:
                 "Name": "agent" if check.role else "wsrep",
                 "TTL": f"{check.ttl_s}s",
                 "Status": check.status,
-                "Notes": "what the agent of the member says",
+                "Notes": "Reported by the member's agent",
             },
         }
 

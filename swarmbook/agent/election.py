@@ -143,18 +143,18 @@ def decide(seen: Observation, memory: Memory, now: float) -> Decision:
     """
     if not seen.serves:
         memory = replace(memory, absent=None, behind=None)
-        why = "it does not serve" if seen.primary else "no primary component"
+        why = "this member is not serving" if seen.primary else "no primary component"
         return Decision(Action.NOTHING if seen.read_only else Action.FENCE, None, why, memory)
     if seen.row is None:
         memory = replace(memory, absent=None, behind=None)
         if not seen.read_only:
             return Decision(Action.NOTHING, memory=memory)
-        return Decision(Action.OPEN if seen.current else Action.LOOK_AGAIN, None, "there is no election", memory)
+        return Decision(Action.OPEN if seen.current else Action.LOOK_AGAIN, None, "writer election is disabled", memory)
     if seen.row.writer.uuid == seen.me.uuid:
         return _as_writer(seen, seen.row, replace(memory, absent=None), now)
     memory = replace(memory, behind=None)
     if not seen.read_only:
-        return Decision(Action.FENCE, None, f"the writer is {seen.row.writer.name or 'no one'}", memory)
+        return Decision(Action.FENCE, None, f"the writer is {seen.row.writer.name or 'not elected yet'}", memory)
     return _as_another(seen, seen.row, memory, now)
 
 
@@ -166,9 +166,9 @@ def _as_writer(seen: Observation, row: Row, memory: Memory, now: float) -> Decis
     able = {place.name: place for place in seen.view if place.uuid != seen.me.uuid and place.name in memory.able}
     first = able[min(able)] if able else None
     if memory.stopping:
-        return Decision(Action.HAND_OVER, first, "it was asked to stop", memory)
+        return Decision(Action.HAND_OVER, first, "the writer is shutting down", memory)
     if row.asked in able:
-        return Decision(Action.HAND_OVER, able[row.asked], "by command", memory)
+        return Decision(Action.HAND_OVER, able[row.asked], "a switchover was requested", memory)
     if row.asked:
         # One question that finds no answer says little: on a busy machine the next one does.
         since = memory.wish[1] if memory.wish is not None and memory.wish[0] == row.asked else now
@@ -178,11 +178,11 @@ def _as_writer(seen: Observation, row: Row, memory: Memory, now: float) -> Decis
     else:
         memory = replace(memory, wish=None)
     if first is not None and behind is not None and now - behind >= DONOR_S:
-        return Decision(Action.HAND_OVER, first, "it is not Synced", memory)
+        return Decision(Action.HAND_OVER, first, "the writer is not Synced", memory)
     if seen.following is not None:
-        return Decision(Action.NOTHING if seen.read_only else Action.FENCE, None, "another cluster is followed", memory)
+        return Decision(Action.NOTHING if seen.read_only else Action.FENCE, None, "this cluster is a standby", memory)
     return Decision(
-        Action.OPEN if seen.read_only else Action.NOTHING, None, f"it is the writer of term {row.term}", memory
+        Action.OPEN if seen.read_only else Action.NOTHING, None, f"this member is the writer of term {row.term}", memory
     )
 
 
@@ -201,5 +201,5 @@ def _as_another(seen: Observation, row: Row, memory: Memory, now: float) -> Deci
     turn = mine if seen.synced else mine + len(order) + 1
     if now - since < (GRACE_S if row.writer.uuid else 0.0) + turn * CLAIM_S:
         return Decision(Action.NOTHING, memory=memory)
-    why = f"{row.writer.name} has left the view" if row.writer.uuid else "the place is free"
+    why = f"{row.writer.name} has left the view" if row.writer.uuid else "there is no writer"
     return Decision(Action.CLAIM, seen.me, why, memory)

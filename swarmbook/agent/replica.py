@@ -218,7 +218,7 @@ class ReplicaControl:
             else:
                 error = "" if known else "the source's cluster UUID cannot be recorded"
         if error and error != self._error:
-            self._note(f"not followed: {error}")
+            self._note(f"cannot replicate: {error}")
         self._error = error
         return not error
 
@@ -250,7 +250,8 @@ class ReplicaControl:
         tls = _tls()
         error = self.replica.error if self.replica is not None else ""
         self._note(
-            f"follows {following.source} at {host}:{port} behind {begin}" + (f" (before: {error})" if error else "")
+            f"replicating from {following.source} at {host}:{port} after GTID {begin}"
+            + (f" (previous error: {error})" if error else "")
         )
         rows = self._ask(
             "STOP SLAVE;",
@@ -263,14 +264,14 @@ class ReplicaControl:
         )
         failed = [each[0] for each in rows if each[0].startswith("ERROR")]
         if failed:
-            self._note(f"not followed: {failed[0]}")
+            self._note(f"cannot replicate: {failed[0]}")
 
     def stop(self) -> None:
         """Stop the replica, where it runs; what it has received and not applied is asked for again where it runs next."""
         if not self._running:
             return
         self._ask("STOP SLAVE;", "RESET SLAVE ALL;", timeout_s=20.0)
-        self._note("follows no more, here")
+        self._note("stopped replication on this member")
         self._running, self.replica, self._pending = False, None, None
         self._error, self._diverged = "", False
         self._looked = self._tried = float("-inf")

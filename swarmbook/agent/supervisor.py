@@ -50,7 +50,7 @@ class Supervisor:
         create = bootstrap.is_ordered(settings)
         if create and (there := [peer.name for peer in self._peers() if peer.state is not State.UNKNOWN]):
             raise Failure(
-                f"the cluster already has running members ({', '.join(there)}), so no second cluster is bootstrapped. Run phase 07 again"
+                f"the cluster already has running members ({', '.join(there)}), so no second cluster is bootstrapped. Run notebook 07 again"
             )
         self._upgrade = datadir.needs_upgrade()
         self._start_services()

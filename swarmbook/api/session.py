@@ -171,7 +171,7 @@ class Session:
             from swarmbook.diagnosis.status import how_to_reach
 
             with Book("", self.params) as book:
-                say("\nHow to reach it:\n" + how_to_reach(book))
+                say("\nHow to connect:\n" + how_to_reach(book))
 
     def _execute(
         self,

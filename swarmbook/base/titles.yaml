@@ -238,3 +238,7 @@ value:
   a copy of the founder's: copy of the bootstrap node's data
   none, until 07: none until notebook 07 runs
   "no: it is a standby": no (standby cluster)
+  "not comparable: there were commits since the backup": not comparable, because of commits since the backup
+  others, too: other users as well
+  does not answer: unresponsive
+  by {signer}, {key}, as {file...} allows: by {signer}, {key}, a trusted key in {file}

@@ -14,7 +14,6 @@ from swarmbook.api.session import Session, known_secrets
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
 from swarmbook.base.hints import current_file
 from swarmbook.base.text import typed
-from swarmbook.base.titles import title_of
 from swarmbook.cli.common import example, finish, require_machines, say, screen, with_json, with_parameters
 from swarmbook.cli.run import approvals, record_options
 from swarmbook.model.checks import CheckTable
@@ -97,7 +96,7 @@ def archive(params: Params, as_json: bool) -> None:
     wrong = [row for row in rows if not row.ok]
     ended(
         ", ".join(row.name for row in wrong),
-        "; ".join(f"{title_of('check', row.name)}: {row.seen}" for row in wrong) or "working again",
+        "; ".join("{0}: {2}".format(*row.displayed()) for row in wrong) or "working again",
     )
     table = CheckTable(rows)
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))

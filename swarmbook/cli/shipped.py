@@ -64,7 +64,7 @@ def shipped() -> dict[str, Path]:
             where=str(Path(__file__).parents[1]),
             wanted=f"files under {_SHARE} in the Python environment",
             seen="none",
-            next="pip install --force-reinstall --no-deps swarmbook",
+            next="in the directory with the wheel: pip install --force-reinstall --no-deps swarmbook-*.whl",
         )
     return dict(sorted(found.items()))
 

@@ -45,7 +45,7 @@ def status(params: Params, as_json: bool) -> None:
         json.dumps(table.to_json(), indent=2)
         if as_json
         else f"{table.to_text(screen())}\n\nCertificates expire in: {certificates.summary(book.cluster)}\n\n"
-        + (outage(rows) or f"How to reach it:\n{how_to_reach(book)}")
+        + (outage(rows) or f"How to connect:\n{how_to_reach(book)}")
     )
     book.close()
     sys.exit(3 if not all(row.reachable for row in rows) else 0 if all(row.fine for row in rows) else 1)
@@ -127,7 +127,7 @@ def the_cluster(name: str | None, node: str = "") -> Cluster:
             where=str(folder),
             wanted="--cluster with one of these" if names else None,
             seen=", ".join(names) or "none",
-            next=f"swarmbook --help; for example: --cluster {names[0]}" if names else "swarmbook run PARAMS",
+            next=f"repeat the command with --cluster {names[0]}" if names else "swarmbook run PARAMS",
             code=Code.USAGE if names else Code.CLUSTER_NOT_THERE,
         )
     return Cluster(name)

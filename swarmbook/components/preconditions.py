@@ -44,7 +44,7 @@ _IN_WORDS = {
     SwarmState.NONE: "Docker does not respond",
     SwarmState.INACTIVE: "not in a swarm",
     SwarmState.ACTIVE: "a worker",
-    SwarmState.LOCKED: "locked; phase 03 unlocks it",
+    SwarmState.LOCKED: "locked; notebook 03 unlocks it",
 }
 
 

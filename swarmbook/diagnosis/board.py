@@ -79,7 +79,7 @@ def _word(part: str, row: Row | None) -> tuple[str, bool, bool]:
         running = row.consul is ContainerState.RUNNING
         return _shown(row.consul, row.agent if running else None), running, row.consul is not ContainerState.NONE
     if row.galera is GaleraState.NOT_WANTED:
-        return "none wanted", True, False
+        return "not needed", True, False
     return (str(row.galera) if row.serves else row.member), row.serves, row.galera is not GaleraState.ABSENT
 
 

@@ -47,8 +47,8 @@ def endpoint_lines(writer: str, found: Mapping[str, Address]) -> list[str]:
     """
     lines = []
     for role, way in found.items():
-        now = f", {writer or 'none'} now" if role == "writer" else ""
-        where = f"on the overlay {way.network}" if way.network else "from here"
+        now = f"; current writer: {writer or 'none'}" if role == "writer" else ""
+        where = f"on the overlay {way.network}" if way.network else "from this computer"
         more = f"; also {' '.join(way.others)}" if way.others else ""
         lines.append(f"  {role:<9} {way.host}:{way.port} {where}{more}{now}")
     way = next(iter(found.values()))
@@ -58,5 +58,5 @@ def endpoint_lines(writer: str, found: Mapping[str, Address]) -> list[str]:
         f"            mariadb {protocol}--host={way.host} --port={way.port} --ssl-ca={typed(way.ca)} --ssl-verify-server-cert{user}"
     )
     if way.password_file:
-        lines.append(f"            its password: cat {typed(way.password_file)}")
+        lines.append(f"            password: cat {typed(way.password_file)}")
     return lines

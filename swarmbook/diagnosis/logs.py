@@ -297,7 +297,7 @@ def _answer(
     future: concurrent.futures.Future[tuple[list[Section], str]] | None, late: str
 ) -> tuple[list[Section], str]:
     if future is None:
-        return [], "the node is not in the cluster's inventory, because phase 01 has not created it"
+        return [], "the node is not in the cluster's inventory, because notebook 01 has not created it"
     if not future.done():
         return [], late
     error = future.exception()

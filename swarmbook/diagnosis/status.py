@@ -221,7 +221,7 @@ def how_to_reach(book: Book) -> str:
     if through:
         lines.insert(
             0,
-            f"  first     {by_ssh(book.cluster, node, through)}   # in a terminal of its own, while you use the commands below",
+            f"  first     {by_ssh(book.cluster, node, through)}   # keep this tunnel running in a separate terminal",
         )
 
     def reach(port: int) -> Endpoint:
@@ -248,7 +248,7 @@ def how_to_reach(book: Book) -> str:
             lines.append(f"  mariadb   {client} --user={params.mariadb_user} -p")
             if params.mariadb_password == "generate":  # noqa: S105 - the reference, not a password
                 lines.append(
-                    f"            its password: cat {typed(folder / 'secrets' / f'{params.mariadb_cluster_name}-password')}"
+                    f"            password: cat {typed(folder / 'secrets' / f'{params.mariadb_cluster_name}-password')}"
                 )
         if params.mariadb_admin:
             leaf = folder / "pki" / "database" / f"{params.mariadb_cluster_name}.{params.mariadb_admin}"

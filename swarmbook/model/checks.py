@@ -109,7 +109,7 @@ def _listed(own: Sequence[Check]) -> Check:
     """Return one check for many that are fine, each with a value of its own."""
     wanted = own[0].wanted if len({check.wanted for check in own}) == 1 else "varies by host"
     ordered = sorted(own, key=lambda check: by_number(check.host))
-    values = (check.seen if check.seen == check.host else f"{check.host}: {check.seen}" for check in ordered)
+    values = (c.seen if c.seen == c.host else f"{c.host}: {title_of('value', c.seen)}" for c in ordered)
     return replace(own[0], wanted=wanted, seen=", ".join(values))
 
 

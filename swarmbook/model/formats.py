@@ -22,13 +22,13 @@ class Format:
 
     Example:
         >>> Format("the run", 1).refusal(2)
-        'the run was written by a newer swarmbook: format 2, this one reads up to 1'
+        'the run was written by a newer swarmbook: format 2; the newest supported format is 1'
     """
 
     what: str
     newest: int
     oldest: int = 1
-    next: str = "use the version of swarmbook that wrote it"
+    next: str = "install the version of swarmbook that wrote it, or a later one (see docs/compatibility.md)"
 
     def refusal(self, found: object) -> str:
         """Say in one line why a file cannot be read; empty if it can.
@@ -40,9 +40,9 @@ class Format:
         if not isinstance(number, int) or isinstance(number, bool):
             return f"{self.what} has an invalid format number: {found!r:.40}"
         if number > self.newest:
-            return f"{self.what} was written by a newer swarmbook: format {number}, this one reads up to {self.newest}"
+            return f"{self.what} was written by a newer swarmbook: format {number}; the newest supported format is {self.newest}"
         if number < self.oldest:
-            return f"{self.what} was written by an older swarmbook: format {number}, this one reads from {self.oldest}"
+            return f"{self.what} was written by an older swarmbook: format {number}; the oldest supported format is {self.oldest}"
         return ""
 
     def require(

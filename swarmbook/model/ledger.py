@@ -46,7 +46,7 @@ __all__ = [
 FILE = "ledger.jsonl"
 #: Format of ledger and manifest.
 #: Of 2 on, a run names the run before it, and what was deployed.
-RUN_FORMAT = Format("the run", 2, next="upgrade to a version that supports this run: pip install --upgrade swarmbook")
+RUN_FORMAT = Format("the run", 2)
 FORMAT = RUN_FORMAT.newest
 #: What the first line has in place of the hash of the line before.
 START = "0" * 64

@@ -20,7 +20,7 @@ _NAMES = re.compile(
     r"|(?P<all>\bsw1 sw2 sw3\b)"
     r"|(?P<node>(?<![A-Za-z0-9])sw[123](?![A-Za-z0-9]))"
     r"|(?P<cluster>(?<=[/=-])lab(?![A-Za-z0-9.]|-second-disk))"
-    r"|(?P<database>\bgalera(?=_sw[123]|_backup\b|-data\b|-endpoint\b|-watch\b))"
+    r"|(?P<database>\bgalera(?=[_-]sw[123]|_backup\b|-(?:data|endpoint|watch|writer|reader)\b))"
 )
 
 

@@ -11,6 +11,7 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.text import many, subject
+from swarmbook.base.titles import title_of
 from swarmbook.model import ledger
 from swarmbook.model.ledger import RUN_FORMAT, BrokenChain, Chain, read_chain
 from swarmbook.record import chain as links
@@ -82,9 +83,9 @@ class Report:
             f"  run:       {self.run} of cluster {self.cluster or '(none)'}: {self.status}",
             f"  ledger:    {self.events} events, hash chain intact",
             f"  files:     {self.files}, all match the manifest",
-            f"  signature: {self.signature}",
+            f"  signature: {title_of('value', self.signature)}",
             *(f"  approval:  {approval}" for approval in self.approvals),
-            *([f"  before:    {self.before}"] if self.before else []),
+            *([f"  previous:  {self.before}"] if self.before else []),
             *([f"  in-toto:   {self.envelope}"] if self.envelope else []),
         ]
         return "\n".join([*lines, *notes, *advice])

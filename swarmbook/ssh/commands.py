@@ -50,7 +50,7 @@ def sh(template: str, /, **values: object) -> Script:
 
 def _code(value: object) -> str:
     if not isinstance(value, Script):
-        raise TypeError(f"only a Script stands as code: {type(value).__name__}")
+        raise TypeError(f"only a Script can be inserted as code, not {type(value).__name__}")
     return value
 
 

@@ -50,11 +50,7 @@ _IRREPLACEABLE, _GENERATED = ("pki/*/authority.json", "secrets/*-password", "sec
 
 #: Format of a cluster's folder. A newer one is refused.
 FORMAT = 1
-_FORMAT = Format(
-    "the cluster directory",
-    FORMAT,
-    next="upgrade to a version that supports this cluster: pip install --upgrade swarmbook",
-)
+_FORMAT = Format("the cluster directory", FORMAT)
 #: Ends the name of the file of a secret that was replaced and still holds.
 _EARLIER = ".earlier"
 _LOCK_ENV = "SWARMBOOK_LOCK_OWNER"

@@ -22,7 +22,7 @@ from swarmbook.state.cluster import Cluster
 
 __all__ = ["Kit", "export_kit", "is_exported", "read_kit"]
 
-_FORMAT = Format("the recovery kit", 1, next="pip install --upgrade swarmbook")
+_FORMAT = Format("the recovery kit", 1)
 _MANIFEST = "kit.json"
 #: In the cluster's folder: the digest of its keys and secrets at the last export.
 _EXPORTED = "kit.sha256"

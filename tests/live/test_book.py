@@ -139,7 +139,7 @@ def containers(lab: Lab, nodes: list[str]) -> dict[str, str]:
 def test_run(lab: Lab, watched: Watch) -> None:
     with watched:
         done = lab.need()
-    done.expect(0, "How to reach it:", 'eval "$(swarmbook env sw1)"')
+    done.expect(0, "How to connect:", 'eval "$(swarmbook env sw1)"')
     summary = lab.summary()
     assert (summary["status"], summary["exit_code"]) == ("completed", 0)
     assert [chapter["number"] for chapter in summary["chapters"]] == BOOK
@@ -397,7 +397,7 @@ def test_status(lab: Lab) -> None:
             "active manager",
             "Synced, Primary",
         ), row
-    lab.book("status").expect(0, "How to reach it:", *NODES)
+    lab.book("status").expect(0, "How to connect:", *NODES)
 
 
 def test_ls_ssh_scp(lab: Lab, tmp_path: Path) -> None:

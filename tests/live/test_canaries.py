@@ -131,7 +131,7 @@ def test_no_canary_is_found_and_the_search_would_find_them(lab: Lab, watch: type
         )
         said["logs"] = lab.swarmbook("logs", lab.file(), "--json", env=ENV).expect(0)
         script(lab, 0)
-        said["fixed"] = lab.book("run", env=ENV).expect(0, "How to reach it:")
+        said["fixed"] = lab.book("run", env=ENV).expect(0, "How to connect:")
         said["verify"] = lab.book("verify", env=ENV).expect(0)
         said["status"] = lab.book("status", env=ENV).expect(0)
     if os.geteuid() == 0 and watched.seen:

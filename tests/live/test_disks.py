@@ -105,7 +105,7 @@ def test_which_disk_it_is(machine: uml.Machine, tmp_path: Path) -> None:
         disks(machine, tmp_path, disk="auto")
     assert all(
         words in str(caught.value)
-        for words in (f"{B} (3.0 TiB, empty)", f"{C} (8 GiB, empty)", "/dev/ubda", "the system's", "docker_disk")
+        for words in (f"{B} (3.0 TiB, empty)", f"{C} (8 GiB, empty)", "/dev/ubda", "system disk", "docker_disk")
     )
     with pytest.raises(WorldError, match="is its system disk"):
         disks(machine, tmp_path, disk="/dev/ubda", wipe_disks=["sw1"], confirm="DESTROY")

@@ -356,7 +356,7 @@ def test_transactions_that_wait_for_each_other_do_not_hold_up_the_handover(lab: 
         lab.book("switch-writer", after).expect(0)
         for thread in busy:
             thread.join()
-    assert "not fenced yet" not in lab.machine(first).sh(f"docker logs --since 60s {container(lab, first)} 2>&1")
+    assert "cannot set read_only" not in lab.machine(first).sh(f"docker logs --since 60s {container(lab, first)} 2>&1")
     assert writer(lab) == after
 
 

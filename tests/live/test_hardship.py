@@ -370,7 +370,7 @@ def test_killed_while_a_member_joins(lab: Lab) -> None:
     killed_run = lab.runs[-1]
     lab.swarmbook("audit", str(killed_run)).expect(1, "the run is unfinished")
     lab.swarmbook("run", "--resume", str(killed_run)).expect(
-        0, "How to reach it:", f"resuming {killed_run.name} (running)"
+        0, "How to connect:", f"resuming {killed_run.name} (running)"
     )
     assert [chapter["number"] for chapter in lab.summary()["chapters"]] == ["07", "08"], (
         "what the killed run was to run"
@@ -669,7 +669,7 @@ def test_rebuild_by_an_approved_plan(lab: Lab) -> None:
     lab.book("rebuild", "--approve", "0" * 64).refused(
         2, "nothing was changed", digest, "swarmbook explain approved-another-plan"
     )
-    lab.book("rebuild", "--approve", digest).expect(0, "How to reach it:")
+    lab.book("rebuild", "--approve", digest).expect(0, "How to connect:")
     assert [chapter["number"] for chapter in lab.summary()["chapters"]] == ["90", "03", "04", "05", "06", "07", "08"]
     reached(lab, "08")
 
@@ -682,7 +682,7 @@ def test_a_rebuild_that_was_killed_does_not_destroy_twice(lab: Lab) -> None:
     run.until(lambda: len(lab.runs) > runs and "completed" in first_status(lab, "03")[2:])
     killed(lab, run)
     parent = lab.runs[-1]
-    lab.swarmbook("run", "--resume", str(parent)).expect(0, "How to reach it:")
+    lab.swarmbook("run", "--resume", str(parent)).expect(0, "How to connect:")
     assert [chapter["number"] for chapter in lab.summary()["chapters"]] == ["03", "04", "05", "06", "07", "08"]
     assert next(c["proof"] for c in lab.summary()["chapters"] if c["number"] == "08") == "", (
         "no one said that it was done"

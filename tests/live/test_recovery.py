@@ -467,7 +467,7 @@ def test_a_member_that_galera_has_shut_out_starts_again(lab: Lab) -> None:
     )  # the engine's health check is patient with one that never served
     machine.sh(f"docker exec {member} mariadb -e \"SET GLOBAL wsrep_cluster_address = ''\"")
     until(lambda: machine.sh(of_member).strip() not in ("", member), timeout=60, why=lambda: f"{states(lab)}")
-    assert "no way leads back: SIGTERM" in machine.sh(f"docker logs {member} 2>&1")
+    assert "cannot rejoin; sending SIGTERM" in machine.sh(f"docker logs {member} 2>&1")
     all_serve(lab)
 
 

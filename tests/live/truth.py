@@ -93,7 +93,7 @@ def untruths(folder: Path, trace: Trace, sources: Mapping[str, Path], exit_code:
         for (number, title), place in steps.items()
         if place not in ended and _ticked(said, number, title)
     ]
-    if "How to reach it" in said and exit_code != 0:
+    if "How to connect" in said and exit_code != 0:
         found.append("the terminal: says how to reach what was not finished")
     return found
 

@@ -136,7 +136,7 @@ def test_exit_codes_that_are_not_true(ran: Ran) -> None:
         "the report made now: its verdict is ✘ Failed in 02 two, and the exit code 0",
     ):  # fmt: skip
         assert part in reported, reported
-    assert ran.untruths(said=f"{ran.said}\nHow to reach it:") == [
+    assert ran.untruths(said=f"{ran.said}\nHow to connect:") == [
         "the terminal: says how to reach what was not finished"
     ]
 

@@ -79,7 +79,7 @@ def connect(
             name,  # typed here, recorded with its node, so that the order is the same every time
             # Not the port of this forward, which is gone by the time the record is read.
             f"mariadb --protocol=tcp --host=localhost --port=3306 --user={VERIFIER} --ssl-ca={authority.file} --ssl-verify-server-cert "
-            "--ssl-cert=OPERATOR.pem --ssl-key=OPERATOR.key   # from here, through SSH; the certificate is made for this",
+            "--ssl-cert=OPERATOR.pem --ssl-key=OPERATOR.key   # through an SSH tunnel, with a temporary certificate",
             0,
             0.0,
         )

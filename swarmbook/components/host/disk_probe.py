@@ -193,7 +193,7 @@ def _choose(read_in: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], commo
 
 def _in_words(disk: Disk) -> str:
     if disk.system:
-        return "the system's"
+        return "system disk"
     if not disk.content:
         return "empty" if disk.size >= SMALLEST else f"empty, below {gib(SMALLEST)}"
     return layers_in_words(disk.content, disk.unfinished)

@@ -100,7 +100,7 @@ class Deploy(Step[Agents, DesiredConsul]):
         managers = tuple(sorted(filter(None, named)))
         if not managers:
             raise WorldError(
-                "the swarm has no manager with the name label that phase 03 sets",
+                "the swarm has no manager with the name label that notebook 03 sets",
                 where=manager,
                 next="swarmbook run PARAMS --from 03",
             )

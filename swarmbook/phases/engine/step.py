@@ -206,11 +206,11 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         locked = [change.host for change in changes if change.action is Action.UNLOCK]
         if locked:
             ahead.unknown = (
-                f"{subject(locked, 'is', 'are')} locked until phase 03 has run (swarmbook run PARAMS --only 03)"
+                f"{subject(locked, 'is', 'are')} locked until notebook 03 has run (swarmbook run PARAMS --only 03)"
             )
         if down:
             ahead.unknown = (
-                f"Docker is unreachable on {', '.join(down)} until phase 03 has run (swarmbook run PARAMS --only 03)"
+                f"Docker is unreachable on {', '.join(down)} until notebook 03 has run (swarmbook run PARAMS --only 03)"
             )
 
 

@@ -180,7 +180,7 @@ def _can_stand(host: str, wall: FirewallState) -> None:
         raise OutOfOrder(
             f"nft is not installed on {host}; run notebook 02 first",
             where=host,
-            wanted="the nftables package, which phase 02 installs",
+            wanted="the nftables package, which notebook 02 installs",
             next="swarmbook run PARAMS --from 02",
         )
     if wall.trouble:

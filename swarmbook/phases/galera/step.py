@@ -70,7 +70,9 @@ class Bootstrap(Step[Galera, GaleraStack]):
             for name in book.ready(params.members())
         }
         for name in known:
-            book.transcript.record(name, f"{probes[name].command}\n# It was asked while it was waited for.", 0, 0.0)
+            book.transcript.record(
+                name, f"{probes[name].command}\n# Not run again: the result of the last poll was reused.", 0, 0.0
+            )
         found = {name: replace(member, spec=specs.get(name, "")) for name, member in known.items()}
         found |= book.fleet.each(lambda host: host.ask(probes[host.name]), probes.keys() - known.keys())
         return Galera(

@@ -248,7 +248,7 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
         late = [change.host for change in changes if change.action not in NEW_NODE]
         if late:
             ahead.unknown = (
-                f"{', '.join(late)} cannot be inspected until phase 01 has run (swarmbook run PARAMS --only 01)"
+                f"{', '.join(late)} cannot be inspected until notebook 01 has run (swarmbook run PARAMS --only 01)"
             )
 
 

@@ -376,7 +376,7 @@ class GenericProvider(Provider):
             raise OutOfOrder(
                 f"the cluster is still installed on {', '.join(carrying)}; run notebook 90 first",
                 where=", ".join(carrying),
-                wanted="hosts from which the cluster has been removed, because phase 91 only deletes the local files needed to reach them",
+                wanted="hosts from which the cluster has been removed, because notebook 91 only deletes the local files needed to reach them",
                 seen=f"{' or '.join(_OURS)} exists",
                 next="swarmbook destroy PARAMS",
                 code=Code.CLUSTER_STILL_THERE,

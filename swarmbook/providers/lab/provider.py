@@ -217,7 +217,7 @@ class LabProvider(Provider):
         try:
             return with_images(self._machines, image, list(tags.values()))
         except WorldError as error:  # an engine whose data lie on a file system without overlays, say
-            said = f"{error.seen or ''}\n{error.what}; phase 03 will send the images instead"
+            said = f"{error.seen or ''}\n{error.what}; notebook 03 will send the images instead"
             self._book.transcript.record("here", "lab-machine pack", 1, time.monotonic() - began, said)
             return image
 

@@ -188,5 +188,5 @@ def test_an_answer_that_says_it_is_endless_is_not_read() -> None:
         consul = Consul("127.0.0.1:1")
         consul._connection = ours  # type: ignore[assignment]
         theirs.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n")
-        with pytest.raises(ValueError, match="an answer of 99999999999 bytes"):
+        with pytest.raises(ValueError, match="99999999999 bytes"):
             consul._exchange("/", b"")

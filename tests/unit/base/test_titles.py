@@ -84,3 +84,8 @@ def test_diff_and_report_display_titles(tmp_path: Path) -> None:
     for text in (comparison.to_text(), report_html(after, before=before)):
         assert "Configure the firewall" in text and "firewall (2)" in text and "Put up the walls" not in text
         assert "missing (FAILED, expected active)" in text
+
+
+def test_a_row_that_lists_many_hosts_displays_the_titles_of_their_values() -> None:
+    table = CheckTable(Check(f"n{n}", "clock", "close", f"{n} s apart at most", True) for n in range(5))
+    assert ", ".join(f"n{n}: at most {n} s apart" for n in range(5)) in table.to_html()

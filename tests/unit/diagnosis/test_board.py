@@ -64,7 +64,7 @@ def test_from_nothing_to_well() -> None:
     ] == [
         "✔ worker",
         "✔ client",
-        "✔ none wanted",
+        "✔ not needed",
     ]
 
 

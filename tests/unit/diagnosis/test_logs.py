@@ -85,7 +85,7 @@ def test_one_answers_one_does_not_one_is_not_made(book: Book, tmp_path: Path, mo
     assert [(n.node, n.answered, n.trouble) for n in found.nodes] == [
         ("sw1", True, ""),
         ("sw2", False, "HostUnreachable: sw2 does not answer over SSH (timed out)"),
-        ("sw3", False, "the node is not in the cluster's inventory, because phase 01 has not created it"),
+        ("sw3", False, "the node is not in the cluster's inventory, because notebook 01 has not created it"),
     ]
     assert "[ERROR] it was ********" in (tmp_path / "logs" / "sw1.txt").read_text()
     assert "provider status: container 1a2b is exited" in (tmp_path / "logs" / "sw2.txt").read_text()

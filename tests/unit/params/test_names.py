@@ -23,6 +23,8 @@ SHOP = {"cluster": "shop", "nodes": ["db-a", "db-b"], "mariadb_cluster_name": "o
         ("`for node in sw1 sw2 sw3; do`", "`for node in db-a db-b; do`"),
         ("`-f name=galera_sw1`", "`-f name=orders_db-a`"),
         ("`docker stack rm galera_backup`", "`docker stack rm orders_backup`"),
+        ("`pki/database/galera-sw1.pem`", "`pki/database/orders-db-a.pem`"),
+        ("`galera-writer` and `galera-reader`", "`orders-writer` and `orders-reader`"),
         ("`/volumes/galera-data/_data`", "`/volumes/orders-data/_data`"),
         ("`/dev/disk/by-id/lab-second-disk`", "`/dev/disk/by-id/lab-second-disk`"),
         ("`galera_network` of a lab with sw1", "`galera_network` of a lab with sw1"),

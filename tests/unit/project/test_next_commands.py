@@ -113,3 +113,8 @@ def test_it_can_be_typed(where: str, words: list[str]) -> None:
         values += 1
     most = sum(isinstance(each, click.Argument) for each in command.params)
     assert takes_more or values <= most, f"{where}: swarmbook {command.name} does not take {words}"
+
+
+def test_no_error_suggests_downloading_swarmbook_from_pypi() -> None:
+    """swarmbook is not on PyPI, so the command would fail or install an unrelated package."""
+    assert [where for where, text in said() if re.search(r"pip install (--\S+ )*swarmbook(\s|$)", text)] == []

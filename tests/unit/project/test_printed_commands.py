@@ -1,4 +1,4 @@
-"""Every command in the error catalogue, the help and docs/commands.md is accepted by the command line as printed."""
+"""Every command in the error catalogue, the help, the manual and the notebooks is accepted by the command line as printed."""
 
 from __future__ import annotations
 
@@ -12,15 +12,16 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import click
+import nbformat
 import pytest
 from click.testing import CliRunner
 
 from swarmbook.base.catalog import known
 from swarmbook.cli import main, status
 
-PAGE = Path(__file__).resolve().parents[3] / "docs" / "commands.md"
+ROOT = Path(__file__).resolve().parents[3]
 #: Values for the placeholders that the parser validates.
-VALUES = {"NN": "07", "COMMAND": "run"}
+VALUES = {"NN": "07", "COMMAND": "run", "swarm.conf": os.devnull}
 
 
 def texts() -> Iterator[tuple[str, str]]:
@@ -30,16 +31,18 @@ def texts() -> Iterator[tuple[str, str]]:
         options = [each.help or "" for each in command.params if isinstance(each, click.Option)]
         prose.append((f"{name} --help", " ".join(" ".join([command.help or "", *options]).split())))
         yield f"{name} --help", (command.epilog or "").rpartition("\n")[2]
-    page = PAGE.read_text(encoding="utf-8")
-    for block in re.findall(r"^```sh\n(.*?)^```", page, re.DOTALL | re.MULTILINE):
-        yield from ((PAGE.name, line) for line in block.splitlines())
-    for source, text in [*prose, (PAGE.name, page)]:
+    prose += [(page.name, page.read_text("utf-8")) for page in [ROOT / "README.md", *ROOT.glob("docs/**/*.md")]]
+    for file in [*ROOT.glob("notebooks/*.ipynb"), *ROOT.glob("notebooks/exercises/*.ipynb")]:
+        prose += [(file.name, cell.source) for cell in nbformat.read(file, 4).cells if cell.cell_type == "markdown"]
+    for source, text in prose:
+        for block in re.findall(r"^ *```sh\n(.*?)^ *```", text, re.DOTALL | re.MULTILINE):
+            yield from ((source, line) for line in block.replace("\\\n", "").splitlines())
         yield from ((source, code) for code in re.findall(r"`([^`\n]+)`", text))
 
 
 def commands(text: str) -> Iterator[list[str]]:
     """Yield the arguments of each swarmbook command in a line of shell."""
-    for found in re.finditer(r"(?:^ *|&& |\$\()swarmbook ([^)]*)", text):
+    for found in re.finditer(r"""(?:^ *|&& |\$\()swarmbook ((?:'[^']*'|"(?:\\.|[^"\\])*"|[^)'"])*)""", text):
         words = takewhile(lambda word: word not in ("&&", "||", "|", ">"), shlex.split(found[1], comments=True))
         yield [VALUES.get(word, word) for word in words]
         yield from commands(found[1])
@@ -58,7 +61,13 @@ def parse(words: list[str]) -> None:
 
 def test_commands_are_found_in_every_source() -> None:
     sources = {source for source, _ in PRINTED}
-    assert {PAGE.name, "nobody-serves", *(f"{name} --help" for name in main.commands)} <= sources
+    assert {
+        "README.md",
+        "commands.md",
+        "26_backup.ipynb",
+        "nobody-serves",
+        *(f"{name} --help" for name in main.commands),
+    } <= sources
     assert list(commands("swarmbook init a && cd a && swarmbook run b > c  # d")) == [["init", "a"], ["run", "b"]]
 
 
@@ -69,7 +78,7 @@ def test_a_printed_command_parses(source: str, line: str) -> None:
 
 def next_commands() -> Iterator[tuple[str, str]]:
     """Yield the commands in the ``next`` line of every error and alert, except those that contain a computed value."""
-    package = PAGE.parents[1] / "swarmbook"
+    package = ROOT / "swarmbook"
     rules = (package / "components" / "monitoring" / "rules.yaml").read_text(encoding="utf-8")
     lines = [("rules.yaml", re.sub("{{.*?}}", "sw1", line)) for line in re.findall(r'next: "(.*)"', rules)]
     for file in package.rglob("*.py"):

@@ -317,7 +317,7 @@ def test_the_key_first_seen_is_remembered_and_another_is_refused(
     status, said = cli("audit", theirs)
     assert status == 1 and "the first signed run here by" in said, said
     status, said = cli("audit", theirs / FIRST, "--remember")
-    assert status == 0 and "clusters/.records/lab/allowed_signers allows" in said, said
+    assert status == 0 and "clusters/.records/lab/allowed_signers" in said, said
     refused(Code.RECORD_FOREIGN_KEY, "untrusted signature", of=theirs / THIRD)
     code, said = cli("audit", forged / FIRST, "--remember")
     assert code == 2 and "a cluster name is required" in said and "--cluster NAME" in said
