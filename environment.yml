@@ -1,6 +1,6 @@
-# The same environment by conda: conda brings Python, requirements/ names everything else by its hash.
+# A conda environment for development. conda installs Python, and pip installs the hash-pinned packages in requirements/.
 #   conda env create -f environment.yml && conda activate swarmbook && pip install --no-deps --no-build-isolation -e .
-# (A file with hashes must not name the book itself, which has none.)
+# swarmbook is installed separately, because --require-hashes does not allow an editable install.
 name: swarmbook
 channels:
   - conda-forge

@@ -1,5 +1,5 @@
 # A cluster on three Debian 13 instances in Amazon EC2. The instances cost money.
-# Install the provider first: pip install 'swarmbook[ec2]'
+# First, in the environment that already has swarmbook, run: pip install 'swarmbook[ec2]'
 # Set your credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in ~/.aws/credentials (aws configure).
 # To list all parameters with their defaults: swarmbook params
 cluster: aws

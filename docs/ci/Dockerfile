@@ -1,4 +1,4 @@
-# swarmbook as an image, for pipelines whose jobs run in containers. docs/ci.md says how to build and run it.
+# swarmbook as an image, for pipelines whose jobs run in containers. See docs/ci.md.
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 RUN set -eu; \
@@ -6,7 +6,7 @@ RUN set -eu; \
     DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
         ca-certificates git openssh-client python3 python3-venv restic; \
     rm -rf /var/lib/apt/lists/*
-# What `make release` leaves in dist/: every package by its hash, then swarmbook itself.
+# `make release` writes the wheel and its hash-pinned requirements to dist/.
 COPY swarmbook-*.whl swarmbook-*.requirements.txt /dist/
 RUN set -eu; \
     python3 -m venv /opt/swarmbook; \

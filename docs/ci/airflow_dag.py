@@ -1,6 +1,6 @@
 """An Airflow DAG: each night the cluster is compared with its parameters, verified and backed up.
 
-docs/ci.md says what the worker needs.
+See docs/ci.md for the worker's requirements.
 """
 
 import os
@@ -20,7 +20,7 @@ with DAG(
     schedule="17 3 * * *",
     start_date=datetime(2026, 1, 1),
     catchup=False,
-    # Each command fails on its own, and stops none of the others; two of them at once would refuse each other.
+    # The tasks are independent. They run one at a time, because a run locks the cluster.
     max_active_runs=1,
     max_active_tasks=1,
 ):

@@ -1,5 +1,5 @@
-# .github/workflows/swarmbook.yml: plan on a pull request, apply what was approved, verify each night.
-# docs/ci.md says what the runner needs.
+# .github/workflows/swarmbook.yml: plan on a pull request, apply the approved plan, verify each night.
+# See docs/ci.md for the runner's requirements.
 name: swarmbook
 
 on:
@@ -22,7 +22,7 @@ env:
 
 jobs:
   plan:
-    # A stranger's fork must not run on a runner that holds the cluster's keys.
+    # Skip pull requests from forks, because the runner holds the cluster's keys.
     if: github.event_name == 'pull_request' && github.event.pull_request.head.repo.full_name == github.repository
     runs-on: [self-hosted, swarmbook]
     steps:
@@ -35,7 +35,7 @@ jobs:
   apply:
     if: github.event_name == 'workflow_dispatch'
     runs-on: [self-hosted, swarmbook]
-    # Two runs of one cluster would only refuse each other.
+    # Queue the jobs, because a run locks the cluster.
     concurrency: swarmbook
     environment: production
     steps:

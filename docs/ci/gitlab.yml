@@ -1,5 +1,5 @@
-# .gitlab-ci.yml: plan on a merge request, apply what was approved, verify each night (a pipeline schedule).
-# docs/ci.md says what the runner needs.
+# .gitlab-ci.yml: plan on a merge request, apply the approved plan, verify each night (a pipeline schedule).
+# See docs/ci.md for the runner's requirements.
 variables:
   SWARMBOOK_HOME: /srv/swarmbook
   PARAMS: params/shop.yaml
@@ -22,7 +22,7 @@ plan:
 apply:
   rules:
     - if: $CI_PIPELINE_SOURCE == "web" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $DIGEST
-  # Two runs of one cluster would only refuse each other.
+  # Queue the jobs, because a run locks the cluster.
   resource_group: swarmbook
   environment: production
   script:

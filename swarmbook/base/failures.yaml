@@ -17,7 +17,7 @@ parameters-wrong:
 parameters-not-read:
   title: The parameter file cannot be read
   codes: [parameters-not-read]
-  means: The file does not exist, is not readable, or is not UTF-8 text. Paths are relative to the current directory.
+  means: The file does not exist, is unreadable or too large, or is not Unicode text. Paths are relative to the current directory.
   fix: |
     Check the path: `ls params/`. To create a project with sample parameter files, run `swarmbook init mybook`.
   test: tests/live/test_no_lab.py::test_a_parameter_file_that_is_not_there
@@ -43,7 +43,7 @@ secret-not-there:
   codes: [secret-not-there]
   means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. swarmbook cannot mask a secret that it cannot read, so it refuses to start a run or collect logs.
   fix: |
-    Set the variable with `export NAME=...`, or create the file with mode 0600. Alternatively, set the parameter to `generate`, which creates a secret and stores it in the cluster directory.
+    Set the variable with `export NAME=...`, or create the file with mode 0600. If the parameter accepts `generate`, that value creates a secret in the cluster directory.
   test: tests/live/test_canaries.py::test_logs_refuses_what_it_could_not_mask
 
 secret-lost:
@@ -59,7 +59,7 @@ secret-lost:
 secret-unfit:
   title: A secret is too weak or has the wrong format
   codes: [secret-unfit]
-  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Words that swarmbook prints, such as `galera` or a node name, are also refused. swarmbook would mask that word in familiar messages, which would reveal the secret. Nothing was changed.
+  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Words that swarmbook prints, such as `galera` or a node name, are also refused, because readers could guess the masked word from its context. Nothing was changed.
   fix: |
     Choose a different value, or set the parameter to `generate`.
   test: tests/live/test_no_lab.py::test_a_secret_that_may_not_be_one
@@ -111,7 +111,7 @@ not-confirmed:
   fix: |
     Run the command in a terminal and type the word shown: ORDER, DESTROY, CANCEL, RESTORE, PROMOTE, or LOSE followed by the number of transactions. In a notebook, set `confirm` to that word in the parameters cell.
 
-    In a script, pass `--yes`, or review the plan with `swarmbook plan PARAMS` and pass `--approve DIGEST`. `--yes` cannot replace the LOSE confirmation.
+    In a script, pass `--yes`, or review the plan with `swarmbook plan PARAMS --for COMMAND` and pass `--approve DIGEST`. `--yes` cannot replace the LOSE confirmation.
   test: tests/live/test_book.py::test_cancel_wants_the_word
 
 record-not-believed:
@@ -119,7 +119,7 @@ record-not-believed:
   codes: [record-not-vouched, record-unsigned, record-foreign-key, record-changed, record-replayed, record-of-another-cluster]
   means: Plan files and run records contain parameters that are applied to the nodes as root. swarmbook accepts such a file only if it has a trusted signature, was written by a run on this computer, or matches the checksum (digest) that you pass. Nothing was changed.
   fix: |
-    To apply your own plan, pass its parameter file too: `swarmbook run PARAMS --plan FILE`. Alternatively, review the plan and pass `--approve DIGEST`.
+    To apply a plan, review it and pass `--approve DIGEST`. For an unsigned, non-destructive plan of built-in notebooks, `swarmbook run PARAMS --plan FILE` is enough.
 
     To resume your own run, use `swarmbook run PARAMS --resume RUN`.
 
@@ -131,7 +131,7 @@ approved-another-plan:
   codes: [approved-another-plan]
   means: The checksum given with `--approve` does not match the current plan. Usually the parameters or the cluster changed after the plan was approved.
   fix: |
-    Run `swarmbook plan PARAMS`, review the new plan, and pass its checksum (digest) to `--approve`.
+    Repeat your `swarmbook plan` command, review the new plan, and pass its checksum (digest) to `--approve`.
   test: tests/live/test_hardship.py::test_rebuild_by_an_approved_plan
 
 approval-missing:
@@ -225,7 +225,7 @@ node-taken-out:
 gate-closed:
   title: A rolling change stopped at a health check
   codes: [gate-closed]
-  means: Before each node is changed, all nodes must be ready, all members must be Synced without flow control, and the swarm managers and Consul servers must be healthy. These conditions were not met within `wait_timeout`. The next node was not changed.
+  means: Before each node is changed, all nodes and services must be ready, all members must be Synced without flow control, and the swarm managers and Consul servers must be healthy. These conditions were not met within `wait_timeout`. The next node was not changed.
   fix: |
     Find the problem with `swarmbook status PARAMS` and fix it. Then repeat the command, which resumes where it stopped.
   test: tests/live/test_rolling.py::test_a_gate_that_does_not_open_stops_it_and_it_goes_on_from_there
@@ -342,7 +342,7 @@ ssh-agent-lacks-key:
 ssh-config-unclear:
   title: A host cannot be resolved from the SSH configuration
   codes: [ssh-config-unclear]
-  means: "The file set in `ssh_config` has no address for the host, or uses a feature that swarmbook does not support: `Match exec`, `ProxyCommand`, or a token that is expanded at connection time. Nothing was changed."
+  means: "The file set in `ssh_config` has no address for the host, or uses a feature that swarmbook does not support: `Match exec`, a `ProxyCommand` other than `ssh -W`, or a token that is expanded at connection time. Nothing was changed."
   fix: |
     Print the effective settings with `ssh -G -F FILE HOST`. Copy `HostName`, `User`, `Port`, `IdentityFile` and `ProxyJump` into a `Host HOST` block above the reported line. Alternatively, put the address in `hosts`.
   test: tests/live/test_generic.py::test_hosts_by_their_names_in_an_ssh_configuration_with_a_key_of_an_agent
@@ -465,7 +465,7 @@ packets-too-large:
   codes: [packets-too-large]
   means: The path MTU between two nodes is smaller than the MTU of their interfaces. Small packets get through, but a Galera state transfer would hang.
   fix: |
-    Set the same MTU on all links between the nodes, and test with `swarmbook run PARAMS --only 06`. Alternatively, set `overlay_mtu` to the path MTU minus 50 bytes, or minus 76 for an encrypted overlay.
+    Set the same MTU on all links between the nodes, and test with `swarmbook run PARAMS --only 06`. If the overlay does not exist yet, you can instead set `overlay_mtu` to the path MTU minus 50 bytes, or minus 76 for an encrypted overlay.
   test: tests/live/test_preflight.py::test_a_link_that_is_narrower_than_it_says
 
 # -- disks and engines -------------------------------------------------------------------------------------------------
@@ -604,7 +604,7 @@ tables-not-replicated:
 events-not-running:
   title: A scheduled event runs on no member, or on several
   codes: [events-not-running]
-  means: The endpoint is a proxy that sends all writes to one member, the writer. With the endpoint, events run only on the writer. This event runs nowhere if swarmbook cannot tell whether you enabled it. The event may have been created under swarmbook 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. In a cluster without the endpoint, a state transfer can enable an event on a second member.
+  means: With the HAProxy endpoint, events run only on the member that accepts writes (the writer). An event stays disabled if swarmbook cannot tell whether you enabled it. The event may have been created under swarmbook 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. In a cluster without the endpoint, a state transfer can enable an event on a second member.
   fix: |
     Deploy the endpoint if you have not done so: `swarmbook run PARAMS --only 20`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
   test: tests/live/test_schema_objects.py::test_an_event_with_an_unknown_status_fails_verify
@@ -664,9 +664,9 @@ repository-not-there:
 repository-locked:
   title: The backup repository is locked
   codes: [repository-locked]
-  means: Another restic process held its lock for longer than the timeout. If restic was killed on another computer, its lock remains for 30 minutes.
+  means: Another restic or `swarmbook archive` process held its lock past the timeout. If restic was killed on another computer, its lock remains for 30 minutes.
   fix: |
-    Wait for the other process. If you are sure that no restic process is running, run `restic -r REPOSITORY unlock`. Then repeat the command.
+    Wait for the other process. If you are sure that no restic process is running, run `restic -r REPOSITORY unlock --remove-all`. Then repeat the command.
   test: tests/live/test_backup.py::test_a_locked_repository
 
 repository-password:
@@ -746,7 +746,7 @@ snapshot-of-another:
   codes: [snapshot-of-another]
   means: The snapshot comes from a cluster whose `cluster` or `mariadb_cluster_name` parameter differs from yours. Nothing was changed.
   fix: |
-    To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`.
+    To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`. Scheduled backups cannot share a repository, so give them a new `backup_repository`.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
 
 snapshot-of-another-series:
