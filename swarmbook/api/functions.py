@@ -54,13 +54,10 @@ def plan(
     params = _loaded(params, only)
     if command not in selection.COMMANDS:
         raise UsageError(f"{command} cannot be planned", next=f"choose one of {', '.join(selection.COMMANDS)}")
-    if command == "rotate" and not params.rotate:
-        params = params.model_copy(update={"rotate": ["all"]})
-    if command == "rebuild":
-        params = params.model_copy(update=selection.REBUILT)
-    numbers = selection.COMMANDS[command] or selection.selected(params, first, last, only)
-    if command in ("rebuild", "replace", "scale"):
-        numbers = selection.with_services(numbers, params)
+    if command == "run" and any(option is not None for option in (first, last, only)):
+        numbers = selection.selected(params, first, last, only)
+    else:
+        params, numbers = selection.for_command(command, params)
     return PlanResult(**vars(planned(params, numbers, Cluster(params.cluster))))
 
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 __all__ = [
     "BUILD",
     "COMMANDS",
-    "REBUILT",
+    "for_command",
     "held",
     "resumed",
     "selected",
@@ -48,8 +48,38 @@ COMMANDS = {
     "restore": ["27", "07", "08"],
     "scale": ["21", *numbers_of(Kind.BUILD)],
 }
-#: A rebuild continues from 03, so it keeps the packages that 02 installed.
-REBUILT = {"undo_packages": "never"}
+
+
+def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
+    """Return the parameters and notebooks of one of :data:`COMMANDS`.
+
+    A command and its plan must both use this function. Otherwise their digests differ, and ``--approve`` fails.
+    """
+    if command == "run":
+        return params, whole_run(params)
+    if command in ("destroy", "cancel"):
+        return params, COMMANDS[command]
+    if command == "restore" and params.restore_only:
+        return params, ["12"]
+    if command == "rotate":
+        return _rotation(params)
+    if command == "rebuild":  # it continues from 03, so it keeps the packages that 02 installed
+        params = params.model_copy(update={"undo_packages": "never"})
+    return params, with_services(COMMANDS[command], params)
+
+
+def _rotation(params: Params) -> tuple[Params, list[str]]:
+    from swarmbook.components.galera.members import watch_stack
+    from swarmbook.components.swarm.stack import saved_file
+
+    everything = not params.rotate or "all" in params.rotate
+    names = [name for name in ROTATIONS if everything or name in params.rotate]
+    numbers = dict.fromkeys(with_services(with_03(rotation_chapters(names), params), params))
+    numbers.pop(_ENDPOINT, None)  # HAProxy has no secrets
+    # `run --only 24` deploys monitoring without with_watch.
+    if not params.with_watch and not saved_file(Cluster(params.cluster), watch_stack(params)).exists():
+        numbers.pop(_MONITORING, None)
+    return params.model_copy(update={"rotate": ["all"] if everything else names}), list(numbers)
 
 
 def with_03(numbers: list[str], params: Params) -> list[str]:

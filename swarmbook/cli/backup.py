@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from swarmbook.api.selection import COMMANDS, with_services
+from swarmbook.api.selection import for_command
 from swarmbook.api.session import Session, known_secrets
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
 from swarmbook.base.hints import current_file
@@ -225,5 +225,4 @@ def restore(
     params = params_from_record(values, "the command line")
     if (into or part is not None) and not params.restore_only:
         raise UsageError("--only must name a database or table", next="swarmbook restore PARAMS --only DATABASE.TABLE")
-    numbers = ["12"] if params.restore_only else with_services(COMMANDS["restore"], params)
-    finish(Session(params, numbers, "restore", **options).run())
+    finish(Session(*for_command("restore", params), "restore", **options).run())

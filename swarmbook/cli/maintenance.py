@@ -7,7 +7,7 @@ from typing import Any, get_args
 
 import click
 
-from swarmbook.api.selection import COMMANDS, with_services
+from swarmbook.api.selection import for_command
 from swarmbook.api.session import Session
 from swarmbook.cli.common import example, finish, read_params, require_machines, with_json, with_parameters
 from swarmbook.cli.completion import node_names
@@ -95,7 +95,7 @@ def replace(params: Params, nodes: tuple[str, ...], **options: Any) -> None:
     """
     require_machines(params, "replace")
     given = params.model_copy(update={"replace": list(nodes)})
-    finish(Session(given, with_services(COMMANDS["replace"], params), "replace", **options).run())
+    finish(Session(*for_command("replace", given), "replace", **options).run())
 
 
 @click.command(epilog=example("swarmbook roll params/lab.yaml system"))
@@ -128,4 +128,4 @@ def scale(params: Params, **options: Any) -> None:
     confirmation, but your own hosts are kept. New nodes are added afterwards (notebooks 01 to 08).
     """
     require_machines(params, "scale")
-    finish(Session(params, with_services(COMMANDS["scale"], params), "scale", **options).run())
+    finish(Session(*for_command("scale", params), "scale", **options).run())

@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from swarmbook.api.selection import with_03
+from swarmbook.api.selection import for_command
 from swarmbook.api.session import Session
 from swarmbook.base.errors import UsageError
 from swarmbook.cli.common import (
@@ -20,7 +20,7 @@ from swarmbook.cli.common import (
     with_parameters,
 )
 from swarmbook.cli.run import approvals, record_options
-from swarmbook.model.phases import ROTATIONS, rotation_chapters
+from swarmbook.model.phases import ROTATIONS
 from swarmbook.params import Params
 
 __all__ = ["rotate"]
@@ -43,7 +43,8 @@ __all__ = ["rotate"]
 def rotate(params: Params, what: tuple[str, ...], users: tuple[str, ...], **options: Any) -> None:
     """Rotate secrets and certificate authorities (CAs).
 
-    Creates new credentials (notebook 29) and deploys them without interrupting clients.
+    Creates new credentials (notebook 29) and deploys them while the cluster stays in service. Some rotations restart
+    the members or Docker, one node at a time.
 
     WHAT is `all`, or the names of one or more CAs or secrets. The CAs are engine, consul, replication, database and
     swarm. The secrets are gossip-key, consul-tokens, password, watch-password, join-tokens and unlock-key. `password`
@@ -67,25 +68,11 @@ def rotate(params: Params, what: tuple[str, ...], users: tuple[str, ...], **opti
             next="swarmbook rotate PARAMS password --user NAME",
         )
     require_machines(params, "rotate")
-    names = list(ROTATIONS) if "all" in what else [name for name in ROTATIONS if name in what]
-    given = params.model_copy(update={"rotate": ["all"] if "all" in what else names, "rotate_users": list(users)})
+    given, numbers = for_command(
+        "rotate", params.model_copy(update={"rotate": list(what), "rotate_users": list(users)})
+    )
     try:
-        finish(
-            Session(
-                given,
-                list(
-                    dict.fromkeys(
-                        [
-                            *with_03(rotation_chapters(names), params),
-                            *(["24"] if params.with_watch else []),
-                            *(["11"] if params.with_backups else []),
-                        ]
-                    )
-                ),
-                "rotate",
-                **options,
-            ).run()
-        )
+        finish(Session(given, numbers, "rotate", **options).run())
     finally:
         for line in two_stages(open_book(given)):
             say(f"{line}; then: swarmbook rotate PARAMS {line.partition(':')[0]}", err=True)

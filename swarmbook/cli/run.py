@@ -16,8 +16,7 @@ from swarmbook.api import functions as api
 from swarmbook.api.selection import (
     BUILD,
     COMMANDS,
-    REBUILT,
-    with_services,
+    for_command,
 )
 from swarmbook.api.session import Session
 from swarmbook.base.errors import ConfirmationMissing, SwarmbookError, UsageError
@@ -311,7 +310,7 @@ def destroy(params: Params, **options: Any) -> None:
     if not Cluster(params.cluster).exists():
         say("Nothing to destroy.")
         return
-    finish(Session(params, COMMANDS["destroy"], "destroy", **options).run())
+    finish(Session(*for_command("destroy", params), "destroy", **options).run())
 
 
 @click.command(epilog=example("swarmbook cancel params/lab.yaml"))
@@ -324,7 +323,7 @@ def cancel(params: Params, **options: Any) -> None:
     Your own hosts are never deleted. Remove the cluster from those hosts with `swarmbook destroy` before you run this
     command.
     """
-    finish(Session(params, COMMANDS["cancel"], "cancel", **options).run())
+    finish(Session(*for_command("cancel", params), "cancel", **options).run())
 
 
 @click.command(epilog=example("swarmbook rebuild params/lab.yaml --yes"))
@@ -335,8 +334,4 @@ def rebuild(params: Params, **options: Any) -> None:
     Reuses the same machines. Runs notebook 90, then 03 to 08, after you confirm by typing DESTROY.
     """
     require_machines(params, "rebuild")
-    finish(
-        Session(
-            params.model_copy(update=REBUILT), with_services(COMMANDS["rebuild"], params), "rebuild", **options
-        ).run()
-    )
+    finish(Session(*for_command("rebuild", params), "rebuild", **options).run())

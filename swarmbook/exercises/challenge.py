@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 
 from swarmbook.api import functions
-from swarmbook.api.selection import COMMANDS, REBUILT, with_services
+from swarmbook.api.selection import for_command
 from swarmbook.api.session import Session, planned
 from swarmbook.base.errors import ConfirmationMissing, LockHeld, UsageError, WaitTimeout, WorldError
 from swarmbook.base.hints import with_file
@@ -162,8 +162,7 @@ def reset(params: Params, say: Callable[[str], None], *, yes: bool = False) -> i
         raise
     except WorldError as error:
         say(f"The lab must be rebuilt: {error.what}: {error.seen}")
-        notebooks = with_services(COMMANDS["rebuild"], params)
-        code = Session(params.model_copy(update=REBUILT), notebooks, "rebuild", yes=yes).run().exit_code
+        code = Session(*for_command("rebuild", params), "rebuild", yes=yes).run().exit_code
     if not code:
         Attempt.forget(folder)
     return code

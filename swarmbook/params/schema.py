@@ -124,7 +124,7 @@ class Params(BaseModel):
     ec2_encrypted: bool = _p(True, "01", "encrypt the volumes of new instances with the account's default EBS key")
     ec2_subnet: Subnet = _p("", "01", "ID of a single subnet for all new instances; empty: use ec2_subnets")
     ec2_subnets: list[SubnetId] = _p([], "01", "IDs of subnets in one VPC to spread new instances over; empty: the region's default subnets")
-    ec2_security_groups: list[SecurityGroup] = _p([], "01", "IDs of existing security groups for the instances (requires ec2_subnet); empty: the VPC's default group")
+    ec2_security_groups: list[SecurityGroup] = _p([], "01", "IDs of existing security groups for the instances (requires ec2_subnets or ec2_subnet); empty: the VPC's default group")
     ec2_ssh_interface: Literal["public", "private"] = _p("public", "01 22", "address used for SSH connections to the instances: public or private")
     # fmt: on
     system_update: bool = _p(False, "02", "upgrade the system's packages before installing anything")

@@ -58,7 +58,7 @@ def test_a_release_is_one_command_and_makes_a_runner(tmp_path: Path, docker_engi
     before = typed("git rev-parse HEAD", clone).stdout
 
     refused = typed(f"make release VERSION=nothing SIGNING_KEY={key} PYTHON={sys.executable}", clone, **who)
-    assert refused.returncode == 2 and "nothing is no version" in refused.stderr, refused
+    assert refused.returncode == 2 and "nothing is not a valid version" in refused.stderr, refused
     assert (typed("git rev-parse HEAD; git tag", clone).stdout, dist.exists()) == (before, False)
 
     done = typed(f"make release VERSION={VERSION} SIGNING_KEY={key}", clone, **who)

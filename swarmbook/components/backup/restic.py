@@ -50,7 +50,7 @@ _FAILURES = (
      "supply the password that the repository was created with: backup_password: file:PATH"),
     (*_LOCKED, Code.REPOSITORY_LOCKED,
      "the repository is locked by a restic process that is still running or was killed",
-     "wait for that process; if no restic process is using the repository: restic -r REPOSITORY unlock"),
+     "wait for that process; if no restic process is using the repository: restic -r REPOSITORY unlock --remove-all"),
     (None, r"unable to open config file:.*(\(40[13]\)|40[13] [UF]|signature|Access Denied|[Aa]ccess [Kk]ey)", Code.REPOSITORY_FAILED,
      "the repository's server refused the login",
      "set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"),

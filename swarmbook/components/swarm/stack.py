@@ -11,6 +11,7 @@ import json
 import re
 import time
 from collections.abc import Iterable, Mapping
+from pathlib import Path
 from typing import Any
 
 import yaml
@@ -32,6 +33,7 @@ __all__ = [
     "remove_secrets",
     "replaced_secrets",
     "salt_of",
+    "saved_file",
     "secret_base",
     "secret_name",
     "specs",
@@ -88,6 +90,11 @@ def file(cluster: str, name: str, document: Mapping[str, Any]) -> str:
     return head + _yaml(document)
 
 
+def saved_file(cluster: Cluster, name: str) -> Path:
+    """Return the path at which :func:`deploy` keeps a copy of a stack's file."""
+    return cluster.folder / "stacks" / f"{name}.yaml"
+
+
 def deploy(
     book: Book, manager: str, name: str, document: Mapping[str, Any], part: Mapping[str, Any] | None = None
 ) -> None:
@@ -100,7 +107,7 @@ def deploy(
         document: The whole stack file; the cluster's folder keeps it.
         part: The part of it that is deployed now; all by default.
     """
-    write_atomic(book.cluster.folder / "stacks" / f"{name}.yaml", file(book.cluster.name, name, document))
+    write_atomic(saved_file(book.cluster, name), file(book.cluster.name, name, document))
     host = book.fleet[manager]
     path = f"{_FOLDER}/{name}.yaml"
     host.put(path, _yaml(part or document))

@@ -1,0 +1,62 @@
+"""`swarmbook plan --for COMMAND` plans the notebooks and parameters that the command runs."""
+
+import pytest
+from click.testing import CliRunner
+
+from swarmbook.api.selection import for_command
+from swarmbook.cli import main
+from swarmbook.params import Params
+from swarmbook.state.cluster import Cluster
+
+BUILD = "01 02 03 04 05 06 07 08"
+
+
+@pytest.mark.parametrize(
+    ("line", "override", "notebooks"),
+    [
+        ("run", "", f"21 {BUILD} 20 24"),
+        ("scale", "", f"21 {BUILD} 20 24"),
+        ("replace sw3", "replace=[sw3]", f"23 {BUILD} 20 24"),
+        ("rebuild", "", "90 03 04 05 06 07 08 20 24"),
+        ("restore", "", "27 07 08 20 24"),
+        ("restore --only shop", "restore_only=shop", "12"),
+        ("rotate all", "", "29 03 04 07 24"),
+        ("rotate consul engine", "rotate=[consul, engine]", "29 03 04 24"),
+    ],
+)
+def test_a_plan_matches_its_command(line, override, notebooks, tmp_path, monkeypatch):
+    selections = []
+
+    def stop(params, numbers):
+        selections.append((params.model_dump(), " ".join(numbers)))
+        raise SystemExit(0)
+
+    monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
+    monkeypatch.setattr("swarmbook.api.functions.planned", lambda params, numbers, cluster: stop(params, numbers))
+    monkeypatch.setattr("swarmbook.api.session.Session.run", lambda session: stop(session.params, session.numbers))
+    monkeypatch.setattr("swarmbook.phases.rotation.two_stages", lambda book: [])
+    monkeypatch.setattr(Cluster, "exists", lambda cluster: True)
+    monkeypatch.setattr(Cluster, "leaving", lambda cluster, nodes: ["sw4"])
+    file = tmp_path / "lab.yaml"
+    file.write_text("cluster: lab\nwith_endpoint: true\nwith_watch: true\n")
+    command, *arguments = line.split()
+
+    for words in (
+        ["plan", str(file), "--for", command, *(["-p", override] if override else [])],
+        [command, str(file), *arguments],
+    ):
+        result = CliRunner().invoke(main, words)
+        assert result.exit_code == 0, result.output
+
+    planned, run = selections
+    assert planned == run
+    assert run[1] == notebooks
+
+
+def test_rotating_everything_updates_monitoring_only_if_it_was_deployed(tmp_path, monkeypatch):
+    monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
+    assert for_command("rotate", Params(rotate=["all"]))[1] == ["29", "03", "04", "07"]
+
+    (tmp_path / "clusters/lab/stacks").mkdir(parents=True)
+    (tmp_path / "clusters/lab/stacks/galera-watch.yaml").touch()
+    assert for_command("rotate", Params(rotate=["all"]))[1] == ["29", "03", "04", "07", "24"]
