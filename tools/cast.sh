@@ -7,7 +7,7 @@ params=${1:-params/lab.yaml}
 tools/needs.sh asciinema
 export PATH="$PWD/.venv/bin:$PATH" PYTHONUTF8=1
 swarmbook cancel "$params" --yes > /dev/null
-asciinema rec --overwrite --quiet --cols 104 --rows 40 --title "From nothing to a verified cluster" --command "echo '$ swarmbook run $params'; swarmbook run $params" docs/run.cast
+asciinema rec --overwrite --quiet --cols 104 --rows 40 --title "Building and verifying a cluster" --command "echo '$ swarmbook run $params'; swarmbook run $params" docs/run.cast
 # What a recorder adds of this computer says nothing to a reader.
 python - <<'END'
 import json, pathlib

@@ -25,7 +25,7 @@ def main(run: Path) -> int:
     steps = [(step.began - began, step.began - began + step.seconds) for step in record.steps if step.began >= began]
     work = list(replace(record, began=began).work())
     (DOCS / "timeline.svg").write_text(
-        timeline(with_here(steps, work), f"A run: {len(work)} commands") + "\n", encoding="utf-8"
+        timeline(with_here(steps, work), f"Timeline of a run with {len(work)} commands") + "\n", encoding="utf-8"
     )
     cells = json.loads(next(run.glob("07_*.ipynb")).read_text(encoding="utf-8"))["cells"]
     pages = [

@@ -59,7 +59,7 @@ secret-lost:
 secret-unfit:
   title: A secret is too weak or has the wrong format
   codes: [secret-unfit]
-  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Words that swarmbook prints, such as `galera` or a node name, are also refused, because readers could guess the masked word from its context. Nothing was changed.
+  means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Words that swarmbook prints, such as `galera` or a node name, are also refused. swarmbook masks secrets in its output, and the surrounding text would reveal which word was masked. Nothing was changed.
   fix: |
     Choose a different value, or set the parameter to `generate`.
   test: tests/live/test_no_lab.py::test_a_secret_that_may_not_be_one
@@ -682,7 +682,7 @@ repository-failed:
   codes: [repository-failed]
   means: restic timed out or reported an error, which the message quotes. The database was not changed.
   fix: |
-    After a timeout, increase `backup_timeout`. If the storage is full, free or add space. After any other error, check the repository with `restic -r REPOSITORY check`.
+    After a timeout, increase `backup_timeout`. If the storage is full, enlarge it or free some space. After any other error, check the repository with `restic -r REPOSITORY check`.
   test: tests/live/test_backup.py::test_a_damaged_repository
 
 standby-of-nothing:
@@ -746,7 +746,7 @@ snapshot-of-another:
   codes: [snapshot-of-another]
   means: The snapshot comes from a cluster whose `cluster` or `mariadb_cluster_name` parameter differs from yours. Nothing was changed.
   fix: |
-    To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`. Scheduled backups cannot share a repository, so give them a new `backup_repository`.
+    To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`. If this error occurred while you were enabling scheduled backups, set `backup_repository` to a repository that no other cluster uses.
   test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
 
 snapshot-of-another-series:
@@ -770,7 +770,7 @@ moment-outside:
   codes: [moment-outside]
   means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. The backup or the logs may be missing. The restore also fails if swarmbook cannot map the requested time to a GTID, or if the cluster was a standby at any time after the backup. Nothing was changed.
   fix: |
-    The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. After every restore, run `swarmbook backup PARAMS`, because commits made after a restore cannot be replayed on a backup from before it.
+    The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. After every restore, run `swarmbook backup PARAMS`, because commits made after a restore cannot be replayed on an earlier backup.
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
 
 moment-behind-gap:
@@ -778,7 +778,7 @@ moment-behind-gap:
   codes: [moment-behind-gap]
   means: Some transactions between the preceding backup and the requested time cannot be replayed. They were never archived, were received while this cluster was a standby, or were discarded in a recovery. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
   fix: |
-    Restore to a point before the gap, or after the first backup taken since the gap. Then take a new backup with `swarmbook backup PARAMS`. To prevent gaps, archive binary logs before they expire (`mariadb_binlog_days`).
+    Restore to a point before the gap. If a backup was taken after the gap, you can also restore to a point after that backup. Then take a new backup with `swarmbook backup PARAMS`. To prevent gaps, archive binary logs before they expire (`mariadb_binlog_days`).
   test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
 
 restore-no-room:

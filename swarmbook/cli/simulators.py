@@ -52,7 +52,7 @@ def _faults(context: click.Context, option: click.Parameter, texts: tuple[str, .
     multiple=True,
     callback=_faults,
     metavar="FAULT",
-    help="Inject a fault: KIND[,on=CALL or HOSTNAME][,times=N][,seconds=S]. CALL is an API method. For the values of"
+    help="Inject a fault: KIND[,on=NAME][,times=N][,seconds=S]. NAME is an API method or a host name. For the values of"
     " KIND, see docs/rehearsal.md.",
 )
 @click.option("--behave", is_flag=True, help="Clear all injected faults.")

@@ -8,6 +8,7 @@ from swarmbook.base.text import typed
 from swarmbook.components.endpoint.addresses import Address
 from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.components.galera.members import endpoint_stack
+from swarmbook.components.swarm.stack import saved_file
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 
@@ -21,7 +22,7 @@ def deployed(cluster: Cluster, params: Params) -> bool:
         cluster: The cluster.
         params: The parameters.
     """
-    return (cluster.folder / "stacks" / f"{endpoint_stack(params)}.yaml").exists()
+    return saved_file(cluster, endpoint_stack(params)).exists()
 
 
 def role_of(says: AgentStatus | None) -> str:
