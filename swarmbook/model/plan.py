@@ -91,7 +91,9 @@ class PlannedStep:
         planned = Counter(change for change in foreseen if change.host not in loose)
         wanted = Counter(change for change in made if change.host not in loose)
         extra = [c for c in made if c.host in loose and (c.host, c.action, c.word) not in kinds]
-        return Mismatch((*extra, *(wanted - planned).elements()), tuple((planned - wanted).elements()))
+        # Every step that needs a missing image plans to send it, but only the first of them has to.
+        missing = tuple(c for c in (planned - wanted).elements() if c.action is not Action.IMAGES)
+        return Mismatch((*extra, *(wanted - planned).elements()), missing)
 
 
 @dataclass(frozen=True)

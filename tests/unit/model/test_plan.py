@@ -290,3 +290,11 @@ def test_files_that_are_no_plan(tmp_path: Path) -> None:
     broken(path, unknown.encode(), "not a plan")
     broken(path, json.dumps(data).encode(), "modified after swarmbook wrote it")
     broken(path, raw.replace(b'"word": "ORDER"', b'"word":"ORDER"'), "modified after swarmbook wrote it")
+
+
+def test_an_image_that_an_earlier_step_has_sent_does_not_invalidate_the_plan() -> None:
+    image, deploy = Change("sw1", Action.IMAGES, ("Consul's image",)), Change("cluster", Action.DEPLOY, ("consul",))
+    step = PlannedStep("04", "Consul", (image, deploy))
+    assert not step.differs([deploy])
+    assert step.differs([]).missing == (deploy,)
+    assert PlannedStep("04", "Consul", (deploy,)).differs([image, deploy]).extra == (image,)
