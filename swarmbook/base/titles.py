@@ -51,7 +51,9 @@ def title_of(section: Section, id: str) -> str:
     for pattern, title in _patterns(section):
         if match := pattern.fullmatch(id):
             return title.format_map(match.groupdict())
-    return id
+    # A value may have details after a comma, such as a duration.
+    head, comma, details = id.partition(", ")
+    return titles()[section].get(head, head) + comma + details if section == "value" else id
 
 
 def step_id(heading: str) -> str:

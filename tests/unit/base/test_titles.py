@@ -53,6 +53,7 @@ def test_placeholders_and_unknown_ids() -> None:
     assert title_of("check", "for the nodes, 10.0.0.0/8 alone") == "ports restricted to the nodes, 10.0.0.0/8"
     assert title_of("check", "{x} is") == "role of {x}"
     assert title_of("check", "my own disk is") == "my own disk is"
+    assert title_of("value", "its own data, 5.7 s") == "its existing data, 5.7 s"
 
 
 def test_old_and_new_headings_give_the_same_id() -> None:
