@@ -208,14 +208,18 @@ def test_one_that_lags_or_has_lost_its_source_calls_someone(two: Two) -> None:
     two.second.book("run", "--only", "24").expect(0)
     assert not named(two.second, "StandbyBehind") and not named(two.second, "StandbyStopped")
     (holder,) = (each["node"] for each in replica(two))
-    two.second.machine(holder).sh(
-        f"docker exec -d $(docker ps -q --filter label=com.docker.swarm.service.name=galera_{holder}) "
-        "mariadb app -e 'LOCK TABLES kept READ; SELECT SLEEP(100)'"
-    )
     # A machine of the first cluster was stopped a moment ago, and its member may still be on its way.
     number = until(lambda: rows(two.first, FIRST), why="not every member of the first cluster serves")[0][-1] + 1
-    write(two.first, f"INSERT INTO kept (number) VALUES ({number})")
-    until(lambda: named(two.second, "StandbyBehind"), timeout=100, pause=1, why="it lags, and no one hears of it")
+    shell = two.second.machine(holder).sh
+    client = f"$(docker ps -q --filter label=com.docker.swarm.service.name=galera_{holder}) mariadb app -Ne"
+    shell(f"docker exec -d {client} 'LOCK TABLES kept READ; SELECT SLEEP(3600)'")
+    sleeping = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO = 'SELECT SLEEP(3600)'"
+    session = until(lambda: shell(f'docker exec {client} "{sleeping}"').strip(), why="the table is not locked")
+    try:
+        write(two.first, f"INSERT INTO kept (number) VALUES ({number})")
+        until(lambda: named(two.second, "StandbyBehind"), pause=1, why="the lag raises no alert")
+    finally:
+        shell(f"docker exec {client} 'KILL {session}'")
     goes_out(two.second, "StandbyBehind")
     assert number in rows(two.second, SECOND)[0]
 
