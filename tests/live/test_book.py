@@ -175,7 +175,7 @@ def test_transcripts(lab: Lab) -> None:
     }.items():
         assert command in shown[number], f"{number} does not show {command}"
     # Members that took equally long share a row.
-    assert "a copy of the founder" in shown["07"] and "SST by" not in shown["07"], (
+    assert "copy of the bootstrap node" in shown["07"] and "SST by" not in shown["07"], (
         "each member says how it got its data"
     )
 

@@ -60,4 +60,4 @@ answer: |
 gives:
   device: ''
   size: 0
-  others: ['/dev/sda (20 GiB, the system''s)', '/dev/sdb (10 GiB, ext4 photos)']
+  others: ['/dev/sda (20 GiB, system disk)', '/dev/sdb (10 GiB, ext4 photos)']

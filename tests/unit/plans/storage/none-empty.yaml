@@ -1,5 +1,5 @@
 case: the provider knows of no second disk, and no empty one is there
 observed:
-  sw1: {device: "", size: 0, others: ["/dev/disk/by-id/ata-A (20 GiB, the system's)"]}
+  sw1: {device: "", size: 0, others: ["/dev/disk/by-id/ata-A (20 GiB, system disk)"]}
 error: WorldError
-says: [sw1, cannot be identified, "ata-A (20 GiB, the system's)", docker_disk]
+says: [sw1, cannot be identified, "ata-A (20 GiB, system disk)", docker_disk]
