@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from benchmarks.build import Size
 
-__all__ = ["svg"]
 
 _COLOURS = ("#3b7dd8", "#45b5c4", "#2a9d5c", "#b98500", "#7f8a2a", "#c76fa8", "#d9622b", "#7d62c4")
 _REST = "#8a8f98"

@@ -23,8 +23,6 @@ from swarmbook.model.record import Record
 from swarmbook.render.drawing import busy, picture, stretches, words_at
 from tools.lab import columns
 
-__all__ = ["AROUND", "Cost", "Counted", "Profile", "Work", "profile", "svg", "text"]
-
 #: What is not a step's: kernels that start, imports, notebooks that are saved.
 AROUND = "notebook overhead"
 #: A step below this many seconds is shown with the others of its kind.

@@ -15,8 +15,6 @@ from swarmbook.base.errors import WorldError
 from swarmbook.docker.api import local_engine
 from swarmbook.providers.lab.machines import CLUSTER_LABEL
 
-__all__ = ["Sample", "Sampler"]
-
 _EVERY_S = 0.05
 #: Machines are read at every so many looks, so that fifteen of them cost the run next to nothing.
 _MACHINES_EVERY = 5

@@ -23,8 +23,6 @@ from typing import Protocol
 
 import paramiko
 
-__all__ = ["Answering", "Likeness", "Recorded", "played"]
-
 
 class Answering(Protocol):
     """Says what a host answers."""

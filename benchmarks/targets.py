@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from benchmarks.build import Measured, Size
 
-__all__ = ["Target", "targets"]
 
 #: What is aimed at: seconds for three nodes; that, over the floor's; how many times three nodes' a larger lab may take; seconds of a second run.
 THREE_NODES_S, TO_FLOOR = 30.0, 0.5

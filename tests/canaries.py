@@ -9,8 +9,6 @@ import urllib.parse
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-__all__ = ["clothes", "files_below", "search"]
-
 
 def clothes(value: str) -> list[str]:
     """A value as it is, and in hex, base64 (at each of three places), URL-, HTML- and JSON-escaped once and twice."""

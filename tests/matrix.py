@@ -16,8 +16,6 @@ from annotated_types import Ge, Le
 
 from swarmbook.params import Params
 
-__all__ = ["LAB", "rows"]
-
 Row = dict[str, Any]
 
 #: Parameters that are set together, or mean something in one provider only; each value sets several.

@@ -23,8 +23,6 @@ import yaml
 from swarmbook.base import calls
 from swarmbook.record.notebooks import step_titles
 
-__all__ = ["ROOT", "Failed", "Lab", "a_lab", "columns", "interrupt", "machine", "managers_for", "warm_images"]
-
 ROOT = Path(__file__).resolve().parents[1]
 _PACKAGES = ("swarmbook", "papermill", "nbclient", "ipykernel", "docker", "fabric")
 _TAIL = 25

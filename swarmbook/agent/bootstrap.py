@@ -15,8 +15,6 @@ from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SCRIPT, SOCKET, VISIB
 from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, log, show_errors
 from swarmbook.agent.settings import Settings
 
-__all__ = ["create", "give_copy", "is_ordered", "take_copy"]
-
 _MARK, _USED, _DONE = ROOT / "bootstrap", ROOT / "bootstrap.used", ROOT / "bootstrapped"
 _SCRIPTS = ROOT / "init.d"
 _DECOMPRESS = {".gz": "gzip", ".xz": "xz", ".zst": "zstd", ".bz2": "bzip2"}

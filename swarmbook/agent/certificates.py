@@ -13,8 +13,6 @@ from swarmbook.agent.paths import ROOT, RUN
 from swarmbook.agent.processes import Failure, log
 from swarmbook.agent.settings import write_private
 
-__all__ = ["EXPIRING_S", "install", "main"]
-
 #: A certificate that expires within this many seconds counts as expired, so that a run which has just begun can finish.
 EXPIRING_S = 3600
 _SECRETS = Path("/run/secrets")

@@ -9,8 +9,6 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-__all__ = ["ANSWER_S", "LOCK_S", "Client", "NoServer", "ServerError"]
-
 #: Seconds that an answer of the server's may take.
 ANSWER_S = 5.0
 _SOCKET = "/run/mysqld/mysqld.sock"

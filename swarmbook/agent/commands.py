@@ -14,8 +14,6 @@ import time
 
 from swarmbook.agent.paths import READY, REPORT, SCRIPT, SOCKET, STARTING, VISIBLE
 
-__all__ = ["health", "script", "status"]
-
 #: The key in the output of galera-status, and the server's name for the value.
 _TEXTS = {
     "state_comment": "wsrep_local_state_comment",

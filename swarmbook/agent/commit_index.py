@@ -25,8 +25,6 @@ from pathlib import Path
 
 from swarmbook.agent.client import Client, ServerError
 
-__all__ = ["FOLDER", "UNLOGGED", "Index", "sample", "start"]
-
 FOLDER = Path("/var/lib/galera/commit-index")
 #: Touched when the server runs without a binary log. Its logs then lack transactions, although they look continuous.
 UNLOGGED = "unlogged"

@@ -30,8 +30,6 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
-__all__ = ["Check", "Consul", "Registration", "checks"]
-
 #: Read for each connection, so that a member need not start again when Consul's authority is replaced.
 _AUTHORITY, _TOKEN = Path("/etc/swarmbook/consul-ca/consul-ca.pem"), Path("/run/secrets/consul_token")
 #: What the entrypoint still has to do before the member serves.

@@ -6,8 +6,6 @@ the time. It serves no one meanwhile, and what a crash takes from it the others 
 
 from __future__ import annotations
 
-__all__ = ["AT_ONCE", "EACH_SECOND", "VARIABLE", "wanted"]
-
 VARIABLE = "innodb_flush_log_at_trx_commit"
 #: Its values.
 AT_ONCE, EACH_SECOND = "1", "0"

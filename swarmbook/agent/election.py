@@ -14,20 +14,6 @@ from enum import Enum
 
 from swarmbook.agent.replica import ReplicationSource
 
-__all__ = [
-    "CLAIM_S",
-    "DONOR_S",
-    "GRACE_S",
-    "WISH_S",
-    "Action",
-    "Decision",
-    "MemberId",
-    "Memory",
-    "Observation",
-    "Row",
-    "decide",
-]
-
 #: Seconds that a writer which is gone from the view may take to learn that itself, before another one claims its place.
 GRACE_S = 0.3
 #: Seconds by which each further member of the view waits longer than the one before it.

@@ -12,8 +12,6 @@ from dataclasses import dataclass
 
 from swarmbook.agent.client import Client, ServerError
 
-__all__ = ["Event", "Events", "to_record", "to_restore"]
-
 #: In the schema mysql, because a standby does not receive the schema swarmbook.
 _TABLE = "mysql.swarmbook_events"
 _CREATE = (

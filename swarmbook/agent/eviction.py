@@ -14,8 +14,6 @@ from signal import Signals
 
 from swarmbook.agent.links import PID
 
-__all__ = ["AGAIN_S", "OUT_S", "Eviction", "end"]
-
 #: Seconds for which it has to be out, one look after the other.
 OUT_S = 5.0
 #: Seconds in which a server that was asked to end may do so.

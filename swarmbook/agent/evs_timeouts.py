@@ -14,19 +14,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-__all__ = [
-    "BROKEN",
-    "LARGE",
-    "MOST",
-    "PATIENT",
-    "QUICK",
-    "SETTLED_S",
-    "TimeoutPolicy",
-    "Timeouts",
-    "as_options",
-    "statements",
-]
-
 
 @dataclass(frozen=True)
 class Timeouts:

@@ -11,21 +11,6 @@ from dataclasses import dataclass
 from enum import Enum
 from itertools import combinations
 
-__all__ = [
-    "NOTHING",
-    "UUID",
-    "Choice",
-    "Condition",
-    "Data",
-    "Fork",
-    "Position",
-    "choose",
-    "diverged",
-    "parted",
-    "read_forks",
-    "read_position",
-]
-
 UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 #: Members pass on only their latest forks, so a fork older than these may be missing on a member that joined later.
 _FORKS_COMPARED = 20

@@ -11,8 +11,6 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
-__all__ = ["ASKS_S", "HOLD_S", "Pollers", "Server", "cluster_of"]
-
 #: Seconds in which everyone who goes by the answer asks again, on a busy machine too; who has not asked for longer does
 #: not.
 ASKS_S = 5.0

@@ -17,8 +17,6 @@ import struct
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-__all__ = ["PID", "Links", "connected"]
-
 #: Where the server keeps the number of its process.
 PID = Path("/run/mysqld/mysqld.pid")
 #: The port on which members speak, and "established", as the kernel writes them.

@@ -16,8 +16,6 @@ from swarmbook.agent.history import UUID, Condition, Data, read_forks, read_posi
 from swarmbook.agent.paths import REPORT
 from swarmbook.agent.startup import Decision, Report, State
 
-__all__ = ["PORT", "ask", "own_report", "read_report", "reports", "resolve", "written"]
-
 PORT = 9200
 #: Seconds that all agents together have to answer.
 _ANSWER_S = 1.5

@@ -6,8 +6,6 @@ take longer; an agent that looked again at once would make it busier still.
 
 from __future__ import annotations
 
-__all__ = ["BUSY_S", "CALM_S", "EASY_S", "EVERY_S", "FRESH_S", "SILENT_S", "SOON_S", "PollInterval"]
-
 #: Seconds from one look to the next.
 EVERY_S = 0.1
 #: ... for a member that is at ease: there is no election, or it is Synced and nothing has changed for CALM_S.

@@ -15,8 +15,6 @@ from typing import Any
 
 from swarmbook.agent.paths import CONFIG
 
-__all__ = ["AS_MYSQL", "Failure", "Processes", "ServerEnded", "Stopped", "as_mysql", "log", "show_errors"]
-
 #: Runs the rest of a command line as the server's user.
 AS_MYSQL = ("setpriv", "--no-new-privs", "--reuid=mysql", "--regid=mysql", "--init-groups")
 #: Seconds that the agent has to hand over the writer's role, and that the announcer has to leave Consul.

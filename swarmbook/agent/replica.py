@@ -17,19 +17,6 @@ import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-__all__ = [
-    "ADD_HISTORY",
-    "QUERY",
-    "RETRY_S",
-    "UUID",
-    "Replica",
-    "ReplicaControl",
-    "ReplicationSource",
-    "highest",
-    "read_following",
-    "read_replica",
-]
-
 #: Asked with every look; a server without that table follows no one.
 QUERY = "SELECT 'following', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1;"
 #: The column for the source's cluster UUID, which tables from version 0.1.0 lack.

@@ -14,8 +14,6 @@ from swarmbook.agent.evs_timeouts import LARGE, MOST, PATIENT, Timeouts
 from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SETTINGS, SOCKET
 from swarmbook.agent.processes import Failure
 
-__all__ = ["Settings", "read_settings", "write_private"]
-
 _NAME = r"[A-Za-z0-9._-]"
 #: The pattern and the default of each variable. The values go into configuration files and SQL without quoting.
 _VARIABLES = {

@@ -17,8 +17,6 @@ from itertools import takewhile
 
 from swarmbook.agent.history import Condition, Data, Fork, Position, choose, diverged
 
-__all__ = ["HELD", "OPERATOR", "Action", "Decision", "Orders", "Report", "State", "View", "decide"]
-
 #: Stands in for a member's name when only an operator's decision can end the wait.
 OPERATOR = "operator"
 #: The reason with which a member confirms that it follows :attr:`Orders.hold`.

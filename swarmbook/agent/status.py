@@ -9,8 +9,6 @@ from dataclasses import dataclass
 from swarmbook.agent.paths import ROOT
 from swarmbook.agent.replica import Replica
 
-__all__ = ["CERTIFICATES", "Status", "metrics"]
-
 #: When the member's certificates end: they do not change while its container lives, so its entrypoint has written it
 #: down.
 CERTIFICATES = "/run/galera/certificates"

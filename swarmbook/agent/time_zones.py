@@ -8,8 +8,6 @@ from pathlib import Path
 from swarmbook.agent.paths import RUN
 from swarmbook.agent.processes import AS_MYSQL, Processes, log, show_errors
 
-__all__ = ["SCRIPT", "update"]
-
 #: Replaces the tables without replicating or logging. Its last line stores the version as the comment of
 #: mysql.time_zone.
 SCRIPT = Path("/usr/share/swarmbook/time_zones.sql")

@@ -16,8 +16,6 @@ from swarmbook.model.plan import Approval, Plan
 from swarmbook.record.evidence import user
 from swarmbook.render.changes import sentence
 
-__all__ = ["approve"]
-
 _HEADS = {
     Word.ORDER: "The following will be ordered and charged to your account:",
     Word.LOSE: "The following will be permanently lost:",

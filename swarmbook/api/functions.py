@@ -21,7 +21,6 @@ from swarmbook.state.cluster import Cluster
 if TYPE_CHECKING:
     import pandas
 
-__all__ = ["history", "plan", "run", "status", "verify"]
 
 #: Loaded parameters, or the path of a parameter file.
 Parameters = Params | str | os.PathLike[str]

@@ -14,7 +14,6 @@ from swarmbook.render.changes import sentence
 if TYPE_CHECKING:
     import pandas
 
-__all__ = ["PlanResult", "Run"]
 
 _CHANGE_COLUMNS = ["notebook", "step", "host", "change", "confirmation"]
 

@@ -20,18 +20,6 @@ from swarmbook.state.cluster import Cluster
 if TYPE_CHECKING:
     from swarmbook.record.resume import Parent
 
-__all__ = [
-    "BUILD",
-    "COMMANDS",
-    "for_command",
-    "held",
-    "resumed",
-    "selected",
-    "verifying",
-    "whole_run",
-    "with_03",
-    "with_services",
-]
 
 BUILD = numbers_of(Kind.START, Kind.BUILD)  # 00 only when asked for by number
 _BACKUPS, _ENDPOINT, _MONITORING = "11", "20", "24"

@@ -41,7 +41,6 @@ if TYPE_CHECKING:
     from swarmbook.runner.console import Console
     from swarmbook.runner.failure import OnFailure
 
-__all__ = ["Session", "known_secrets", "planned", "wants_approval"]
 
 #: Seconds between two signs of life.
 _SIGN_S = 15.0

@@ -14,8 +14,6 @@ from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 
-__all__ = ["FILE", "Call", "Kind", "calling", "note", "read_calls"]
-
 #: Variable of the environment: the file to which all processes of a run add their calls. Without it, nothing is noted.
 FILE = "SWARMBOOK_CALLS"
 

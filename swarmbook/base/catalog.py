@@ -11,8 +11,6 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 
-__all__ = ["CatalogEntry", "find", "known", "recognise"]
-
 _FILE = Path(__file__).with_name("failures.yaml")
 
 

@@ -11,8 +11,6 @@ from pathlib import Path
 from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import wait_for
 
-__all__ = ["is_private", "read_settled", "runtime_folder", "write_atomic", "write_private"]
-
 #: An editor has saved a notebook within so many seconds.
 _SAVED_S = 2.0
 

@@ -6,8 +6,6 @@ import re
 
 from swarmbook.base.text import typed
 
-__all__ = ["current_file", "use_file", "with_file"]
-
 _COMMAND = re.compile(r"(\bswarmbook (?:--debug )?[a-z-]+ )PARAMS\b(?!\.\.\.)")
 _file = ""
 

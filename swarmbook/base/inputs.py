@@ -12,8 +12,6 @@ import yaml
 
 from swarmbook.base.text import cut
 
-__all__ = ["MAX_BYTES", "MAX_DEPTH", "BadInput", "Problem", "compose_yaml", "listed", "read_input"]
-
 MAX_BYTES = 256 << 10
 MAX_DEPTH = 100
 _MAX_VALUES = 5_000

@@ -7,8 +7,6 @@ from collections.abc import Iterable
 
 from swarmbook.base.sanitize import plain
 
-__all__ = ["Markup", "escape", "joined", "tag"]
-
 #: Elements that are closed where they are opened, if nothing is in them.
 _EMPTY = frozenset(("br", "circle", "hr", "img", "line", "meta", "path", "rect"))
 

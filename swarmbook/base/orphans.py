@@ -11,8 +11,6 @@ import os
 import threading
 import time
 
-__all__ = ["end_with_runner"]
-
 _LOOK_S = 1.0
 
 

@@ -12,8 +12,6 @@ import time
 from pathlib import Path
 from typing import Any
 
-__all__ = ["FOLDER", "forget", "keep", "known", "shared"]
-
 #: Variable of the environment: a private folder that the kernels have in common. Where there is none, nothing is kept.
 FOLDER = "SWARMBOOK_LATELY"
 #: Seconds for which an answer holds.

@@ -14,8 +14,6 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 
-__all__ = ["absent", "allow_open_files", "handled"]
-
 #: What a run on seven nodes needs is below half of it.
 _LEAST, _GOOD = 256, 4096
 

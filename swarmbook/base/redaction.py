@@ -15,8 +15,6 @@ from bisect import bisect_right
 from collections.abc import Collection, Iterator
 from urllib.parse import quote, quote_plus
 
-__all__ = ["MASK", "Finder", "forms", "pem_pieces"]
-
 MASK = "********"
 _MIN = 6  # a shorter form would blank out ordinary words
 _PIECE = 16

@@ -10,8 +10,6 @@ from __future__ import annotations
 import re
 from typing import Any
 
-__all__ = ["plain", "plain_data"]
-
 #: A colour, as programs print it for people: nothing is lost with it.
 _COLOUR = re.compile(r"\x1b\[[0-9;:]*m")
 # C0 but for the newline and the tab, DEL, C1; marks that change the direction of what follows; line ends that only some

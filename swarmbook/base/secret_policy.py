@@ -5,8 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-__all__ = ["SHORTEST", "unfit"]
-
 #: Characters that a secret has at least.
 SHORTEST = 8
 _FEWEST_DIFFERENT = 5

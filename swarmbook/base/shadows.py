@@ -5,8 +5,6 @@ from __future__ import annotations
 import os
 import sys
 
-__all__ = ["shadows"]
-
 
 def shadows() -> list[str]:
     """List the files on Python's path that hide a module of its own, whether or not it has been imported yet."""

@@ -7,8 +7,6 @@ import click
 from swarmbook.base.hints import with_file
 from swarmbook.base.sanitize import plain
 
-__all__ = ["say"]
-
 
 def say(text: str, *, err: bool = False, nl: bool = True) -> None:
     """Print a text: all that a command prints goes through here, since much of it is what hosts and records say.

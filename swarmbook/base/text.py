@@ -6,8 +6,6 @@ import re
 import shlex
 from collections.abc import Iterable
 
-__all__ = ["by_number", "cut", "gib", "many", "named", "subject", "typed"]
-
 
 def subject(names: Iterable[str], one: str, several: str) -> str:
     """Join names with the verb that fits their number.

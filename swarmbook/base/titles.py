@@ -7,8 +7,6 @@ import re
 from pathlib import Path
 from typing import Literal
 
-__all__ = ["PLACEHOLDER", "Section", "step_id", "title_of", "titles"]
-
 Section = Literal["step", "plan", "check", "value"]
 PLACEHOLDER = re.compile(r"\{(\w+)(\.\.\.)?\}")
 

@@ -21,8 +21,6 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, HostUnreachable, ProviderError, SwarmbookError, WorldError
 from swarmbook.base.secrets import mask
 
-__all__ = ["KINDS", "Kind", "border", "foreign", "ours", "own_fault", "words"]
-
 _MOST_WORDS = 1500
 _NO_ROOM = (errno.ENOSPC, errno.EDQUOT)
 _NO_MORE = (errno.EMFILE, errno.ENFILE)

@@ -12,9 +12,6 @@ from swarmbook.model.plan import FILE, Plan, read_plan
 from swarmbook.model.rundir import RunFolder
 from swarmbook.render.changes import sentence
 
-__all__ = ["confirm", "held_plan"]
-
-
 _DONE = {
     Word.ORDER: "ordered",
     Word.DESTROY: "removed",

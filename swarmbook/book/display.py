@@ -8,8 +8,6 @@ from typing import Any
 from swarmbook.base.secrets import mask
 from swarmbook.render.drawing import as_image
 
-__all__ = ["LivePicture", "display", "show_picture"]
-
 
 def show_picture(svg: str, words: str) -> None:
     """Show a picture above a step's table, as an output of its own.

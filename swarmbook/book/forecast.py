@@ -21,8 +21,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.fleet import Fleet
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["Forecast", "PlannedBook", "foresee"]
-
 
 @dataclass
 class Forecast:

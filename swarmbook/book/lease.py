@@ -19,8 +19,6 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.lease import SILENCE_S, Lease
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["leased"]
-
 _MARGIN_S = 30
 
 

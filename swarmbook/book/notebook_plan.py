@@ -17,8 +17,6 @@ from swarmbook.model.plan import PlannedStep
 from swarmbook.params import Params, with_own_values
 from swarmbook.ssh.hosts import ChangeRefused
 
-__all__ = ["plan_notebook"]
-
 
 def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -> None:
     """Add a notebook's steps to a plan. A cell that cannot be planned becomes a step whose changes are unknown.

@@ -11,8 +11,6 @@ from swarmbook.model.phases import Kind, phase_of
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, understood
 
-__all__ = ["ask_lately"]
-
 T = TypeVar("T")
 
 

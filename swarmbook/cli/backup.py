@@ -20,8 +20,6 @@ from swarmbook.model.checks import CheckTable
 from swarmbook.model.pitr import read_moment, shown
 from swarmbook.params import Params, params_from_record
 
-__all__ = ["archive", "backup", "find_statement", "restore"]
-
 #: Less than a minute: cron starts the next one then, whether or not this one has ended.
 _PATIENCE_S = 50
 

@@ -32,7 +32,6 @@ from swarmbook.state.cluster import Cluster
 if TYPE_CHECKING:
     from swarmbook.runner.batch import Outcome
 
-__all__ = ["batch"]
 
 #: Lines of a command's last words that are shown, where it left no run that says more.
 _LAST_WORDS = 12

@@ -10,8 +10,6 @@ import click
 from swarmbook.model.rundir import home
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["cluster_names", "failure_names", "node_names"]
-
 
 def _begun(names: Iterable[str], incomplete: str) -> list[str]:
     return sorted({name for name in names if name.startswith(incomplete)})

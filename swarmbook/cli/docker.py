@@ -19,8 +19,6 @@ from swarmbook.docker.local import NODE_ENGINE, OWN_ENGINE, VARIABLES, own_envir
 from swarmbook.model.node import Node
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["env", "tunnel"]
-
 
 @click.command(epilog=example('eval "$(swarmbook env sw1)" && docker node ls'))
 @click.argument("node", shell_complete=node_names)

@@ -10,8 +10,6 @@ from swarmbook.cli.common import example, open_book, require_machines, say, with
 from swarmbook.cli.completion import node_names
 from swarmbook.params import Params
 
-__all__ = ["endpoint", "switch_writer"]
-
 
 @click.command(epilog=example("swarmbook endpoint params/lab.yaml --json"))
 @with_parameters

@@ -16,8 +16,6 @@ from swarmbook.exercises.incidents import Attempt, incidents
 from swarmbook.model.rundir import home
 from swarmbook.params import Params
 
-__all__ = ["challenge", "grades"]
-
 _RESULT = "notebooks/exercises/challenge_result.ipynb"
 _NEXT = """
 Diagnose and repair the lab in notebooks/exercises/challenge.ipynb, or in a terminal.

@@ -16,8 +16,6 @@ from swarmbook.params import Params
 if TYPE_CHECKING:
     from swarmbook.docker.api import Engine
 
-__all__ = ["images", "prune"]
-
 
 @click.command(epilog=example("swarmbook images params/lab.yaml --refresh && swarmbook run params/lab.yaml"))
 @with_parameters

@@ -16,8 +16,6 @@ from swarmbook.base.text import many, typed
 from swarmbook.cli.common import example, say, with_json
 from swarmbook.model.rundir import home
 
-__all__ = ["completion", "init"]
-
 #: The variable by which the shell's function asks.
 _VARIABLE = "_SWARMBOOK_COMPLETE"
 

@@ -19,8 +19,6 @@ from swarmbook.params.kinds import near_name
 from swarmbook.ssh.config_parser import look_up
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["export", "hosts"]
-
 
 @click.command(epilog=example("swarmbook hosts --from inventory.ini --only database"))
 @click.option(

@@ -37,8 +37,6 @@ from swarmbook.params.overrides import read_given
 from swarmbook.state import kit as kits
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["export_kit", "import_kit", "restore_kit"]
-
 _FILE = click.Path(dir_okay=False, path_type=Path)
 _kit = click.argument("file", type=_FILE, metavar="KIT")
 _identity = click.option(

@@ -14,8 +14,6 @@ from swarmbook.cli.completion import node_names
 from swarmbook.cli.run import approvals, record_options
 from swarmbook.params import Params
 
-__all__ = ["drill", "recover", "replace", "roll", "scale"]
-
 _FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
 
 

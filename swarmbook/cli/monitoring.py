@@ -12,8 +12,6 @@ import click
 from swarmbook.cli.common import example, open_book, require_machines, say, screen, with_json, with_parameters
 from swarmbook.params import Params
 
-__all__ = ["alerts", "dashboard", "metrics", "prometheus"]
-
 
 @click.command(epilog=example("swarmbook metrics params/lab.yaml > /var/lib/prometheus/node-exporter/swarmbook.prom"))
 @with_parameters

@@ -15,8 +15,6 @@ from swarmbook.cli.common import example, say, with_json
 from swarmbook.model.notebooks import OWN_NUMBER, numbered, reference
 from swarmbook.model.rundir import home
 
-__all__ = ["new"]
-
 _PARAMETERS = """cluster: str = "lab"
 max_load: float = 100.0  # highest acceptable load average"""
 _OPEN = """from swarmbook import Check, look, open_book

@@ -19,8 +19,6 @@ if TYPE_CHECKING:
     from swarmbook.record.audit import Report
     from swarmbook.record.audit_all import HistoryAudit
 
-__all__ = ["audit", "diff", "report"]
-
 
 #: Where a command's context keeps the address that it was given.
 _FETCHED = "swarmbook.fetched"

@@ -23,8 +23,6 @@ from swarmbook.cli.run import approvals, record_options
 from swarmbook.model.phases import ROTATIONS
 from swarmbook.params import Params
 
-__all__ = ["rotate"]
-
 
 @click.command(epilog=example("swarmbook rotate params/lab.yaml consul gossip-key"))
 @with_parameters

@@ -44,8 +44,6 @@ from swarmbook.state.cluster import Cluster
 if TYPE_CHECKING:
     pass
 
-__all__ = ["approve", "cancel", "destroy", "plan", "rebuild", "run", "verify"]
-
 
 _phase = click.Choice(BUILD)
 _first = click.option("--from", "first", type=_phase, help="First notebook to run.  [default: 01]")

@@ -16,8 +16,6 @@ from swarmbook.model.rundir import home
 from swarmbook.render.schedule import COMMANDS, EVERY, Schedule, cron_line, units
 from swarmbook.state.ssh_config import ENVIRONMENT
 
-__all__ = ["schedule"]
-
 #: Prefixes of the environment variables that hold restic's credentials, by the type of repository.
 _CREDENTIALS = {
     "rest": ("RESTIC_REST_",), "s3": ("AWS_",), "b2": ("B2_",), "azure": ("AZURE_",), "gs": ("GOOGLE_",),

@@ -19,8 +19,6 @@ from swarmbook.base.errors import ForeignData, OutOfOrder, UsageError, WorldErro
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import typed
 
-__all__ = ["MARK", "Difference", "copy_to", "differences", "shipped", "upgrade"]
-
 #: Remembers in a copy which version it came from, and what each file was then.
 MARK = ".swarmbook.json"
 #: Holds a copy of each file that an upgrade replaced or removed.

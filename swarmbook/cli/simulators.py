@@ -18,7 +18,6 @@ from swarmbook.params import Params, load_params
 if TYPE_CHECKING:
     from swarmbook.providers.softlayer.simulator import Fault
 
-__all__ = ["lab_hosts", "rehearse_command"]
 
 _HEAD = "# REHEARSAL of "
 

@@ -11,8 +11,6 @@ from swarmbook.cli.common import example, finish, require_machines, with_json, w
 from swarmbook.cli.run import approvals, record_options
 from swarmbook.params import Params
 
-__all__ = ["standby"]
-
 
 @click.command(epilog=example("swarmbook standby params/lab.yaml --take-over switch"))
 @with_parameters

@@ -22,8 +22,6 @@ from swarmbook.model.rundir import home
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["explain", "logs", "ls", "scp", "show_params", "ssh", "status"]
-
 
 @click.command(epilog=example("swarmbook status params/lab.yaml --json"))
 @with_parameters

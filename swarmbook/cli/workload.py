@@ -18,7 +18,6 @@ from swarmbook.params import Params
 if TYPE_CHECKING:
     from swarmbook.workload.tally import Counters
 
-__all__ = ["use"]
 
 #: Seconds over which the line on the terminal counts, and from one line to the next where no one watches.
 _LATELY_S, _EVERY_S = 3.0, 10.0

@@ -9,8 +9,6 @@ from swarmbook.model.change import Action, Change
 from swarmbook.params import Params
 from swarmbook.state.pki import Purpose, Stage, forget_first
 
-__all__ = ["advance", "alarm_days", "replacements", "replacing"]
-
 
 def alarm_days(params: Params) -> int:
     """Return from how many days on a certificate wakes someone: a run renews it before that.

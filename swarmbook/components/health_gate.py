@@ -18,8 +18,6 @@ from swarmbook.model.health import Role
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
 
-__all__ = ["pass_gate", "swarm_manager", "wait_until_whole"]
-
 
 def _short(cluster: str) -> Probe[list[str]]:
     """Ask which services lack a task: also those of another database, whose member may be the one too many."""

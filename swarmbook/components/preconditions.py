@@ -14,8 +14,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line
 
-__all__ = ["ask_with_leader", "believed_manager", "labs_only", "no_leader", "require_consul", "require_swarm"]
-
 T = TypeVar("T")
 
 

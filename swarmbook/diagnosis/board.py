@@ -25,8 +25,6 @@ from swarmbook.render.drawing import Card, Part, as_image, topology
 from swarmbook.render.widgets import somebody_watches
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["Board", "cards", "watch"]
-
 _PARTS = ("machine", "engine", "swarm", "Consul", "Galera")
 #: Seconds between looks, when something changes and when nothing does; and after how many it stops.
 _FIRST_S, _SLOWEST_S, _ENOUGH_S = 1.0, 3.0, 3600.0

@@ -12,8 +12,6 @@ from swarmbook.components.swarm.stack import saved_file
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["deployed", "endpoint_lines", "role_of"]
-
 
 def deployed(cluster: Cluster, params: Params) -> bool:
     """Tell whether 20 was ever run for a cluster, from the cluster's folder alone.

@@ -28,8 +28,6 @@ from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.fleet import Fleet
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["Collected", "NodeLogs", "collect", "parse_since", "since_text"]
-
 _NODE_S = 30  # for one node's script
 _ALL_S = 45  # for all of them together, connecting included
 _MOST = 512 * 1024  # bytes of one node's file

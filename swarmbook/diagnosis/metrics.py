@@ -15,8 +15,6 @@ from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.pki import Purpose, end_of
 
-__all__ = ["Metric", "exposition", "metrics_of", "row_metrics"]
-
 
 @dataclass(frozen=True)
 class Metric:

@@ -25,8 +25,6 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import number, understood
 from swarmbook.state.kit import is_exported
 
-__all__ = ["REQUIREMENTS", "Facts", "Finding", "Requirement", "Server", "assess", "report"]
-
 _DEFAULT_POOL_MB = 128
 
 

@@ -18,8 +18,6 @@ from pathlib import Path
 
 from swarmbook.base.files import is_private, runtime_folder, write_atomic
 
-__all__ = ["Page", "SharedPoll"]
-
 #: Seconds for which the one that looks is waited for: its process may stand still, and would keep all others from
 #: looking.
 _STUCK_S = 60.0

@@ -21,8 +21,6 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["Row", "by_ssh", "endpoints", "how_to_reach", "outage", "read_row", "status"]
-
 
 @dataclass(frozen=True)
 class Row:

@@ -8,8 +8,6 @@ from dataclasses import dataclass
 
 from swarmbook.model.phases import PHASES
 
-__all__ = ["MOST", "Line", "Section", "pick"]
-
 #: Lines that are shown at most.
 MOST = 12
 _EACH = 4  # of one source on one node, so that one that repeats itself does not hide the others

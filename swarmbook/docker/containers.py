@@ -16,8 +16,6 @@ from swarmbook.docker.types import labels as read_labels
 from swarmbook.model.health import ContainerState
 from swarmbook.ssh.probe import address, container_id, number, understood
 
-__all__ = ["Container", "ContainerSpec", "Containers", "ExecResult", "Network", "Privileges", "run_in"]
-
 _LOOPBACK = "127.0.0.1"
 #: Seconds in which an engine notes that a command has ended which says nothing more.
 _ENDED_S = 30.0

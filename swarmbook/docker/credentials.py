@@ -10,8 +10,6 @@ from swarmbook.base.errors import EngineUnavailable
 from swarmbook.base.text import typed
 from swarmbook.base.translate import words
 
-__all__ = ["settings_wrong", "without_missing_helpers"]
-
 
 def without_missing_helpers(client: Any) -> None:
     """Ask registries without credentials where their helper is not on this computer, as the docker command does.

@@ -19,8 +19,6 @@ from swarmbook.docker.containers import Containers
 from swarmbook.docker.local import own_environment
 from swarmbook.model.checks import Check
 
-__all__ = ["engine_outlook", "engine_there", "ensure_engine", "stop_own_engine"]
-
 _PID = Path("/run/swarmbook-dockerd.pid")
 _LOG = Path("/var/log/swarmbook-dockerd.log")
 

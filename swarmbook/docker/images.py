@@ -20,21 +20,6 @@ from swarmbook.docker.api import Engine
 from swarmbook.docker.containers import Containers
 from swarmbook.docker.types import labels
 
-__all__ = [
-    "Image",
-    "build_image",
-    "commit_image",
-    "export_files",
-    "import_image",
-    "labelled_images",
-    "pull_image",
-    "read_files",
-    "remove_image",
-    "remove_readers",
-    "tag_image",
-    "untag_image",
-]
-
 _TAIL = 8
 #: Bytes of an archive of a file that is read out of an image.
 _MOST = 16 << 20

@@ -5,8 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 
-__all__ = ["NODE_ENGINE", "OWN_ENGINE", "VARIABLES", "own_environment"]
-
 #: By which Docker's clients find an engine.
 VARIABLES = ("DOCKER_HOST", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH")
 #: What `swarmbook env` has set DOCKER_HOST to, and what it was before.

@@ -15,8 +15,6 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.translate import words
 from swarmbook.docker.api import Engine
 
-__all__ = ["archive_of", "send_images"]
-
 _CHUNK = 1 << 20
 #: Characters of what an engine says is wrong.
 _MOST_WORDS = 4000

@@ -23,8 +23,6 @@ from swarmbook.net.server import QuietServer, serving
 from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["serve", "socket_path"]
-
 _CHUNK = 65536
 #: Bytes of what a login may print before the engine speaks.
 _MOST = 1 << 20

@@ -11,8 +11,6 @@ from swarmbook.base.sanitize import plain
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.ssh.probe import address, container_id, line, name, node_id, number, word
 
-__all__ = ["Info", "JoinTokens", "Service", "SwarmNode", "Task", "labels", "object_names"]
-
 _TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{40,60}-[0-9a-z]{20,30}")
 #: Labels of one thing, and characters of one: ours are far below, an image may carry what it likes.
 _MOST_LABELS, _LONGEST_LABEL = 1000, 16 << 10

@@ -12,8 +12,6 @@ from swarmbook.base.secrets import Secret
 from swarmbook.docker.api import Engine
 from swarmbook.ssh.probe import understood
 
-__all__ = ["replace_unlock_key", "set_autolock", "unlock", "unlock_key"]
-
 _KEY = re.compile(r"SWMKEY-1-[A-Za-z0-9+/=]{20,100}")
 
 

@@ -18,8 +18,6 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import member_name, of_service, running_of, service_name
 from swarmbook.ssh.commands import Script
 
-__all__ = ["DATABASE", "Bench", "Session", "bench"]
-
 T = TypeVar("T")
 DATABASE = "swarmbook_experiment"
 _REPAIR = "swarmbook run PARAMS"

@@ -26,8 +26,6 @@ from swarmbook.ssh.fleet import fan_out
 from swarmbook.state.pki import KeyUsage, Purpose
 from swarmbook.workload.session import Session
 
-__all__ = ["Lab", "problems", "require_lab"]
-
 #: The number of orders in a batch. Each order is one commit.
 _BATCH = 20
 _WRITABLE = "SELECT @@read_only IN ('0', 'OFF')"

@@ -16,8 +16,6 @@ from swarmbook.record.audit import audit
 from swarmbook.record.mismatch import UNVOUCHED
 from swarmbook.record.reader import read_record
 
-__all__ = ["grades"]
-
 _COLUMNS = ["learner", "exercise", "result", "time", "hints", "commits lost", "record"]
 _SOLVED, _SPOILED = "solved", "solved after the debrief"
 

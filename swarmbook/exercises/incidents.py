@@ -21,8 +21,6 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.model.checks import Check
 from swarmbook.params import Params
 
-__all__ = ["Attempt", "Incident", "Steps", "choose", "incidents", "node_checks", "reset_steps", "result_checks"]
-
 #: The names of the result's checks, which `swarmbook grades` reads from run records.
 CHALLENGE, SERVICE, TIME, HINTS = "challenge", "service is back", "time taken", "hints used"
 LOST, SPOILED = "acknowledged commits lost", "debrief read first"

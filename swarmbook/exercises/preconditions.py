@@ -8,8 +8,6 @@ from swarmbook import Book
 from swarmbook.base.errors import UsageError
 from swarmbook.ssh.hosts import ChangeRefused
 
-__all__ = ["require_lab"]
-
 
 def require_lab(book: Book) -> None:
     """Refuse anything but a run on a lab with at least three members.

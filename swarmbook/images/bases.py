@@ -17,8 +17,6 @@ from swarmbook.docker.host_engine import install_packages
 from swarmbook.docker.images import import_image, pull_image, tag_image, untag_image
 from swarmbook.images.labels import LABEL, PREFIX
 
-__all__ = ["Base", "find_base", "suite_of"]
-
 _NAME = f"{PREFIX}base"
 #: Debian's releases that can be bootstrapped, and the one that stands for every other image.
 _SUITES, _SUITE = ("trixie", "bookworm"), "trixie"

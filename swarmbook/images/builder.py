@@ -11,8 +11,6 @@ from swarmbook.docker.api import Info, local_engine
 from swarmbook.docker.host_engine import engine_outlook
 from swarmbook.docker.types import docker_architecture
 
-__all__ = ["foreign_architecture", "require_builder"]
-
 _EMULATORS = Path("/proc/sys/fs/binfmt_misc")
 _QEMU_NAMES = {"amd64": "x86_64", "arm64": "aarch64"}
 

@@ -15,8 +15,6 @@ from swarmbook.docker.images import read_files
 from swarmbook.images.labels import BASE
 from swarmbook.model.sbom import Component, Subject, cyclonedx
 
-__all__ = ["PACKAGES", "image_sbom", "installed_packages", "pack", "read_contents", "unpack"]
-
 PACKAGES = "swarmbook.packages"
 _STATUS = "/var/lib/dpkg/status"
 _SYSTEM = "/usr/lib/os-release"

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-__all__ = ["ARCHITECTURE", "BASE", "CONSUL_VERSION", "LABEL", "PREFIX", "RECIPE"]
-
 #: Before an engine starts a service's container, it asks the registry in the image's name for it, and takes what comes.
 #: A name without a registry means Docker Hub, where anyone may publish an image of that name. Port 1 of the node itself
 #: is root's, and nothing listens there.

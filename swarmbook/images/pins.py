@@ -15,8 +15,6 @@ from swarmbook.images import Recipe, carries
 from swarmbook.images.labels import CONSUL_VERSION
 from swarmbook.params import Params
 
-__all__ = ["ALWAYS", "keeping_version", "kept", "pin", "pinned", "recipe_of"]
-
 #: What every cluster's services are made of.
 ALWAYS = ("consul", "galera")
 _FILE = "images.json"

@@ -11,8 +11,6 @@ import requests
 from swarmbook.base.activity import doing
 from swarmbook.base.translate import foreign
 
-__all__ = ["DEFAULT", "PACKAGED", "RELEASES", "build_of", "consul_versions", "reachable"]
-
 RELEASES = "https://releases.hashicorp.com"
 #: The release that new clusters get.
 DEFAULT = "2.0.4"

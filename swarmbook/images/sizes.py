@@ -17,8 +17,6 @@ from swarmbook.base.translate import border
 from swarmbook.docker.api import Engine
 from swarmbook.docker.images import export_files
 
-__all__ = ["read_sizes", "sizes_in"]
-
 _LIST = re.compile(r"var/lib/dpkg/info/([^/:]+)(?::[^/]+)?\.list")
 #: Bytes below which packages and files are counted together.
 _SMALL = 1 << 20

@@ -18,8 +18,6 @@ from swarmbook.base.inputs import MAX_DEPTH, BadInput
 from swarmbook.inventory.host import MAX_HOSTS, MAX_NODES, InventoryHost, Problem, Reading, check_count, lines_of
 from swarmbook.inventory.nodes import entries, line_of, text_of
 
-__all__ = ["read_ini", "read_yaml"]
-
 _SECTION = re.compile(r"\[(?P<group>[^\]:\s]+)(?::(?P<kind>\w+))?\]\s*(?:[#;].*)?")
 _RANGE = re.compile(r"\[(?P<first>\w{0,9}):(?P<last>\w{1,9})(?::(?P<step>[0-9]{1,9}))?\]")
 _WITH_PORT = re.compile(r"(?:\[(?P<six>[^]]*:[^]]*:[^]]*)\]|(?P<host>(?:[^:\[\]]|\[[^]]*\])+)):(?P<port>[0-9]+)")

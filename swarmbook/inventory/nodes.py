@@ -9,8 +9,6 @@ import yaml
 
 from swarmbook.base.inputs import BadInput, compose_yaml
 
-__all__ = ["compose", "entries", "line_of", "text_of"]
-
 _MAX_VALUES = 250_000
 
 

@@ -24,8 +24,6 @@ from swarmbook.params import mistakes_in
 from swarmbook.params.kinds import near_name
 from swarmbook.ssh.config_parser import look_up
 
-__all__ = ["FORMATS", "read_hosts"]
-
 #: What can be read, by the name that ``--format`` takes.
 FORMATS = ("ansible-ini", "ansible-yaml", "outputs", "ssh", "csv")
 _ENDINGS = {".json": "outputs", ".csv": "csv", ".tsv": "csv", ".yaml": "ansible-yaml", ".yml": "ansible-yaml"}

@@ -12,8 +12,6 @@ from typing import Any
 from swarmbook.base.inputs import BadInput, listed
 from swarmbook.inventory.host import InventoryHost, Problem, Reading, check_count, fields_of, lines_of
 
-__all__ = ["read_table"]
-
 #: The header must be among this many lines at the top.
 _TOP = 50
 

@@ -11,8 +11,6 @@ from swarmbook.base.inputs import BadInput, listed
 from swarmbook.inventory.host import InventoryHost, Problem, Reading, check_count, fields_of
 from swarmbook.inventory.nodes import entries, line_of, text_of
 
-__all__ = ["read_outputs"]
-
 
 def read_outputs(root: Any, only: str = "") -> Reading:
     """Read hosts from outputs.

@@ -16,11 +16,6 @@ from typing import Any
 
 from swarmbook.model.snapshots import Snapshot, tagged
 
-__all__ = [
-    "MARK", "Index", "Segment", "Span", "index_text", "lacking", "number_at", "number_of", "read_index", "read_pieces",
-    "span_in_words", "superseded", "tags_of",
-]  # fmt: skip
-
 #: The tag of every segment.
 MARK = "swarmbook-binlog"
 #: The first and last value of a range.

@@ -7,8 +7,6 @@ from dataclasses import dataclass
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError
 
-__all__ = ["Format"]
-
 
 @dataclass(frozen=True)
 class Format:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import re
 
-__all__ = ["ahead_of", "followed_in", "number_in"]
-
 _GTID = re.compile(r"([0-9]{1,10})-[0-9]{1,10}-([0-9]{1,19})")
 
 

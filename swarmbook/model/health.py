@@ -5,18 +5,6 @@ from __future__ import annotations
 from enum import Enum
 from typing import TypeVar
 
-__all__ = [
-    "Agent",
-    "Component",
-    "ContainerState",
-    "EngineBefore",
-    "EngineState",
-    "GaleraState",
-    "MachineState",
-    "Role",
-    "SwarmState",
-]
-
 Self = TypeVar("Self", bound="_Word")
 
 

@@ -28,21 +28,6 @@ from swarmbook.base.text import typed
 from swarmbook.model.formats import Format
 from swarmbook.model.rundir import RunFolder
 
-__all__ = [
-    "EVENTS",
-    "FILE",
-    "FORMAT",
-    "RUN_FORMAT",
-    "START",
-    "TORN",
-    "BrokenChain",
-    "Chain",
-    "Ledger",
-    "format_of",
-    "read_chain",
-    "read_run",
-]
-
 FILE = "ledger.jsonl"
 #: Format of ledger and manifest.
 #: Of 2 on, a run names the run before it, and what was deployed.

@@ -14,8 +14,6 @@ from swarmbook.model.change import Action
 from swarmbook.model.ledger import EVENTS
 from swarmbook.model.phases import PHASES, ROTATIONS
 
-__all__ = ["keep_names"]
-
 _FILES = (
     "ledger.jsonl",
     "manifest.json",

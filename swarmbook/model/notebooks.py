@@ -21,8 +21,6 @@ from swarmbook.base.files import read_settled
 from swarmbook.model.phases import PHASES
 from swarmbook.model.rundir import home
 
-__all__ = ["INJECTED", "OWN_NUMBER", "Cell", "Declared", "OwnNotebook", "notebook_path", "numbered", "reference"]
-
 OWN_NUMBER = re.compile(r"[4-8]\d")
 #: The variable through which a run or a plan tells ``open_book`` about a user's notebook.
 INJECTED = "swarmbook_run"

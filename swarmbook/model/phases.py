@@ -10,8 +10,6 @@ from dataclasses import dataclass
 from enum import Enum
 from types import MappingProxyType
 
-__all__ = ["PHASES", "ROTATIONS", "Kind", "Phase", "numbers_of", "phase_of", "rotation_chapters"]
-
 
 class Kind(Enum):
     """What a phase is for."""

@@ -14,11 +14,6 @@ from swarmbook.model.archive import Segment, Span, lacking, number_at, number_of
 from swarmbook.model.gtids import ahead_of
 from swarmbook.model.snapshots import Snapshot, kept_by
 
-__all__ = [
-    "PATTERN", "Coverage", "Obstacle", "Part", "RecoveryTarget", "Refusal", "RestorePlan", "expired", "expired_by_age",
-    "reaches_of", "read_moment", "shown", "way_to",
-]  # fmt: skip
-
 _TIME = (
     "([0-9]{4})-?([0-9]{2})-?([0-9]{2})[ T]([0-9]{2}):?([0-9]{2})(?::?([0-9]{2})(?:[.,][0-9]{1,9})?)?"
     " ?(?:Z|UTC|([+-])([0-9]{2})(?::?([0-5][0-9]))?)?"

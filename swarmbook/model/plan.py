@@ -20,8 +20,6 @@ from swarmbook.base.files import write_atomic
 from swarmbook.model.change import WAITS, Action, Change, Word
 from swarmbook.model.formats import Format
 
-__all__ = ["FILE", "FORMAT", "Approval", "Cost", "Mismatch", "Plan", "PlannedStep", "read_plan"]
-
 #: Name of a plan in a run's folder.
 FILE = "plan.json"
 #: Format of a plan's file. A run is held to a plan to the letter, so one of another format is refused, an older one

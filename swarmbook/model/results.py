@@ -15,8 +15,6 @@ from swarmbook.model.checks import Check
 from swarmbook.model.notebooks import OwnNotebook
 from swarmbook.model.transcript import Command
 
-__all__ = ["Chapter", "ChapterRecord", "Counts", "RecordedChange", "RunResult", "StepRecord", "read_check"]
-
 
 @dataclass(frozen=True)
 class Counts:

@@ -8,8 +8,6 @@ from pathlib import Path
 
 from swarmbook.base.files import write_atomic
 
-__all__ = ["RunFolder", "home"]
-
 _VARIABLE = "SWARMBOOK_RUN_DIR"
 
 

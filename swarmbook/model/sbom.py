@@ -14,8 +14,6 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import quote, unquote
 
-__all__ = ["Component", "Subject", "cyclonedx"]
-
 _PURL = re.compile(
     r"pkg:(?P<type>[a-z]+)/(?:(?P<namespace>[^?#@]+)/)?(?P<name>[^/?#@]+)@(?P<version>[^?#]+)(?:[?#].*)?"
 )

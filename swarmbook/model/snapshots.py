@@ -15,8 +15,6 @@ from typing import Any
 
 from swarmbook.base.sanitize import plain
 
-__all__ = ["MARK", "OLD_MARK", "Snapshot", "chosen", "kept_by", "read_snapshots", "tagged", "tags_of"]
-
 #: The tag of every backup and completion marker.
 MARK = "swarmbook-backup"
 #: The tag of backups from version 0.1.0, which has no markers and would delete newer backups as incomplete if it saw

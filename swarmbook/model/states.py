@@ -2,19 +2,6 @@
 
 from __future__ import annotations
 
-__all__ = [
-    "COMPLETED",
-    "FAILED",
-    "INTERRUPTED",
-    "KERNEL_DIED",
-    "NOT_RUN",
-    "PARTIAL",
-    "PENDING",
-    "RUNNING",
-    "TIMEOUT",
-    "UNREACHED",
-]
-
 PENDING, RUNNING, COMPLETED, FAILED = "pending", "running", "completed", "failed"
 TIMEOUT, INTERRUPTED, KERNEL_DIED, NOT_RUN = "timeout", "interrupted", "kernel-died", "not-run"
 #: Some steps of a notebook were run interactively, and the others were skipped.

@@ -18,8 +18,6 @@ from swarmbook.model.formats import Format
 from swarmbook.model.results import Counts, RecordedChange, read_check
 from swarmbook.model.transcript import Command
 
-__all__ = ["FORMAT", "STEP_MIME", "StepOutput", "read_outputs"]
-
 STEP_MIME = "application/vnd.swarmbook.step+json"
 FORMAT = Format("the step", 2)
 _TEXT = 600  # characters of one command

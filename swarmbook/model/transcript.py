@@ -15,8 +15,6 @@ from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import Ledger
 from swarmbook.model.plan import change_to_json
 
-__all__ = ["Command", "Transcript"]
-
 
 @dataclass(frozen=True)
 class Command:

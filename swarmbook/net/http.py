@@ -11,8 +11,6 @@ from typing import Any
 
 import requests
 
-__all__ = ["MOST", "bound"]
-
 #: Bytes of one answer. The longest of a healthy cluster, the list of 100 nodes and their services, is below a tenth of
 #: it.
 MOST = 16 << 20

@@ -9,8 +9,6 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-__all__ = ["QuietServer", "serving"]
-
 
 class QuietServer(socketserver.ThreadingMixIn):
     """One thread for each connection, and no word on one that fails: its client sees it closed, and says it better."""

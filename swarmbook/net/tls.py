@@ -15,8 +15,6 @@ from requests.adapters import HTTPAdapter
 
 from swarmbook.state.pki import Leaf
 
-__all__ = ["NamedAdapter", "NamedContext"]
-
 
 class NamedContext(ssl.SSLContext):
     """A client's context that expects one name, also from a library that would expect the address it dials."""

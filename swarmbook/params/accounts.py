@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from swarmbook.params import Params
 
-__all__ = ["ALL", "PRIVILEGES", "databases_of", "parse_grant", "parse_user", "password_name"]
 
 ALL = "ALL"
 #: The privileges on a database that every supported MariaDB series has.

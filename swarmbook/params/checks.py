@@ -17,8 +17,6 @@ from swarmbook.params.server_settings import refusals
 if TYPE_CHECKING:
     from swarmbook.params import Params
 
-__all__ = ["Mistake", "cross_checks"]
-
 
 @dataclass(frozen=True, order=True)
 class Mistake:

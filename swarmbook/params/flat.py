@@ -10,8 +10,6 @@ import yaml
 from swarmbook.base.inputs import BadInput, compose_yaml
 from swarmbook.params.checks import Mistake
 
-__all__ = ["RETIRED", "read_flat", "value_of"]
-
 #: Parameters of earlier versions: what to do about them. In a record they are passed over.
 RETIRED = {
     "mariadb_root_password": "remove the line: root can log in only through the member's local socket (swarmbook ssh NODE docker exec ...); for remote administration, set mariadb_admin. If this is an unchanged sample file, run: swarmbook init --upgrade",

@@ -6,8 +6,6 @@ from collections.abc import Collection
 
 from pydantic import BaseModel
 
-__all__ = ["Guarded"]
-
 #: Methods of the parameters, and the parameter that each reads.
 _READS = {
     "managers": "swarm_managers",

@@ -16,53 +16,6 @@ from pydantic import BeforeValidator, Field, StringConstraints
 from swarmbook.base.secrets import REFERENCE
 from swarmbook.model.pitr import PATTERN as MOMENT
 
-__all__ = [
-    "WORDS",
-    "Address",
-    "AddressEntry",
-    "ConsulVersion",
-    "Database",
-    "DatabaseName",
-    "DeclaredUser",
-    "DiskDevice",
-    "Domain",
-    "Endpoint",
-    "Grant",
-    "HookTarget",
-    "HostEntry",
-    "HostFolder",
-    "HostLogin",
-    "Image",
-    "Kept",
-    "Label",
-    "LocalPath",
-    "MachineImage",
-    "MachineType",
-    "Moment",
-    "Name",
-    "Network",
-    "Package",
-    "Port",
-    "RentedDomain",
-    "Repository",
-    "Rotates",
-    "SecretReference",
-    "SecurityGroup",
-    "Series",
-    "ServiceUrl",
-    "Size",
-    "SnapshotId",
-    "Subnet",
-    "SubnetId",
-    "SystemCode",
-    "SystemUser",
-    "User",
-    "UserName",
-    "Word",
-    "kind",
-    "near_name",
-]  # fmt: skip
-
 #: What is wanted, by the pattern that says so to a program.
 WORDS: dict[str, str] = {}
 

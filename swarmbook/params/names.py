@@ -8,8 +8,6 @@ from typing import Any
 
 from swarmbook.params.schema import Params
 
-__all__ = ["FILE", "for_cluster"]
-
 #: The parameter file of the cluster that the notebooks were written for.
 FILE = "params/lab.yaml"
 _LAB = Params()

@@ -12,8 +12,6 @@ from swarmbook.params.checks import Mistake
 from swarmbook.params.flat import value_of
 from swarmbook.params.schema import Params
 
-__all__ = ["OPTION", "read_given"]
-
 #: How they are given on the command line.
 OPTION = "-p"
 

@@ -16,8 +16,6 @@ from swarmbook.params.checks import Mistake
 from swarmbook.params.kinds import SecretReference
 from swarmbook.params.schema import Params
 
-__all__ = ["ExtendedParams", "declarations", "own_mistakes", "own_notebook"]
-
 
 class ExtendedParams(Params):
     """The built-in parameters, and values for those of the user's notebooks."""

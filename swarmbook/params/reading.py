@@ -28,16 +28,6 @@ from swarmbook.params.own import ExtendedParams, declarations, own_mistakes
 from swarmbook.params.schema import Params, phase_params
 from swarmbook.params.server_settings import as_entries
 
-__all__ = [
-    "changed_in",
-    "differing",
-    "load_params",
-    "mistakes_in",
-    "params_from_namespace",
-    "params_from_record",
-    "with_own_values",
-]
-
 _OF_ONE_RUN = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
 
 

@@ -23,7 +23,6 @@ from swarmbook.params.kinds import (
 from swarmbook.params.kinds import DatabaseOrTable, Email, GivenSecret, SmtpServer, UrlOrSecret
 # isort: on
 
-__all__ = ["Params", "phase_params"]
 
 _ALL = tuple(PHASES)
 

@@ -6,8 +6,6 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-__all__ = ["as_entries", "normal", "refusals"]
-
 _ON = "|on|true|1"
 #: The settings that swarmbook manages but accepts with some values, as regular expressions, and how to say that.
 _VALUES = {

@@ -12,8 +12,6 @@ import yaml
 
 from swarmbook.base.inputs import BadInput
 
-__all__ = ["ImportedSettings", "parameters_of", "rendered"]
-
 _PART = r"""'[^']*'|"(?:[^"\\]|\\.)*"|\\.|[^\s'"\\;()&|<>]+"""
 _TOKEN = re.compile(rf"[ \t]+|\\\n|#[^\n]*|(?P<token>(?:{_PART})+|.)", re.DOTALL)
 _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)

@@ -8,8 +8,6 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.text import subject
 from swarmbook.params.schema import Params
 
-__all__ = ["left_out"]
-
 
 def left_out(params: Params, names: Iterable[str]) -> Params:
     """Return the parameters of what is left when some nodes are taken out.

@@ -21,8 +21,6 @@ from swarmbook.params.own import own_notebook
 from swarmbook.providers import provider_for
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["make_plan", "notebook_hash", "steps_of"]
-
 
 def steps_of(number: str) -> list[Step[Any, Any] | Look]:
     """List the steps of a phase, in order: what its notebook's cells call.

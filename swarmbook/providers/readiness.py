@@ -11,8 +11,6 @@ from swarmbook.base.errors import HostUnreachable
 from swarmbook.model.node import Endpoint
 from swarmbook.render.progress import Progress
 
-__all__ = ["host_key", "until_all_run"]
-
 
 def until_all_run(
     wait_for: Callable[..., Any],

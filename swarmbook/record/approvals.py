@@ -17,8 +17,6 @@ from swarmbook.record.mismatch import AuditMismatch
 from swarmbook.record.policy import Policy
 from swarmbook.record.signing import CLUSTER_KEY, BadSignature, Signing, Unsigned, Verdict, verify
 
-__all__ = ["NAMESPACE", "audit_approvals", "sign_approval", "signatures_of"]
-
 #: It differs from the namespace of records and plans, so that an author's signature cannot pass as an approval.
 NAMESPACE = "swarmbook-approval"
 

@@ -19,8 +19,6 @@ from swarmbook.record.mismatch import CHANGED, UNREAD, UNVOUCHED
 from swarmbook.record.policy import policy_for
 from swarmbook.record.runs import runs_in
 
-__all__ = ["HistoryAudit", "audit_all"]
-
 
 @dataclass(frozen=True)
 class HistoryAudit:

@@ -14,8 +14,6 @@ from swarmbook.record.mismatch import AuditMismatch
 from swarmbook.record.policy import Policy
 from swarmbook.record.runs import STAMP, runs_in
 
-__all__ = ["identity_fits", "link_to_last", "names_run_before", "run_before_fits", "seen_here"]
-
 
 def link_to_last(folder: Path) -> dict[str, str] | None:
     """Return what the first event of a new run says of the run before it: its id, and the head of its ledger now.

@@ -21,8 +21,6 @@ from swarmbook.model import states
 from swarmbook.model.record import Record
 from swarmbook.model.results import ChapterRecord
 
-__all__ = ["FILE", "crate", "write"]
-
 FILE = "ro-crate-metadata.json"
 _CONTEXT = ("https://w3id.org/ro/crate/1.1/context", "https://w3id.org/ro/terms/workflow-run/context")
 _SPECIFICATION = "https://w3id.org/ro/crate/1.1"

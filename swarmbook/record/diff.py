@@ -17,8 +17,6 @@ from swarmbook.model.checks import Check, Table
 from swarmbook.model.record import Record
 from swarmbook.record.reader import read_unbroken
 
-__all__ = ["Comparison", "Difference", "State", "compare", "compare_folders"]
-
 
 class State(str, Enum):
     """How a check or a parameter of the later run stands to that of the earlier one."""

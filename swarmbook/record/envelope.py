@@ -27,8 +27,6 @@ from swarmbook.record.mismatch import UNREAD, AuditMismatch
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import Signing, fingerprint
 
-__all__ = ["FILE", "PAYLOAD_TYPE", "fits", "pae", "statement", "write"]
-
 #: One envelope on one line, as in-toto's bundles are.
 FILE = "manifest.intoto.jsonl"
 PAYLOAD_TYPE = "application/vnd.in-toto+json"

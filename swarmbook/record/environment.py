@@ -9,8 +9,6 @@ from importlib import metadata
 from swarmbook import __version__
 from swarmbook.model.sbom import Component, Subject, cyclonedx
 
-__all__ = ["FILE", "python_sbom"]
-
 FILE = "sbom/python.cdx.json"
 
 

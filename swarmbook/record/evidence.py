@@ -36,8 +36,6 @@ from swarmbook.state.cluster import Cluster
 if TYPE_CHECKING:
     from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord
 
-__all__ = ["BY_HAND", "Evidence", "circumstances", "user"]
-
 
 #: Begins the note of a record whose cells a person ran.
 BY_HAND = "BY HAND"

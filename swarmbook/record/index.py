@@ -15,8 +15,6 @@ from swarmbook.record.page import framed, mark, note, table, verdict
 from swarmbook.record.reader import SUMMARY
 from swarmbook.record.runs import runs_in
 
-__all__ = ["index_html", "write_index", "write_overview"]
-
 _COLUMNS = ("run (UTC)", "notebooks", "result", "seconds", "changes", "failed checks")
 
 

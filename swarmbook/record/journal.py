@@ -12,8 +12,6 @@ import os
 import re
 from pathlib import Path
 
-__all__ = ["Journal"]
-
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
 
 

@@ -15,8 +15,6 @@ from swarmbook.record import crate, envelope
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import Signing, Unsigned, pem
 
-__all__ = ["FILE", "SIGNATURE", "SIGNER", "SIGNER_PEM", "canonical", "files_of", "hash_of", "make", "seal"]
-
 FILE, SIGNATURE = "manifest.json", "manifest.json.sig"
 #: The key that signed, as OpenSSH and as everybody else writes it.
 SIGNER, SIGNER_PEM = "signer.pub", "signer.pem"

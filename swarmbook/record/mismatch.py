@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from swarmbook.base.codes import Code
 
-__all__ = ["CHANGED", "UNREAD", "UNVOUCHED", "AuditMismatch"]
-
 #: Exit codes of an audit: something does not fit; no run that can be audited; all fits, and nothing vouches for it.
 CHANGED, UNREAD, UNVOUCHED = 1, 2, 4
 

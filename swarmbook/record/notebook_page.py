@@ -17,8 +17,6 @@ from swarmbook.model import states
 from swarmbook.record.notebooks import PARAMETER_TAGS, read_executed
 from swarmbook.record.page import folded, framed, mark, muted, span
 
-__all__ = ["notebook_html", "outputs_html", "write_notebooks"]
-
 _COLOURS = re.compile(r"\x1b\[[0-9;]*m")
 
 

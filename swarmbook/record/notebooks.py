@@ -19,18 +19,6 @@ from swarmbook.model import states
 from swarmbook.model.results import StepRecord
 from swarmbook.model.step_output import read_outputs
 
-__all__ = [
-    "PARAMETER_TAGS",
-    "count_steps",
-    "parameter_names",
-    "plain",
-    "read_executed",
-    "read_notebook",
-    "recorded_step",
-    "recorded_steps",
-    "step_titles",
-]
-
 PARAMETER_TAGS = ("parameters", "injected-parameters")
 
 

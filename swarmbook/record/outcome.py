@@ -10,8 +10,6 @@ from swarmbook.model.states import COMPLETED, INTERRUPTED, RUNNING
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import runs_in
 
-__all__ = ["Outcome", "is_news", "outcome"]
-
 #: Each thing that is not as wanted: a check by notebook, host and name; a notebook that broke off by its number and the
 #: error's code.
 Outcome = frozenset[tuple[str, str, str]]

@@ -12,8 +12,6 @@ from typing import Any
 from swarmbook.base.markup import Markup, escape, joined, tag
 from swarmbook.model import states
 
-__all__ = ["code", "folded", "framed", "mark", "muted", "note", "span", "table", "utc", "value_table", "verdict"]
-
 #: Characters that fit into the narrowest column.
 _LONG_WORD = 20
 _VERDICTS: Mapping[str, tuple[str, str, str]] = {

@@ -16,8 +16,6 @@ from swarmbook.model.results import StepRecord
 from swarmbook.record.page import muted, verdict
 from swarmbook.render.drawing import HERE, busy, stretches, without
 
-__all__ = ["lanes", "topology"]
-
 _WIDE = 1000
 _FINE = (states.COMPLETED, *states.UNREACHED)
 

@@ -12,8 +12,6 @@ from pathlib import Path
 from swarmbook.base.errors import UsageError
 from swarmbook.record.signing import allowed_signers
 
-__all__ = ["Policy", "named_list", "policy_for"]
-
 
 @dataclass(frozen=True)
 class Policy:

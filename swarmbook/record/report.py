@@ -16,8 +16,6 @@ from swarmbook.record.pictures import lanes, topology
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import earlier
 
-__all__ = ["report_html", "write_report"]
-
 
 def report_html(record: Record, *, before: Record | None = None, signature: str = "") -> str:
     """Return the report as one page.

@@ -15,8 +15,6 @@ from swarmbook.model.phases import PHASES
 from swarmbook.model.record import Link
 from swarmbook.record.reader import from_chain, read_unbroken
 
-__all__ = ["Parent", "read_parent"]
-
 
 @dataclass(frozen=True)
 class Parent:

@@ -12,8 +12,6 @@ from swarmbook.model.record import Record
 from swarmbook.model.states import UNREACHED
 from swarmbook.record.reader import SUMMARY, read_record
 
-__all__ = ["STAMP", "earlier", "new_folder", "runs_in"]
-
 #: What a run's folder is called.
 STAMP = re.compile(r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ(-\d+)?")
 

@@ -17,8 +17,6 @@ from swarmbook.model.transcript import Command
 from swarmbook.record.diff import Difference, State, compare
 from swarmbook.record.page import code, folded, mark, muted, note, span, table, utc, value_table, verdict
 
-__all__ = ["LATER", "approval", "checks", "difference", "evidence", "head", "parameters", "steps"]
-
 #: Said of the signature by a page that is itself among what is signed.
 LATER = "added after this report was written; to verify it, run: swarmbook audit FOLDER"
 _COMMANDS_LIMIT = 800_000  # characters; what is beyond stays in the ledger, and the report says so

@@ -32,21 +32,6 @@ from swarmbook.base.secrets import watch
 from swarmbook.record.journal import Journal
 from swarmbook.state.cluster import Cluster
 
-__all__ = [
-    "CLUSTER_KEY",
-    "NAMESPACE",
-    "BadSignature",
-    "Signing",
-    "Unsigned",
-    "Verdict",
-    "allowed_signers",
-    "fingerprint",
-    "git_config",
-    "pem",
-    "remember",
-    "verify",
-]
-
 #: What an SSH signature says it is for; one made for anything else is refused.
 NAMESPACE = "swarmbook-run"
 #: How a list calls the own key of a cluster, whose name follows: it counts for runs of that cluster alone.

@@ -19,8 +19,6 @@ from swarmbook.record.index import index_html
 from swarmbook.record.reader import SUMMARY
 from swarmbook.record.runs import STAMP, runs_in
 
-__all__ = ["copied", "fetched", "is_address"]
-
 #: The last file of a run to be copied: a run that has it in the store is there whole.
 _LAST = ledger.FILE
 

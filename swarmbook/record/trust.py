@@ -25,8 +25,6 @@ from swarmbook.record.mismatch import UNVOUCHED, AuditMismatch
 from swarmbook.record.policy import named_list, policy_for
 from swarmbook.record.signing import CLUSTER_KEY, BadSignature, Signing, allowed_signers, remember, verify
 
-__all__ = ["SIGNATURE", "remember_signer", "require_believed_plan", "require_believed_run", "sign_plan"]
-
 #: What the file of a plan's signature ends with.
 SIGNATURE = ".sig"
 _AGAIN = "swarmbook plan PARAMS --out FILE"

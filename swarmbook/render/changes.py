@@ -13,8 +13,6 @@ from swarmbook.model.checks import Table
 from swarmbook.model.health import EngineBefore
 from swarmbook.model.plan import Cost, Mismatch, Plan
 
-__all__ = ["cost_table", "grouped", "layers_in_words", "plan_table", "plan_text", "refuse", "sentence", "summary"]
-
 #: What a disk's layers are called.
 _LAYERS: Mapping[str, str] = {
     "gpt:swarmbook-docker": "GPT",

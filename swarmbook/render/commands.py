@@ -8,8 +8,6 @@ from swarmbook.base.markup import Markup, tag
 from swarmbook.base.text import many
 from swarmbook.model.transcript import Command
 
-__all__ = ["as_html", "as_script"]
-
 
 def _by_host(commands: Iterable[Command]) -> dict[str, list[Command]]:
     hosts: dict[str, list[Command]] = {}

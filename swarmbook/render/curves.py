@@ -11,8 +11,6 @@ from swarmbook.base.markup import tag
 from swarmbook.base.text import cut
 from swarmbook.render.drawing import picture, words_at
 
-__all__ = ["Curve", "curves"]
-
 _LEFT, _WIDE, _HIGH, _TOP, _PAGE = 64, 600, 120, 44, 800
 _DAY = 86400
 #: How curves differ where colours are not: by their dashes.

@@ -10,23 +10,6 @@ from dataclasses import dataclass
 from swarmbook.base.markup import Markup, joined, tag
 from swarmbook.base.text import by_number, cut
 
-__all__ = [
-    "HERE",
-    "SIGNS",
-    "Card",
-    "Part",
-    "as_image",
-    "busy",
-    "picture",
-    "states",
-    "stretches",
-    "timeline",
-    "topology",
-    "with_here",
-    "without",
-    "words_at",
-]
-
 #: The lane of the computer that the book runs on.
 HERE = "this computer"
 #: By how a part is.

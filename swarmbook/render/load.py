@@ -9,8 +9,6 @@ from swarmbook.base.markup import Markup, tag
 from swarmbook.base.text import cut
 from swarmbook.render.drawing import picture, words_at
 
-__all__ = ["load", "milliseconds"]
-
 _WIDE, _LEFT, _LANE = 800, 72, 708
 _RATE_TOP, _RATE_HIGH = 76, 116
 _TIME_TOP, _TIME_HIGH = 224, 88

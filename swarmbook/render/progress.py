@@ -16,8 +16,6 @@ from swarmbook.base.text import cut
 from swarmbook.model.rundir import RunFolder
 from swarmbook.render.widgets import somebody_watches
 
-__all__ = ["AtWork", "Progress"]
-
 _LONGEST = 150
 
 

@@ -9,8 +9,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-__all__ = ["COMMANDS", "EVERY", "Schedule", "cron_line", "units"]
-
 #: What can be said alike to systemd and to cron: minutes.
 EVERY: Mapping[str, int] = {
     "1m": 1, "5m": 5, "10m": 10, "15m": 15, "30m": 30, "1h": 60, "2h": 120, "3h": 180, "4h": 240, "6h": 360, "8h": 480,

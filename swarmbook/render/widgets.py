@@ -10,8 +10,6 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.text import many
 from swarmbook.model.rundir import RunFolder
 
-__all__ = ["confirm_box", "somebody_watches"]
-
 
 def somebody_watches() -> bool:
     """Tell whether this is a kernel that no run has started: there may be a person, who may click."""

@@ -16,8 +16,6 @@ from swarmbook.base.errors import Interrupted
 from swarmbook.model import states
 from swarmbook.runner.stop import StopSignals
 
-__all__ = ["Job", "Outcome", "run_jobs"]
-
 
 @dataclass(frozen=True)
 class Job:

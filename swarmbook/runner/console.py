@@ -22,7 +22,6 @@ from swarmbook.model import states
 if TYPE_CHECKING:
     from swarmbook.model.results import ChapterRecord, RunResult, StepRecord
 
-__all__ = ["Console"]
 
 _TITLE = 38
 #: Characters of what a step is at.

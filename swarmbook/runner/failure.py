@@ -16,8 +16,6 @@ from swarmbook.runner.console import Console
 from swarmbook.runner.execution import save_notebook
 from swarmbook.runner.kernels import log
 
-__all__ = ["OnFailure", "look_into"]
-
 #: Takes the chapter that failed, and a function that says whether to stop; returns the lines that matter.
 OnFailure = Callable[[ChapterRecord, Callable[[], bool]], Sequence[str]]
 

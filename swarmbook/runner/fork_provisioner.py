@@ -10,8 +10,6 @@ from jupyter_client.provisioning.local_provisioner import LocalProvisioner
 
 from swarmbook.runner.forks import ForkServer
 
-__all__ = ["ForkProvisioner"]
-
 
 class ForkProvisioner(LocalProvisioner):
     """Has a kernel forked where jupyter_client would start one; everything else stays as it is there."""

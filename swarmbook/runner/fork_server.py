@@ -21,8 +21,6 @@ from typing import Any
 
 from swarmbook.base.process import absent
 
-__all__ = ["serve"]
-
 #: Seconds after which it looks for kernels that ended while something that they had started still holds on to their
 #: pipe.
 _LOOK_S = 1.0

@@ -17,8 +17,6 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-__all__ = ["Fork", "ForkServer", "fork_server", "is_ahead", "start_ahead"]
-
 _START = "import sys; sys.path = [p for p in sys.path if p]; from swarmbook.runner.fork_server import serve; serve()"
 _SOON_S = 0.01
 #: What the server may take to import everything and fork, on a busy computer too.

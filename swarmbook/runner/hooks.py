@@ -24,8 +24,6 @@ from swarmbook.model.results import RunResult
 from swarmbook.net.http import bound
 from swarmbook.params import Params
 
-__all__ = ["FORMAT", "Hook", "call", "deliver", "hooks_of", "summary"]
-
 #: Of what a hook is given.
 FORMAT = 1
 _URL = ("http://", "https://")

@@ -29,8 +29,6 @@ from swarmbook.runner.execution import save_notebook
 from swarmbook.runner.run import finish, summarize
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["InteractiveRecord"]
-
 _NOTE = f"{BY_HAND}: these cells were run interactively in a notebook, in the order shown"
 _PAPERMILL = "PAPERMILL: this notebook was executed by papermill or a similar tool, not by swarmbook run"
 #: The title of a cell that the book does not have.

@@ -27,8 +27,6 @@ from swarmbook.base.errors import WorldError
 from swarmbook.runner.fork_provisioner import ForkProvisioner
 from swarmbook.runner.forks import ForkServer, fork_server, is_ahead
 
-__all__ = ["OWN", "WARM_UP", "Kernel", "KernelPool"]
-
 T = TypeVar("T")
 
 log = logging.getLogger("swarmbook.runner")

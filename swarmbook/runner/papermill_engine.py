@@ -20,8 +20,6 @@ from swarmbook.runner.execution import COMPLETED, Execution, Listener
 from swarmbook.runner.kernels import KernelPool
 from swarmbook.runner.stop import StopSignals
 
-__all__ = ["SwarmbookEngine", "register"]
-
 
 def register() -> None:
     """Make ``engine_name="swarmbook"`` known to papermill, also where no entry point is installed."""

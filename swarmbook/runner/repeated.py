@@ -9,8 +9,6 @@ from swarmbook.base.files import write_atomic
 from swarmbook.base.secrets import mask
 from swarmbook.runner.hooks import FORMAT, Hook, deliver
 
-__all__ = ["report"]
-
 
 def report(
     hooks: Sequence[Hook], folder: Path, database: str, command: str, trouble: str, said: str, patience_s: float

@@ -46,9 +46,6 @@ from swarmbook.runner.kernels import OWN, KernelPool, log
 from swarmbook.runner.papermill_engine import register
 from swarmbook.runner.stop import StopSignals
 
-__all__ = ["finish", "run_chapters", "summarize"]
-
-
 #: No chapter gets in where one did not, and more logins that fail are held against us (sshd's PerSourcePenalties).
 _SHUT_OUT = frozenset(code.value for code in (Code.LOGIN_REFUSED, Code.HOST_KEY_CHANGED, Code.KEY_GONE))
 

@@ -9,8 +9,6 @@ from types import FrameType
 
 from swarmbook.base.process import handled
 
-__all__ = ["StopSignals"]
-
 
 class StopSignals:
     """Turns SIGINT, SIGTERM and SIGHUP into a flag and a call, as long as the ``with`` block runs.

@@ -16,8 +16,6 @@ from jupyter_client.session import Session
 
 from swarmbook.runner.kernels import Kernel
 
-__all__ = ["Watchdog", "never_asleep"]
-
 EVERY_S = 10.0
 #: What an answer that was sent may take to be read.
 GRACE_S = 15.0

@@ -12,8 +12,6 @@ from typing import Any, Protocol
 
 from swarmbook.base.sanitize import plain
 
-__all__ = ["MOST", "Flow", "Output", "OutputTooLarge", "Sink", "execute", "pieces_of"]
-
 #: Bytes that a command may print, both streams together. The longest answer of a healthy node is below a hundredth of
 #: it.
 MOST = 16 << 20

@@ -13,8 +13,6 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.ssh.channel import Sink
 from swarmbook.ssh.commands import sh
 
-__all__ = ["PACK", "UNPACK", "packed", "unpacked"]
-
 #: How a node packs what it sends, and unpacks what it is sent: as fast as the data comes.
 PACK, UNPACK = sh("zstd -1 --quiet --stdout"), sh("zstd --decompress --quiet --stdout")
 #: Bytes that are handed on at once, whatever a node makes of a few that it sends.

@@ -22,8 +22,6 @@ from swarmbook.base.inputs import BadInput, read_input
 from swarmbook.base.text import typed
 from swarmbook.base.translate import words
 
-__all__ = ["Entry", "Setting", "filled", "look_up", "unclear"]
-
 #: Settings that say how one gets to a host; all others are of no account here.
 _COUNT = frozenset(
     [

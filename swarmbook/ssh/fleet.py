@@ -13,8 +13,6 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.ssh.hosts import PATIENCE_S, Host
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["HOSTS_AT_ONCE", "Fleet", "fan_out"]
-
 T = TypeVar("T")
 #: What one service is asked at once: an engine's API, or a provider's.
 _AT_ONCE = 16

@@ -10,8 +10,6 @@ from typing import Any
 
 from swarmbook.net.server import QuietServer, serving
 
-__all__ = ["forwarded"]
-
 
 @contextlib.contextmanager
 def forwarded(opened: Callable[[], Any]) -> Iterator[int]:

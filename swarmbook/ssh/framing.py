@@ -19,8 +19,6 @@ from enum import Enum
 
 from swarmbook.ssh.channel import Output, Sink
 
-__all__ = ["Frame", "FrameFilter", "Stage"]
-
 _REACHED = 'echo "$0"; echo "$0" >&2; exec "$@"'
 _READ = 's=$(cat); (eval "$s") </dev/null; r=$?; echo "$0"; exit $r'
 #: A shell reads a line byte by byte, and so leaves what comes after it to the script.

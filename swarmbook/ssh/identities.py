@@ -20,8 +20,6 @@ from swarmbook.base.translate import foreign, words
 from swarmbook.model.node import Identity
 from swarmbook.state.ssh_config import ENVIRONMENT
 
-__all__ = ["AgentKey", "KeySequence", "held_by", "in_words", "lacks_key", "print_of"]
-
 #: Seconds for an agent to answer; one that asks its owner first is given time to be answered.
 _AGENT_S = 60
 

@@ -19,21 +19,6 @@ from swarmbook.base.translate import foreign
 from swarmbook.model.node import Endpoint, known_name
 from swarmbook.ssh.login_errors import forwarding_refused, unanswered
 
-__all__ = [
-    "fingerprint",
-    "generate_key",
-    "pin",
-    "prohibited",
-    "public_beside",
-    "public_part",
-    "read_private",
-    "same_key",
-    "scan_host_key",
-    "take_key",
-    "usable",
-]
-
-
 #: What OpenSSH's server says, where it has the time for it, to whom it takes no connection of for a while (``sshd.c``).
 _FOR_NOW = (b"Not allowed at this time", b"Exceeded MaxStartups")
 _PUBLIC = re.compile(rb"(ssh-|ecdsa-|sk-)[a-z0-9@.-]+ [A-Za-z0-9+/]+=*")

@@ -20,8 +20,6 @@ from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line
 
-__all__ = ["SILENCE_S", "Lease"]
-
 _FOLDER = "/run"  # gone with a reboot, as every holder is
 _BEAT_S = 20.0
 #: Seconds of silence after which a node takes its holder for gone.

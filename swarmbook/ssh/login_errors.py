@@ -13,18 +13,6 @@ from swarmbook.model.node import Endpoint, known_name
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.identities import KeySequence
 
-__all__ = [
-    "NO_GREETING",
-    "another_host_key",
-    "forwarding_refused",
-    "key_refused",
-    "not_root",
-    "not_yet",
-    "nothing_in_common",
-    "runs_nothing",
-    "unanswered",
-]
-
 _MOST = 300
 #: paramiko's words for a server that closed the connection before it said who it is.
 NO_GREETING = "Error reading SSH protocol banner"

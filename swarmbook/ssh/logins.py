@@ -8,8 +8,6 @@ from dataclasses import dataclass
 
 from swarmbook.model.node import Endpoint
 
-__all__ = ["Login", "logins_of", "parse_login"]
-
 
 @dataclass(frozen=True)
 class Login:

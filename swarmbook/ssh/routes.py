@@ -22,8 +22,6 @@ from swarmbook.ssh.keys import public_beside, read_private
 from swarmbook.ssh.logins import Login
 from swarmbook.state.ssh_config import ENVIRONMENT
 
-__all__ = ["Route", "RouteSettings", "identities_of"]
-
 _LOGIN = re.compile(
     r"((?P<user>[^@]+)@)?(\[(?P<six>[^]]+)\]|(?P<host>[^:]+|[0-9A-Fa-f:]*:[0-9A-Fa-f:]*:[0-9A-Fa-f:]*))(:(?P<port>\d{1,5}))?"
 )

@@ -12,7 +12,6 @@ from swarmbook.ssh.commands import Script, lines, sh
 if TYPE_CHECKING:
     from swarmbook.ssh.hosts import Host
 
-__all__ = ["put_all", "taking"]
 
 # A connection that breaks is an end of file over there: no file takes the old one's place before all have arrived
 # whole.

@@ -7,8 +7,6 @@ from pathlib import Path
 
 from swarmbook.base.files import write_atomic
 
-__all__ = ["VARIABLE", "follow", "followed"]
-
 #: Names the file, for a notebook server that is started with it.
 VARIABLE = "SWARMBOOK_PARAMS"
 #: Keeps the file that was saved last by the form, below the book's folder.

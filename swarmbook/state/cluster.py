@@ -43,8 +43,6 @@ from swarmbook.model.node import Identity, Jump, Node, known_name
 from swarmbook.model.rundir import home
 from swarmbook.state.ssh_config import ssh_config_of
 
-__all__ = ["FORMAT", "Cluster"]
-
 #: Files that applications or running services depend on, and the file that lists those which have existed.
 _IRREPLACEABLE, _GENERATED = ("pki/*/authority.json", "secrets/*-password", "secrets/consul-gossip-key"), "generated"
 

@@ -20,8 +20,6 @@ from swarmbook.model.formats import Format
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["Kit", "export_kit", "is_exported", "read_kit"]
-
 _FORMAT = Format("the recovery kit", 1)
 _MANIFEST = "kit.json"
 #: In the cluster's folder: the digest of its keys and secrets at the last export.

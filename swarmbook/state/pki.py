@@ -30,19 +30,6 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic, write_private
 
-__all__ = [
-    "CertificateAuthority",
-    "KeyUsage",
-    "Leaf",
-    "Purpose",
-    "Stage",
-    "days_left",
-    "describe",
-    "end_of",
-    "operator",
-    "reason_to_renew",
-]
-
 _CA_DAYS = 1825  # leaves live a year at most; a CA that dies as soon would take every one of them with it
 _STATE = "authority.json"
 _OPERATOR = "operator"

@@ -7,8 +7,6 @@ from pathlib import Path
 
 from swarmbook.model.node import Identity, Jump, Node
 
-__all__ = ["ENVIRONMENT", "ssh_config_of"]
-
 #: For an agent: the one that this variable of the environment names, whenever someone logs in.
 ENVIRONMENT = "SSH_AUTH_SOCK"
 

@@ -8,22 +8,6 @@ from dataclasses import dataclass
 from swarmbook.base.errors import ForeignData
 from swarmbook.workload.session import Session
 
-__all__ = [
-    "ACCOUNTS",
-    "EACH",
-    "TABLES",
-    "TOTAL",
-    "Bank",
-    "Transfer",
-    "begin_transfer",
-    "drop",
-    "glance",
-    "prepare",
-    "read_bank",
-    "settled",
-    "there",
-]
-
 #: How many accounts, what each holds at the beginning, and all of them always.
 ACCOUNTS, EACH = 32, 1000
 TOTAL = ACCOUNTS * EACH

@@ -16,8 +16,6 @@ from swarmbook.workload.session import Client, Connector
 from swarmbook.workload.tally import Counters, Tally
 from swarmbook.workload.writer import Writer
 
-__all__ = ["Application"]
-
 #: Seconds from one transfer's begin to the next one's, and from one read's to the next one's, for each connection. What
 #: is measured is how the cluster serves a steady load, not how much it can bear: on two cores, more would be that.
 _TRANSFER_S, _READ_S = 0.02, 0.05

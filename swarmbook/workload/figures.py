@@ -12,8 +12,6 @@ from typing import Any
 from swarmbook.workload.accounts import TOTAL
 from swarmbook.workload.tally import Commit, Counters
 
-__all__ = ["Column", "Figures", "columns", "figures", "gaps", "percentile", "writers"]
-
 #: Seconds without a commit from which on it is called a gap.
 GAP_S = 0.5
 

@@ -19,8 +19,6 @@ from typing import Any
 from swarmbook.base.errors import WorldError
 from swarmbook.workload.accounts import Transfer
 
-__all__ = ["START", "Journal", "JournalWriter", "file_of", "journals", "read"]
-
 #: What the first line has in place of the hash of the line before.
 START = "0" * 64
 _BEGUN, _ACKNOWLEDGED, _UNDONE, _UNKNOWN, _END = "begun", "acknowledged", "undone", "unknown", "end"

@@ -14,8 +14,6 @@ from dataclasses import dataclass
 from swarmbook.workload.accounts import ACCOUNTS, EACH, TOTAL, Bank
 from swarmbook.workload.journal import Journal
 
-__all__ = ["Verdict", "judge"]
-
 #: A transfer by its writer's number and its own.
 Key = tuple[int, int]
 

@@ -9,8 +9,6 @@ from swarmbook.workload.accounts import glance
 from swarmbook.workload.session import Client
 from swarmbook.workload.tally import Read, Tally
 
-__all__ = ["SETTINGS", "Reader"]
-
 #: A new session first catches up with what was committed before, and then reads what its member has: as an application
 #: would that does not know of wsrep_sync_wait.
 SETTINGS = ("SET SESSION wsrep_sync_wait = 1", "SELECT 1", "SET SESSION wsrep_sync_wait = 0")

@@ -17,8 +17,6 @@ from swarmbook.base.secrets import Secret
 from swarmbook.base.translate import foreign, words
 from swarmbook.base.wait import wait_for
 
-__all__ = ["PATIENCE_S", "Client", "Connector", "Failed", "Login", "Session", "log_in"]
-
 #: Seconds that the server's greeting, a statement or a COMMIT is waited for: the endpoint keeps a new client waiting
 #: for 10 s at most.
 PATIENCE_S = 15.0

@@ -7,8 +7,6 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-__all__ = ["Commit", "Counters", "Read", "Tally"]
-
 
 @dataclass(frozen=True)
 class Commit:

@@ -10,8 +10,6 @@ from swarmbook.workload.journal import JournalWriter
 from swarmbook.workload.session import Client, Failed
 from swarmbook.workload.tally import Commit, Tally
 
-__all__ = ["Writer"]
-
 #: The server's words at COMMIT for: this was not done. It lost against another transaction; its member takes no writes
 #: any more.
 _NOT_DONE = frozenset((1213, 1290))

@@ -28,8 +28,6 @@ from .kills import DISK, HELPER, KERNEL, LIMIT, RUNNER, Kill, traced_cells
 from .processes import helpers_of
 from .truth import Line, Trace, leftovers, steps_of, untruths
 
-__all__ = ["Fire", "Outcome"]
-
 _LOOK_S = 0.002
 _BETWEEN_S = 0.03
 #: Seconds that cells take on two nodes where they have work to do. What comes too late meets the cell at its end, where it is held.

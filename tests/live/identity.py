@@ -10,8 +10,6 @@ import pymysql
 
 from .conftest import ADMIN, Lab
 
-__all__ = ["Identity"]
-
 _SQL = 3306
 
 

@@ -12,8 +12,6 @@ import nbformat
 import swarmbook
 from swarmbook.model.phases import PHASES, Kind
 
-__all__ = ["KINDS", "MOMENTS", "Journey", "Kill", "journeys", "kills", "sample", "traced_cells"]
-
 NOTEBOOKS = Path(swarmbook.__file__).resolve().parents[1] / "notebooks"
 
 RUNNER, KERNEL, HELPER = "runner", "kernel", "helper"

@@ -5,8 +5,6 @@ from __future__ import annotations
 import contextlib
 from pathlib import Path
 
-__all__ = ["helpers_of"]
-
 #: sshd's own: those of a login (the last one for the message of the day), and what waits between transfers.
 _NOT_OURS = ("unix_chkpwd", "sftp-server", "sh")
 

@@ -17,8 +17,6 @@ from swarmbook.record.notebooks import step_titles
 from swarmbook.record.reader import read_record
 from swarmbook.record.report import report_html
 
-__all__ = ["CALL", "Line", "Trace", "leftovers", "untruths"]
-
 #: What the first line of a traced cell looks like; the group is its place.
 CALL = re.compile(r'__import__\("fire_tracer"\)\.begin\("([^"]+)"\)\n')
 NOT_BEGUN = ("pending", "not-run")

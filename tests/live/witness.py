@@ -10,8 +10,6 @@ import pytest
 
 from .conftest import ROOT, Lab, Machine
 
-__all__ = ["hear"]
-
 #: Whole, for a person who was there; the end of each stands in the report.
 KEPT = ROOT / "test-results" / "witness"
 #: Lines of a member's log that a report shows, and lines that are kept.

@@ -8,8 +8,6 @@ from typing import Any
 from swarmbook.book.step import Step
 from swarmbook.model.change import Action, Change
 
-__all__ = ["made_step"]
-
 
 def nothing(*_: Any) -> None:
     return None

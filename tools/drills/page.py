@@ -9,8 +9,6 @@ from typing import Any
 from swarmbook.phases.drill.faults import FAULTS, NOT_HERE, Fault
 from swarmbook.phases.drill.run import Result
 
-__all__ = ["page", "rows"]
-
 _HEAD = """<!-- Written by tools/drills from docs/drills.json: make drills. Do not edit. -->
 # Failure behaviour
 

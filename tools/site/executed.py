@@ -16,8 +16,6 @@ from swarmbook.record.notebooks import read_executed
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import runs_in
 
-__all__ = ["executed", "held", "newest"]
-
 #: The notebooks of the walkthrough; `verify`, each quarter of an hour perhaps, runs two of them.
 WALK = {phase.number for phase in PHASES.values() if phase.kind is Kind.BUILD}
 

@@ -7,8 +7,6 @@ from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-__all__ = ["faults"]
-
 #: What a page loads by itself: nothing of it may come from elsewhere.
 _LOADED = {"img", "script", "link", "iframe", "source", "video"}
 

@@ -15,8 +15,6 @@ from swarmbook.record.notebooks import PARAMETER_TAGS, read_notebook
 from tools.site.executed import executed
 from tools.site.run_page import place, run_page
 
-__all__ = ["ROOT", "stage"]
-
 ROOT = Path(__file__).resolve().parents[2]
 OWN = Path(__file__).parent / "theme"
 #: What readers of the library import: for a notebook, a phase, a provider, a program that reads records.

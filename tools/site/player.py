@@ -9,8 +9,6 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-__all__ = ["PlayerError", "install"]
-
 VERSION = "3.18.0"
 #: SHA-256 of the package's archive. To upgrade, change the version and take the new digest from `npm pack`.
 DIGEST = "18d9703510fae9209da9e26ce3d13c59f083b4abcff003a3bba958e03918a862"

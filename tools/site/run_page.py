@@ -14,8 +14,6 @@ from swarmbook.record.audit import audit
 from swarmbook.record.page import span, utc
 from swarmbook.record.reader import read_record
 
-__all__ = ["copy", "place", "run_page"]
-
 #: A report's link to that of the run before it, or of the one that it resumes.
 _EARLIER = re.compile(r'href="\.\./([\w-]+)/report\.html"')
 _NOT_SHOWN = """<!doctype html>

@@ -6,8 +6,6 @@ import json
 import re
 import subprocess
 
-__all__ = ["APPEND_ONLY", "environment", "protection"]
-
 APPEND_ONLY = "append-only"
 _NO_SNAPSHOT = "snapshots/" + "0" * 64
 _VERSIONING = (

@@ -31,8 +31,6 @@ from swarmbook.model.pitr import Coverage
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.probe import Probe, Refused
 
-__all__ = ["ArchiveRun", "Source", "base_backups", "unreadable"]
-
 T = TypeVar("T")
 
 _LAST_WORDS = 2000

@@ -17,8 +17,6 @@ from datetime import datetime, timezone
 from swarmbook.model.archive import Span
 from swarmbook.model.gtids import followed_in, number_in
 
-__all__ = ["InvalidStream", "Reader", "Statement", "StreamContents", "index_file", "no_logs"]
-
 #: The first file of a segment: its part of the commit index.
 _INDEX = "commit-index"
 _MAGIC = b"\xfebin"

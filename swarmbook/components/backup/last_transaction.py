@@ -7,8 +7,6 @@ from swarmbook.components.galera.option_files import server
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 
-__all__ = ["last_transaction"]
-
 
 def last_transaction(params: Params, name: str, folder: str, image: str, include: str = "") -> Script:
     """Build the command that prints it: ``UUID:SEQNO,GTID``; nothing where InnoDB does not say.

@@ -14,21 +14,6 @@ from swarmbook.model.pitr import read_moment
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
-__all__ = [
-    "SCHEDULER_LOGIN",
-    "BinlogPosition",
-    "Log",
-    "Member",
-    "closed",
-    "followed_by_any",
-    "index_lines",
-    "lacked",
-    "read_closed",
-    "read_written",
-    "stream",
-    "written",
-]
-
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _PATH = re.compile(r"(?:/[A-Za-z0-9_][A-Za-z0-9_.-]*)+")
 _LOG = re.compile(r"[A-Za-z0-9_-]{1,64}\.[0-9]{6,10}")

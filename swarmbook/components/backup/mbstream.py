@@ -13,8 +13,6 @@ from dataclasses import dataclass, replace
 
 from swarmbook.model.snapshots import Snapshot
 
-__all__ = ["BackupInfo", "Broken", "Reader"]
-
 _MARK = b"XBSTCK01"
 #: Mark, flags, type, length of the path.
 _HEAD = struct.Struct("<8sBcI")

@@ -7,8 +7,6 @@ from enum import Enum
 
 from swarmbook.book.book import Book
 
-__all__ = ["BackupMetric", "tell"]
-
 
 class BackupMetric(str, Enum):
     """What was done, as the name of its metric."""

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from swarmbook.ssh.commands import Script, sh
 
-__all__ = ["MYSQL", "poured_in", "poured_out"]
-
 #: The server's user in the image.
 MYSQL = "999"
 

@@ -33,8 +33,6 @@ from swarmbook.model import archive
 from swarmbook.model.archive import Segment, read_pieces
 from swarmbook.model.snapshots import MARK, OLD_MARK, Snapshot, read_snapshots, tags_of
 
-__all__ = ["FILE", "LOGS", "BackupStream", "Contents", "Restic"]
-
 T = TypeVar("T")
 
 #: The only file of a backup, and of an archive segment.

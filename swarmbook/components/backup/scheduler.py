@@ -37,8 +37,6 @@ from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Probe
 
-__all__ = ["METRICS", "STATUS", "Schedule", "archive_due", "backup_due"]
-
 T = TypeVar("T")
 
 #: The scheduler's report, and the folder that the node's exporter reads.

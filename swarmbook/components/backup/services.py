@@ -16,8 +16,6 @@ from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import only_prepared
 from swarmbook.params import Params
 
-__all__ = ["backup_stack", "document", "metrics_folder", "node_repository"]
-
 
 def backup_stack(params: Params) -> str:
     """Return the name of the schedulers' stack. No database can have this name, because it contains an underscore."""

@@ -11,8 +11,6 @@ from swarmbook.components.backup.logs import BinlogPosition, Member, written
 from swarmbook.components.galera.agents import AgentStatus, agents_of, ask_agents, writer_among
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["caught_up", "source_among", "survey"]
-
 
 def survey(book: Book) -> dict[str, Member]:
     """Return the members that answer queries, by node: Synced readers first, then the writer and any others.

@@ -13,8 +13,6 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, line
 
-__all__ = ["LOGIN", "started", "starts"]
-
 _SOCKET = "/tmp/trial.sock"  # noqa: S108 - in a container of its own
 #: Options by which its client logs in.
 LOGIN = ("--user=mysql", f"--socket={_SOCKET}")

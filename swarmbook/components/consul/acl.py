@@ -12,8 +12,6 @@ from swarmbook.components.consul.api import ConsulApi, ConsulBusy, ConsulUnreach
 from swarmbook.components.consul.config import STACK
 from swarmbook.ssh.commands import sh
 
-__all__ = ["begin", "let_in"]
-
 #: Consul's own policy, which may do everything.
 _EVERYTHING = "00000000-0000-0000-0000-000000000001"
 #: How Consul describes the first token.

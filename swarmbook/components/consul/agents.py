@@ -13,8 +13,6 @@ from swarmbook.components.swarm.updates import Updates
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["wait_for_agents", "wait_for_container", "wait_for_updates"]
-
 
 def wait_for_container(book: Book, host: Host, service: str) -> None:
     """Wait until the swarm has started a node's agent again.

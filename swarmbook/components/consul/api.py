@@ -22,8 +22,6 @@ from swarmbook.net.tls import NamedAdapter, NamedContext
 from swarmbook.ssh.probe import understood
 from swarmbook.state.pki import Purpose
 
-__all__ = ["ConsulApi", "ConsulBusy", "ConsulUnreachable", "api", "patiently", "steadily"]
-
 T = TypeVar("T")
 
 _HEADER = "X-Consul-Token"

@@ -18,8 +18,6 @@ from swarmbook.model.node import Node
 from swarmbook.params import Params
 from swarmbook.state.pki import KeyUsage, Purpose
 
-__all__ = ["FOLDER", "PUBLIC_CA", "STACK", "DesiredConsul", "agent_config", "document", "wanted"]
-
 STACK = stack.CONSUL
 #: What lies here on a node is that node's own; what all share comes as swarm secrets.
 FOLDER = "/etc/swarmbook/consul"

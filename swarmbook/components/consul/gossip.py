@@ -14,8 +14,6 @@ from swarmbook.book.book import Book
 from swarmbook.components.consul.api import ConsulApi, patiently
 from swarmbook.ssh.probe import understood
 
-__all__ = ["forget_others", "introduce", "key_mark", "known_keys"]
-
 _PATH = "operator/keyring"
 
 

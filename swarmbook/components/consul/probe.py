@@ -15,8 +15,6 @@ from swarmbook.components.host.resolver import RESOLV_CONF, nameservers
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, name
 
-__all__ = ["Listener", "NodeState", "on_node"]
-
 _FILES = ("tokens.json", "ca.pem", "cert.pem", "key.pem", PUBLIC_CA)
 _HASH = re.compile(r"[0-9a-f]{64}")
 

@@ -16,8 +16,6 @@ from swarmbook.components.consul.api import ConsulApi, api, patiently, steadily
 from swarmbook.components.swarm.stack import salt_of
 from swarmbook.ssh.probe import understood
 
-__all__ = ["Token", "forget_others", "known_tokens", "lingering", "tokens_there", "write_token"]
-
 _OURS = "swarmbook "
 
 

@@ -14,8 +14,6 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.text import subject
 from swarmbook.model.checks import Check
 
-__all__ = ["MODERN", "about_version", "raft_check", "refuse_open_raft", "refuse_version_change", "takes_raft_from_all"]
-
 #: Of these versions on, TLS settings have a stanza of their own.
 MODERN = (1, 12)
 _FIXED: Mapping[tuple[int, ...], int] = {(1, 8): 15, (1, 9): 9, (1, 10): 2}

@@ -14,8 +14,6 @@ from swarmbook.components.galera.members import ROLES, endpoint_name, member_nam
 from swarmbook.model.node import Endpoint
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["Address", "ends", "says_of", "ways", "writer_now"]
-
 
 @dataclass(frozen=True)
 class Address:

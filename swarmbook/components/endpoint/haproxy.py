@@ -7,8 +7,6 @@ import math
 from swarmbook.components.galera.agents import AGENT_PORT
 from swarmbook.params import Params
 
-__all__ = ["haproxy_cfg", "published"]
-
 #: Places for members, a multiple of this many, three for each: one that starts again has another address, and takes
 #: another place until its last one is free. Members come and go, and the settings stay: HAProxy would have to be
 #: replaced for others, and that cuts every session.

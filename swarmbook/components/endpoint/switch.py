@@ -13,8 +13,6 @@ from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
 from swarmbook.components.galera.members import member_name, statement
 
-__all__ = ["SwitchResult", "switch_writer"]
-
 #: Seconds after which an agent's word is surely younger than the wish: a look is at most a second old.
 _KNOWN_S = 2.0
 #: Seconds for which agents may say that their members cannot, before they are believed: to choose another writer takes

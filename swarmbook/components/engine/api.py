@@ -9,8 +9,6 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.book.book import Book
 from swarmbook.model.node import Endpoint, Node
 
-__all__ = ["api_address", "api_names", "ask_api", "try_api"]
-
 
 def api_names(node: Node) -> list[str]:
     """List the names in an engine's certificate: the node's, by which the book knows it, and its own address.

@@ -13,8 +13,6 @@ from swarmbook.components.swarm.autolock import unlock_manager
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["bring_up", "does_not_start", "is_well", "restart"]
-
 
 def restart(book: Book, host: Host, engine: Engine) -> None:
     """Restart an engine, and wait until each task that ran well there runs again, healthy where it has a healthcheck.

@@ -6,8 +6,6 @@ from swarmbook.components.engine.probe import DROP_IN, UNDO
 from swarmbook.components.engine.settings import SETTINGS
 from swarmbook.ssh.commands import Script, sh
 
-__all__ = ["FORGET_UNDO", "MISTAKEN", "TAKE_BACK", "VALIDATE", "keep_undo"]
-
 #: Exit code of :data:`VALIDATE` where the settings are wrong.
 MISTAKEN = 65
 

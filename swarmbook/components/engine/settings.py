@@ -15,17 +15,6 @@ from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 
-__all__ = [
-    "DRIVER_FACTS",
-    "FOLDER",
-    "SETTINGS",
-    "driver_for",
-    "drop_in_for",
-    "merge_settings",
-    "refuse_driver",
-    "settings_for",
-]
-
 FOLDER = "/etc/docker/swarmbook"
 SETTINGS = "/etc/docker/daemon.json"
 #: The name that an engine reports as its storage driver when it uses the containerd image store.

@@ -5,8 +5,6 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
 
-__all__ = ["options_of", "start_line"]
-
 _MOST = 4096
 #: What dockerd calls an option in daemon.json, where it is not the same word.
 _KEYS = {

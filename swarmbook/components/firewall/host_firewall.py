@@ -15,16 +15,6 @@ from swarmbook.components.firewall.ports import Port, Users
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.probe import Facts, word
 
-__all__ = [
-    "ACTIVE",
-    "HOST_FIREWALL",
-    "HostFirewall",
-    "add_rules",
-    "read_host_firewall",
-    "remove_rules",
-    "required_rules",
-]
-
 _UFW_MARKER = " comment 'swarmbook'"
 #: firewalld's rules have no comments, so an unusual priority is the marker. A positive priority leaves the owner's deny
 #: rules in force.

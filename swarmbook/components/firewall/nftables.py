@@ -17,25 +17,6 @@ from swarmbook.components.firewall.ports import Port, Users
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line, network, number
 
-__all__ = [
-    "ADMITS",
-    "FILES",
-    "FOLDER",
-    "LISTED",
-    "LOADED",
-    "PULL_DOWN",
-    "RULES",
-    "TABLE",
-    "THERE",
-    "UNDO",
-    "UNIT",
-    "UNIT_FILE",
-    "WALL",
-    "FirewallState",
-    "rules_for",
-    "sum_of",
-]
-
 #: A host is a node of one cluster, so one table is enough; what an earlier cluster left is replaced.
 TABLE = "swarmbook"
 FOLDER = "/etc/swarmbook-wall"

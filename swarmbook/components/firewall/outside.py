@@ -15,8 +15,6 @@ from swarmbook.model.node import Node
 from swarmbook.params import Params
 from swarmbook.ssh.fleet import fan_out
 
-__all__ = ["judge_outside", "looked_at", "outside_checks"]
-
 #: How long a connection may take, seconds. What a wall drops takes all of it.
 _TRY_S = 2
 #: Connections that are tried at once: who tries one does nothing but wait. An open file each, of which a process may

@@ -8,8 +8,6 @@ from enum import Flag, auto
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 
-__all__ = ["SERVED", "Port", "Users", "holder", "wanted_ports"]
-
 
 class Users(Flag):
     """Who has a use for a port of a node, besides the node itself."""

@@ -13,8 +13,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line, name, number
 
-__all__ = ["AGENT_PORT", "AgentStatus", "Replica", "agents_of", "ask_agents", "writer_among"]
-
 #: Where a member's agent answers, on the overlay alone; ``agent.py`` of the galera image has the same.
 AGENT_PORT = 9200
 

@@ -10,8 +10,6 @@ from typing import Any
 from swarmbook.components.galera.members import rows_of
 from swarmbook.ssh.probe import Probe, line
 
-__all__ = ["MARKER", "Account", "Catalog", "catalog_of"]
-
 #: A privilege on this database, which does not exist, marks the accounts of ``mariadb_users``. Unlike a list in the
 #: cluster's folder, the mark stays with its account through restores and replication.
 MARKER = "swarmbook_declared"

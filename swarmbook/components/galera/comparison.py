@@ -18,8 +18,6 @@ from swarmbook.components.galera.digests import TIMED_OUT, Reading, read_content
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import line
 
-__all__ = ["Comparison", "same_contents", "same_schemas"]
-
 #: Seconds for which a comparison is repeated while DDL statements interfere with it.
 _RETRY_S = 60
 #: The number of objects that a check names.

@@ -5,8 +5,6 @@ from __future__ import annotations
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 
-__all__ = ["MARK", "ORIGIN", "RESTORED", "data_folder", "folder_made", "volume_name"]
-
 #: In a data folder outside the engine: holds the cluster's name, and says that the folder is the book's to remove.
 MARK = ".swarmbook"
 #: In a data folder: a restore has put data in place, and no member has started on it yet. Holds the snapshot and the

@@ -15,8 +15,6 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.params.accounts import ALL, PRIVILEGES, databases_of, parse_grant, parse_user, password_name
 
-__all__ = ["ACTIONS", "Declared", "declared_by", "declared_checks", "plan_declared", "sql_of", "users_of"]
-
 #: The actions that :func:`plan_declared` plans, in the order in which they are applied.
 ACTIONS = (
     Action.CREATE_DATABASE,

@@ -20,8 +20,6 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.probe import line, number, understood, word
 
-__all__ = ["TIMED_OUT", "Reading", "parse", "read_contents", "read_schemas"]
-
 TIMED_OUT = "timed out"
 #: Seconds in which all members have to reach the barrier.
 _BARRIER_S = 60

@@ -9,8 +9,6 @@ from swarmbook.model.checks import Check
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, names
 
-__all__ = ["forked_in", "forked_rows"]
-
 
 def forked_in(folder: str) -> Probe[tuple[str, ...] | None]:
     """List the diverged data directories on a node; None if the folder cannot be read.

@@ -9,8 +9,6 @@ from swarmbook.components.galera.members import rows_of
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line, word
 
-__all__ = ["events_of", "run_once"]
-
 #: Each event's name and status, and whether the member's scheduler runs.
 Events = tuple[tuple[str, str, bool], ...]
 _QUERY = "SELECT JSON_ARRAY(CONCAT(db, '.', name), status, @@event_scheduler = 'ON') FROM mysql.event"

@@ -11,8 +11,6 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import of_service, service_name
 from swarmbook.ssh.commands import sh
 
-__all__ = ["FAILED_LOG", "LAST_WORDS", "keep_log", "last_words"]
-
 #: What a first start that failed has said, beside its data; ``logs.sh`` reads it.
 FAILED_LOG = "failed-start.log"
 #: Characters of a log that an error carries.

@@ -11,8 +11,6 @@ from swarmbook.components.galera.probe import Wsrep, read_wsrep
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
-__all__ = ["MOST_PAUSED", "Liveness", "at_ease", "pulse_of", "pulses"]
-
 #: Share of a moment in which flow control may hold writers back.
 MOST_PAUSED = 0.1
 

@@ -10,22 +10,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
-__all__ = [
-    "ROLES",
-    "WATCHERS",
-    "endpoint_name",
-    "endpoint_service",
-    "endpoint_stack",
-    "member_name",
-    "of_service",
-    "rows_of",
-    "running_of",
-    "service_name",
-    "statement",
-    "watch_service",
-    "watch_stack",
-]
-
 Row = TypeVar("Row")
 
 #: What an application wants of the endpoint: the one member that takes writes, or any that is Synced.

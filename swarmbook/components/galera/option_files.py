@@ -14,8 +14,6 @@ from swarmbook.params import Params
 from swarmbook.params.server_settings import normal, refusals
 from swarmbook.ssh.commands import Script, sh
 
-__all__ = ["own_settings", "server"]
-
 _FILE = "file:"
 #: The groups that a MariaDB server reads; a group with a series applies only to that series.
 _GROUPS = re.compile(r"(?:mariadbd|mysqld|mariadb)(?:-(?P<series>\d+\.\d+))?|server|galera|client-server")

@@ -8,8 +8,6 @@ from collections.abc import Mapping
 from swarmbook.base.files import write_atomic
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["forget_positions", "keep_positions", "kept_positions"]
-
 _FILE = "positions.json"
 
 

@@ -21,8 +21,6 @@ from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.members import member_name, running_of, service_name
 from swarmbook.ssh.hosts import ChangeRefused, Host
 
-__all__ = ["query"]
-
 _READ_ONLY_TRANSACTION = 1792
 
 

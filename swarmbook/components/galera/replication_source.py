@@ -19,8 +19,6 @@ from swarmbook.ssh.probe import Probe, line
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.pki import KeyUsage, Purpose, reason_to_renew
 
-__all__ = ["SECRETS", "Source", "followed_by", "gtid_number", "login_at", "source_of", "source_secrets"]
-
 #: What a standby's members are given, by the names of their files.
 SECRETS = ("source_ca.pem", "source_cert.pem", "source_key.pem")
 

@@ -19,8 +19,6 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import many
 
-__all__ = ["KINDS", "Progress", "Scripts", "initial_scripts"]
-
 #: What is run: SQL, packed or not, and scripts for bash. In any case of letters.
 KINDS = (".sql", ".sql.gz", ".sql.xz", ".sql.zst", ".sql.bz2", ".sh")
 #: What MariaDB's client reads from another file: ``source NAME`` or ``\\. NAME`` at the beginning of a statement.

@@ -13,8 +13,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["binlog_settings", "settings_of", "try_settings"]
-
 #: What is written at most into one binary log before the next one is begun.
 _LOG_SIZE = "64M"
 _DAY = 86_400

@@ -9,8 +9,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, number
 
-__all__ = ["Machine", "Sizes", "machine_of", "sizes_for"]
-
 #: Memory for the system, Docker, Consul, the endpoint, monitoring and a running backup.
 _RESERVED_MB = 1024
 #: With this limit, adding a node to a small lab does not resize and restart the other members.

@@ -21,8 +21,6 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line
 from swarmbook.state.pki import Purpose, operator
 
-__all__ = ["VERIFIER", "VERIFY_SCHEMA", "ContainerAddress", "address_of", "connect", "place_of"]
-
 #: The book's own login, by which it verifies; it may write in a schema of its own, and nowhere else.
 VERIFIER, VERIFY_SCHEMA = "swarmbook", "swarmbook_verify"
 

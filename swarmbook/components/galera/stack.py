@@ -24,8 +24,6 @@ from swarmbook.model.node import Node
 from swarmbook.params import Params
 from swarmbook.state.pki import KeyUsage, Purpose
 
-__all__ = ["GaleraStack", "certificate_names", "document", "own_secrets", "parts"]
-
 _DATA = "/var/lib/galera"
 #: Where 04 puts the CA of Consul's agents, for all that ask the agent of their node.
 _CONSUL_CA = "/etc/swarmbook/consul/public"

@@ -16,8 +16,6 @@ from swarmbook.render.drawing import states
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
 
-__all__ = ["course", "read_shifts", "states_shown"]
-
 #: Seconds since 1970, and a state.
 Moment = tuple[float, str]
 #: Galera's words for a node's states (https://galeracluster.com/library/documentation/node-states.html). Before these a

@@ -10,8 +10,6 @@ from swarmbook.components.galera.members import rows_of
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line
 
-__all__ = ["CONVERTING", "KEPT", "NEW", "Table", "replicated", "tables_of"]
-
 #: During a conversion, the InnoDB table and the original have these suffixes. The original keeps its suffix afterwards.
 NEW, KEPT = "__swarmbook", "__unreplicated"
 #: Reported as the engine of a table whose conversion has not finished.

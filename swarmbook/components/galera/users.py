@@ -21,8 +21,6 @@ from swarmbook.components.galera.members import of_service
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line
 
-__all__ = ["ED25519", "NATIVE", "Login", "Logins", "applied", "logins_of", "password_hash", "statements"]
-
 ED25519, NATIVE = "ed25519", "mysql_native_password"
 #: The server's word for a login that has to show a certificate of just one subject; 0 is one that needs no TLS.
 _SUBJECT = 3

@@ -19,8 +19,6 @@ from swarmbook.docker.api import Engine
 from swarmbook.params import Params
 from swarmbook.ssh.probe import understood
 
-__all__ = ["SyncWait", "ask_members"]
-
 #: A member may fail to join and be started again: its donor was busy, say. More often than this is no bad luck.
 _STARTS = 4
 #: Seconds after which members that are awaited are asked though nothing calls for it.

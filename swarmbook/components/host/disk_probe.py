@@ -16,8 +16,6 @@ from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts, Probe, line, number, word
 from swarmbook.ssh.probe import device as device_path
 
-__all__ = ["SMALLEST", "Disk", "read_disk", "second_disk"]
-
 #: Bytes below which a disk is not taken for the second one without being named: images alone want more.
 SMALLEST = 4 * 2**30
 _KINDS = ("disk", "loop", "mpath")

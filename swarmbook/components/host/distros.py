@@ -12,19 +12,6 @@ from swarmbook.components.host.engine_data import candidate_version, engine_too_
 from swarmbook.components.host.packages import noted, noted_file
 from swarmbook.ssh.commands import Script, lines, sh
 
-__all__ = [
-    "ENGINE_OF_OURS",
-    "ENGINE_PACKAGES",
-    "FAMILIES",
-    "OS_RELEASE",
-    "Family",
-    "family_of",
-    "install_engine",
-    "lacks_engine_package",
-    "read_os_release",
-    "release_named",
-]
-
 #: Gives the fact ``os``, which :func:`read_os_release` reads.
 OS_RELEASE = sh("cat /etc/os-release 2>/dev/null | as os")
 

@@ -7,16 +7,6 @@ import re
 from swarmbook.base.errors import WorldError
 from swarmbook.ssh.commands import Script, sh
 
-__all__ = [
-    "INSTALLED_VERSION",
-    "MOUNT_POINT",
-    "OLDEST_ENGINE",
-    "candidate_version",
-    "engine_too_old",
-    "require_supported_engine",
-    "version_of",
-]
-
 MOUNT_POINT = "/var/lib/docker"
 #: The stack files use Compose format 3.12 and ``start_interval``, which Docker 25 introduced.
 OLDEST_ENGINE = 25

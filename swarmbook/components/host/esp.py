@@ -7,8 +7,6 @@ from collections.abc import Mapping
 from swarmbook.components.host.engine_data import version_of
 from swarmbook.ssh.commands import sh
 
-__all__ = ["HAS_ESP", "incompatible_engines"]
-
 #: Succeeds if the kernel accepts an ESP state like Docker's (AES-GCM with a 64-bit checksum), and the iptables matches
 #: with which Docker selects the traffic. Both are tried in a temporary network namespace, with a dummy key.
 HAS_ESP = sh(

@@ -13,11 +13,6 @@ from dataclasses import dataclass
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.ssh.commands import Script, lines, sh
 
-__all__ = [
-    "GUARD", "GUARD_FILE", "LAYOUTS", "Layout", "choose", "finished",
-    "make_commands", "matching", "mount_commands", "undo_commands", "wipe_commands",
-]  # fmt: skip
-
 #: Name of the one partition. It is written together with the table, so a disk is ours from the first byte on.
 MARK = "swarmbook-docker"
 TABLE = f"gpt:{MARK}"

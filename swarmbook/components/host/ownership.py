@@ -5,8 +5,6 @@ from __future__ import annotations
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.ssh.commands import Script, sh
 
-__all__ = ["DROP_IN", "OWNER", "RELEASE", "SWARM_OWNERSHIP", "claim", "record_new_swarm"]
-
 #: swarmbook's drop-in for docker.service.
 DROP_IN = "/etc/systemd/system/docker.service.d/swarmbook.conf"
 _CLUSTER_RECORD = "/etc/swarmbook/cluster"

@@ -14,8 +14,6 @@ from dataclasses import dataclass, field
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.probe import Facts, Probe, device, line, word
 
-__all__ = ["NOTE", "AddedPackages", "added_on", "held_back", "noted", "noted_file", "removal", "what_stays"]
-
 #: On the node. Beside /etc/swarmbook, which goes when the engine is set back: packages go last.
 NOTE = "/etc/swarmbook-packages"
 

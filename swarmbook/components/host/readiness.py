@@ -10,8 +10,6 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
-__all__ = ["STARTING", "USERS_OF_PACKAGES", "USERS_SCRIPT", "await_start", "run_with_packages"]
-
 #: Who has a lock of apt, dpkg or rpm open; the kernel's own list of locks names other inodes where a file lies on an
 #: overlay.
 USERS_SCRIPT = sh("""find /proc/[0-9]*/fd -maxdepth 1 \\( -lname /var/lib/dpkg/lock -o -lname /var/lib/dpkg/lock-frontend -o -lname /var/lib/apt/lists/lock \\

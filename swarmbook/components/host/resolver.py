@@ -10,8 +10,6 @@ from ipaddress import IPv6Address, ip_address
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts
 
-__all__ = ["RESOLV_CONF", "for_containers", "nameservers"]
-
 #: Gives the facts ``resolver`` and ``resolved``, which :func:`nameservers` reads. The second is systemd's, of what it
 #: asks itself.
 RESOLV_CONF = sh(

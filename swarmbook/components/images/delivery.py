@@ -25,18 +25,6 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
 from swarmbook.ssh.probe import Probe, number, word
 
-__all__ = [
-    "architecture_to_emulate",
-    "ensure_images",
-    "image_materials",
-    "image_of",
-    "image_sboms",
-    "image_there",
-    "images_to_build",
-    "missing_images",
-    "nodes_without_image",
-]
-
 #: Tags of images that travel together, so that the layers which they share come once.
 _Archive = tuple[str, ...]
 #: MiB that are free where an engine keeps its data.

@@ -12,8 +12,6 @@ from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.images import rebuild_images
 from swarmbook.images.pins import ALWAYS, keeping_version, kept, pin, recipe_of
 
-__all__ = ["images_of", "refresh_images"]
-
 #: What the services of 20 and 24 are made of.
 _WHERE_RUN = ("haproxy", "exporters", "prometheus")
 

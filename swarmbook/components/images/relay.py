@@ -22,8 +22,6 @@ from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Refused, line, number
 
-__all__ = ["relay"]
-
 _FOLDER = "/run/swarmbook-images"
 _UNIT = "swarmbook-images"
 #: Nodes that are given to at a time.

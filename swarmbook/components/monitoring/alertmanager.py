@@ -22,8 +22,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
-__all__ = ["alertmanager_yml", "deliveries", "receivers", "send_test_alert"]
-
 _TEST = "TestAlert"
 _COUNTER = re.compile(r'alertmanager_notification_requests_(failed_)?total\{.*receiver_name="test-(\w+)".*\} (\S+)')
 _SUBJECT = "[{{ .Status }}] {{ .CommonLabels.cluster }}: {{ .CommonLabels.alertname }}"

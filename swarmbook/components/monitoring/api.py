@@ -19,8 +19,6 @@ from swarmbook.components.galera.sql import place_of
 from swarmbook.net.http import bound
 from swarmbook.ssh.probe import line, understood
 
-__all__ = ["PORT", "Alert", "Prometheus", "Series", "Target", "prometheus", "whereabouts"]
-
 #: Prometheus's, on its container's own address.
 PORT = 9090
 _TIMEOUT_S = 10

@@ -12,8 +12,6 @@ from swarmbook.components.ca_rotation import alarm_days
 from swarmbook.components.galera.members import watch_service, watch_stack
 from swarmbook.params import Params
 
-__all__ = ["JOBS", "node_targets", "prometheus_yml", "rules_yaml"]
-
 #: What is asked: node exporters, members' agents, members by the mysqld exporter, Consul's servers.
 JOBS = ("node", "member", "mysqld", "consul")
 _PLACE = re.compile(r"@\{(\w+)\}")

@@ -20,8 +20,6 @@ from swarmbook.components.swarm.node_labels import only_prepared
 from swarmbook.params import Params
 from swarmbook.state.pki import Purpose
 
-__all__ = ["FOLDER", "LOGIN", "DesiredMonitoring", "image_nodes", "node_line", "password_of", "tokens", "wanted_watch"]
-
 #: Who asks the members for their status and variables.
 LOGIN = "swarmbook_watch"
 #: On each node: who it is, for the exporter there.

@@ -13,8 +13,6 @@ from swarmbook.docker.unlock import replace_unlock_key, set_autolock, unlock, un
 from swarmbook.model.health import SwarmState
 from swarmbook.params import Params
 
-__all__ = ["KEY", "keep_new_key", "key_is_kept", "lock", "refuse_key_to_worker", "unlock_manager"]
-
 #: What the key is called among the cluster's secrets.
 KEY = "swarm-unlock-key"
 

@@ -14,8 +14,6 @@ from swarmbook.docker.api import Engine
 from swarmbook.model.change import Action, Change
 from swarmbook.ssh.commands import lines, sh
 
-__all__ = ["changes_for", "label_of", "nodes_with", "only_prepared", "prepare"]
-
 
 def label_of(stack: str) -> str:
     """Return the label, as ``KEY=VALUE``.

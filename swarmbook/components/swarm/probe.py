@@ -13,8 +13,6 @@ from swarmbook.model.health import SwarmState
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line, network, node_id, word
 
-__all__ = ["LISTING", "LOCAL", "NOT_INSTALLED", "Local"]
-
 NOT_INSTALLED = "not installed"
 
 

@@ -23,23 +23,6 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.ssh.commands import sh
 from swarmbook.state.cluster import Cluster
 
-__all__ = [
-    "CLUSTER_LABEL",
-    "SPEC_LABEL",
-    "deploy",
-    "ensure_secrets",
-    "file",
-    "none_replaced",
-    "remove_secrets",
-    "replaced_secrets",
-    "salt_of",
-    "saved_file",
-    "secret_base",
-    "secret_name",
-    "specs",
-    "stamp",
-]
-
 #: On every service: hash of its part of the file, by which a second run sees that nothing has changed.
 SPEC_LABEL = "swarmbook.spec"
 CLUSTER_LABEL = "swarmbook.cluster"

@@ -20,8 +20,6 @@ from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 
-__all__ = ["IN_RAFT", "NEW_JOIN_TOKENS", "Swarm", "gone", "late", "listed", "observe", "read"]
-
 #: Run on a manager. With the tokens of before, no node joins any more.
 NEW_JOIN_TOKENS = sh(
     "for role in worker manager; do docker swarm join-token --rotate --quiet $role >/dev/null || exit; done"

@@ -7,8 +7,6 @@ from collections.abc import Iterable, Mapping
 
 from swarmbook.docker.types import Service
 
-__all__ = ["Updates"]
-
 #: The swarm forgets how the last update went when the next one is asked for, and begins a moment later, more than a
 #: moment on a busy machine. One that moves no container (another placement that the same node fulfils) never begins,
 #: seconds.

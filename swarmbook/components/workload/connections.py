@@ -18,8 +18,6 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import Purpose
 from swarmbook.workload.session import Failed, Login, Session, log_in
 
-__all__ = ["Direct", "ThroughSsh", "login_of", "of_members", "of_role"]
-
 #: Seconds that a node is asked for where a container is.
 _ASK_S = 10.0
 

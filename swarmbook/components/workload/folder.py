@@ -14,8 +14,6 @@ from swarmbook.base.files import write_atomic
 from swarmbook.model.rundir import home
 from swarmbook.record.runs import new_folder
 
-__all__ = ["FIGURES", "claimed", "figures_of", "keep_figures", "last", "made", "mark_removed"]
-
 FIGURES = "figures.json"
 _REMOVED = "tables-removed"
 

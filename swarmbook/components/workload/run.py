@@ -28,8 +28,6 @@ from swarmbook.workload.oracle import Verdict, judge
 from swarmbook.workload.session import Client, Connector, Session
 from swarmbook.workload.tally import Counters
 
-__all__ = ["T", "WorkloadResult", "clean", "figures_table", "held", "picture", "run_it"]
-
 #: Seconds that a member which was lost meanwhile is waited for before it is asked.
 _BACK_S = 90.0
 T = TypeVar("T")

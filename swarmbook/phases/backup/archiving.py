@@ -32,8 +32,6 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import PACK, unpacked
 from swarmbook.ssh.probe import Probe
 
-__all__ = ["archive", "archived"]
-
 T = TypeVar("T")
 
 

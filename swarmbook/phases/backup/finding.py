@@ -17,8 +17,6 @@ from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import Segment, lacking, superseded
 from swarmbook.model.pitr import RecoveryTarget
 
-__all__ = ["ArchivedStatement", "find_statements"]
-
 _SHOWN = 300
 #: The binary log holds the passwords of account statements in plain text.
 _PASSWORD = re.compile(

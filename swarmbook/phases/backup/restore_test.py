@@ -26,8 +26,6 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
-__all__ = ["TableReport", "compared", "prove", "read_tables"]
-
 _CONTAINER, _FOLDER = "swarmbook-trial", "trial"
 #: Each server's own, or of the moment.
 _OWN = ("mysql.", "sys.", "swarmbook.", "swarmbook_verify.")

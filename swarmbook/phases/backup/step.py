@@ -43,8 +43,6 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import PACK, unpacked
 from swarmbook.ssh.probe import Probe, line
 
-__all__ = ["BACKUP", "Backups", "TakeBackup", "snapshots", "take"]
-
 _PIPE = "backup.stream"
 #: Characters of what mariadb-backup has said last that an error carries.
 _LAST_WORDS = 2000

@@ -40,8 +40,6 @@ from swarmbook.ssh.probe import number, understood
 from swarmbook.ssh.upload import put_all
 from swarmbook.state.pki import Purpose
 
-__all__ = ["Agents", "deploy"]
-
 _CONFIG = "node.json"
 _MANAGEMENT = "management"
 

@@ -18,8 +18,6 @@ from swarmbook.model.deployed import Kind, found
 from swarmbook.model.health import Role
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
 
-__all__ = ["prove"]
-
 
 class _Answers(NamedTuple):
     """The responses of one Consul agent.

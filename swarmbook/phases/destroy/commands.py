@@ -13,9 +13,6 @@ from swarmbook.model.health import EngineBefore
 from swarmbook.phases.destroy.probe import ENGINE_FILES, Installation
 from swarmbook.ssh.commands import Script, lines, sh
 
-__all__ = ["COMMANDS"]
-
-
 # -- the commands of each change: what was approved is what is named ---------------------------------------------------
 
 #: Rules and bridges that an engine leaves behind when it stops. DOCKER_OUTPUT and DOCKER_POSTROUTING are not its own:

@@ -14,8 +14,6 @@ from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.health import EngineBefore
 from swarmbook.phases.destroy.probe import HELD, RECORD, Installation
 
-__all__ = ["engine_stays", "plan_destroy", "refuse_blind", "refuse_mounted", "refuse_taken"]
-
 
 def refuse_mounted(host: str, remains: Installation) -> None:
     """Refuse to empty an engine's folders while something is mounted below them: it would be emptied with them."""

@@ -16,8 +16,6 @@ from swarmbook.model.health import EngineBefore, SwarmState
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, name, names, word
 
-__all__ = ["ENGINE_FILES", "HELD", "RECORD", "Installation", "remains_on"]
-
 
 @dataclass(frozen=True)
 class Installation:

@@ -29,8 +29,6 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, names
 
-__all__ = ["destroy", "doomed"]
-
 
 def _observe(book: Book) -> dict[str, Installation]:
     if not book.cluster.exists():

@@ -9,8 +9,6 @@ from functools import partial
 from swarmbook.components.endpoint.switch import switch_writer
 from swarmbook.phases.drill.lab import DrillLab
 
-__all__ = ["FAULTS", "NOT_HERE", "Fault"]
-
 
 @dataclass(frozen=True)
 class Fault:

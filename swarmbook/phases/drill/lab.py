@@ -24,8 +24,6 @@ from swarmbook.providers.lab.machines import Machines
 from swarmbook.providers.lab.provider import LabProvider
 from swarmbook.ssh.commands import Script, lines, sh
 
-__all__ = ["DrillLab"]
-
 T = TypeVar("T")
 
 #: What fills a disk lies beside the data folder, under its name and this.

@@ -25,8 +25,6 @@ from swarmbook.phases.drill.timeline import Sample, detected, overlap, whole
 from swarmbook.workload.session import Session
 from swarmbook.workload.tally import Counters
 
-__all__ = ["DrillResult", "Result", "hold"]
-
 #: Seconds after which the fault is done, at least and at most: the seed draws.
 _BEGUN_S = (5.0, 8.0)
 #: Seconds from one look at a member to the next, and how long the members may take to be whole again.

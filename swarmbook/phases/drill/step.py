@@ -18,8 +18,6 @@ from swarmbook.phases.drill.run import DrillResult, Result, hold
 from swarmbook.render.widgets import somebody_watches
 from swarmbook.workload.tally import Counters
 
-__all__ = ["course_picture", "drill", "parts", "result_checks"]
-
 #: What a live picture shows, seconds.
 _LIVE_S = 60.0
 

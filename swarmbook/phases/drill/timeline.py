@@ -8,8 +8,6 @@ from dataclasses import dataclass
 
 from swarmbook.workload.tally import Commit
 
-__all__ = ["Sample", "detected", "overlap", "whole"]
-
 #: Commits of one member that are farther apart belong to two times in which it was the writer, seconds.
 _APART_S = 1.0
 

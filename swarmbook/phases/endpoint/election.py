@@ -16,8 +16,6 @@ from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 
-__all__ = ["elect"]
-
 #: Seconds in which members elect another writer, all of them up.
 _ELECTED_S = 20
 #: A table of one row. Agents read it; who claims the row of one term wins, or finds that another did.

@@ -35,8 +35,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
-__all__ = ["Endpoint", "deploy"]
-
 
 @dataclass(frozen=True)
 class Endpoint:

@@ -22,8 +22,6 @@ from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, address, line
 
-__all__ = ["names_of", "prove"]
-
 #: Seconds for which a busy member's agent is asked again, and for which the members may name a new writer meanwhile.
 _LATE_S, _ANOTHER_S = 10.0, 30.0
 

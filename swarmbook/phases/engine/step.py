@@ -43,8 +43,6 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.upload import put_all
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, reason_to_renew
 
-__all__ = ["DesiredEngines", "Target", "configure"]
-
 _BEFORE = f"{SETTINGS}.before-swarmbook"
 #: Says what the engine was before the book came (:class:`EngineBefore`).
 _RECORD = "/etc/swarmbook/engine-before"

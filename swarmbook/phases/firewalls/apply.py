@@ -26,8 +26,6 @@ from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
 
-__all__ = ["confirm_all", "pull_down", "put_up", "still_reached", "take_back", "unanswered"]
-
 #: Seconds for the first attempt at a connection between two nodes. A dropped connection takes all of it.
 _TRY_S = 2
 _NEW = f"{RULES}.new"

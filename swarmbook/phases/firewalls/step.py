@@ -20,8 +20,6 @@ from swarmbook.params import Params
 from swarmbook.phases.firewalls.apply import confirm_all, pull_down, put_up, still_reached, take_back, unanswered
 from swarmbook.ssh.commands import Script
 
-__all__ = ["DesiredFirewalls", "build", "from_outside", "stands", "wanted_walls"]
-
 
 @dataclass(frozen=True)
 class DesiredFirewalls:

@@ -27,8 +27,6 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.state.pki import KeyUsage, Purpose
 
-__all__ = ["accounts", "drift"]
-
 #: Of earlier versions: root, over the network.
 _GONE = ("root",)
 _FILE = "/run/swarmbook-logins.sql"

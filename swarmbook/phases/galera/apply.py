@@ -25,8 +25,6 @@ from swarmbook.phases.galera.plan import REUNION_S
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["MemberOperations"]
-
 
 class MemberOperations:
     """The members of one cluster, at work.

@@ -16,8 +16,6 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 
-__all__ = ["convert"]
-
 _LONGEST_NAME = 64 - len(KEPT)
 # ALTER TABLE would convert each member's own rows, which differ. So one member's rows are copied into a new table.
 # The table has no name during the copy, so that the application gets an error instead of losing a write.

@@ -16,8 +16,6 @@ from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change
 from swarmbook.params import Params
 
-__all__ = ["REUNION_S", "plan_galera", "retired_secrets", "token_name"]
-
 #: How long members that hold data, and of which some run, may take to find each other again, seconds: after a node came
 #: back, say.
 REUNION_S = 60

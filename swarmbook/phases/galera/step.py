@@ -32,8 +32,6 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.pki import Purpose
 
-__all__ = ["bootstrap"]
-
 
 class Bootstrap(Step[Galera, GaleraStack]):
     """Bootstrap the first member once, let the others begin with it or join it, and see them Synced.

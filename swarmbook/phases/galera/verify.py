@@ -31,8 +31,6 @@ from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line, number
 
-__all__ = ["replication", "state"]
-
 #: The walkthrough's three, and what says that the member may be used.
 _STATUS = (
     "wsrep_local_state_comment",

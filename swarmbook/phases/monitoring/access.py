@@ -24,8 +24,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
-__all__ = ["AccessState", "AccountState", "admit", "login_of", "statements"]
-
 _FILE = "/run/swarmbook-watch.sql"
 #: What a server keeps of a password; anything else lets in no one that we know.
 _HASH = re.compile(r"\*[0-9A-F]{40}")

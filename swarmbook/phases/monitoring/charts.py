@@ -11,8 +11,6 @@ from swarmbook.components.monitoring.api import Series, prometheus
 from swarmbook.model.checks import Table
 from swarmbook.render.curves import Curve, curves
 
-__all__ = ["PICTURES", "pictures"]
-
 #: What is drawn: a title, the query, its unit, the label that names a curve.
 PICTURES = (
     ("Cluster size reported by each member", "mysql_global_status_wsrep_cluster_size", "", "node"),

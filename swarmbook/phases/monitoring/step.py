@@ -30,8 +30,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe
 
-__all__ = ["MonitoringState", "deploy"]
-
 _LINE = f"{FOLDER}/node"
 #: Of the folder whose metrics the exporter of the node passes on.
 _README = "/etc/swarmbook/metrics/README"

@@ -16,8 +16,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
-__all__ = ["listeners", "prove", "wanted_targets"]
-
 #: Ports of what watches; none of them on a node's own addresses.
 _PORTS = (PORT, 9100, 9104)
 #: Seconds beyond two looks that a target, or a rule, may take to be there.

@@ -25,8 +25,6 @@ from swarmbook.params import Params
 from swarmbook.phases.overlay.discovery import introduce
 from swarmbook.phases.overlay.endpoints import anchor_stack
 
-__all__ = ["AnchorState", "DesiredAnchor", "anchor", "wanted_anchor"]
-
 _SERVICE = "anchor"
 #: Ends at once when it is asked to: a shell that waits hears a signal, and ``sleep`` as the first process of a
 #: container does not.

@@ -20,8 +20,6 @@ from swarmbook.phases.overlay.endpoints import from_place, standing
 from swarmbook.phases.overlay.pings import Pair
 from swarmbook.ssh.commands import sh
 
-__all__ = ["introduce", "to_start_again"]
-
 #: Seconds in which engines have heard of each other where nothing was missed; mostly it takes less than one.
 _HEARD_S = 3.0
 #: Nodes whose anchor is started again at most. It is a pair here and there that misses something; where a firewall lets

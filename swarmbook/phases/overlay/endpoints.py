@@ -12,8 +12,6 @@ from swarmbook.phases.overlay.pings import PingResult, pings, read_pings
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
 
-__all__ = ["OverlayEndpoint", "anchor_stack", "from_place", "places_of", "standing"]
-
 
 def anchor_stack(network: str) -> str:
     """Return the name of the anchor's stack.

@@ -7,8 +7,6 @@ from dataclasses import dataclass
 
 from swarmbook.ssh.commands import Script, lines, sh
 
-__all__ = ["Pair", "PingResult", "pings", "read_pings"]
-
 #: Bytes of IP's and ICMP's headers.
 _HEADERS = 28
 #: Bytes that every network carries.

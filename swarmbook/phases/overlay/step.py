@@ -23,8 +23,6 @@ from swarmbook.phases.overlay.endpoints import anchor_stack
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, network, number, word
 
-__all__ = ["Network", "Overlay", "create", "find_network"]
-
 #: What VXLAN's headers take from every packet (RFC 7348: outer IP 20, UDP 8, VXLAN 8, inner Ethernet 14).
 VXLAN_BYTES = 50
 #: What the engine takes off for an encrypted overlay, before it rounds down: SPI 4, sequence number 4, IV 8, padding

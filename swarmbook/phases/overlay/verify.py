@@ -17,8 +17,6 @@ from swarmbook.phases.overlay.endpoints import OverlayEndpoint, anchor_stack, fr
 from swarmbook.phases.overlay.pings import Pair, PingResult
 from swarmbook.phases.overlay.step import find_network
 
-__all__ = ["pending", "reach"]
-
 #: A node learns from gossip where an address lives, at first from no one; from the moment on at which small packets
 #: pass, this many seconds are enough for a full one that was only lost.
 _LOST_S = 10.0

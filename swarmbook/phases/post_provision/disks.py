@@ -24,9 +24,6 @@ from swarmbook.render.changes import layers_in_words
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["COMMANDS", "DesiredDisks", "Target", "lay_out", "wanted_disks"]
-
-
 #: Seconds for which a named disk may not be there yet.
 _SETTLE_S = 10
 

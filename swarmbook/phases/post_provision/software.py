@@ -20,8 +20,6 @@ from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
 
-__all__ = ["DesiredSoftware", "System", "packages_on", "system", "wanted_packages"]
-
 #: Lists of packages that are older than this say nothing of updates, seconds.
 _FRESH_S = 3600
 

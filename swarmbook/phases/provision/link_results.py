@@ -9,8 +9,6 @@ from typing import NamedTuple
 
 from swarmbook.components.firewall.ports import Port
 
-__all__ = ["Answers", "LinkTest", "Links", "Received"]
-
 #: Rounds in a row that bring nothing new, after which what is left has no answer.
 _FRUITLESS = 2
 

@@ -23,8 +23,6 @@ from swarmbook.ssh.fleet import Fleet
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, number
 
-__all__ = ["CLEAR", "Listening", "try_links"]
-
 #: Seconds in which nothing came of any try of a node: what a firewall drops is silent for longer.
 _SILENCE_S = 3
 #: Nodes of one computer that send at once, as lab machines do. Each starts a process for every try.

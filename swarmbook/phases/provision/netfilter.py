@@ -6,8 +6,6 @@ from collections.abc import Collection
 
 from swarmbook.ssh.commands import sh
 
-__all__ = ["NETFILTER", "netfilter_problems"]
-
 #: Prints a word for each feature that is known to be missing. Installed tools are tried in a temporary network
 #: namespace. Before they are installed, the kernel's configuration and modules decide. If neither can be read, nothing
 #: is printed.

@@ -28,8 +28,6 @@ from swarmbook.phases.provision.netfilter import netfilter_problems
 from swarmbook.phases.provision.preflight_probe import RESOLVES_S, Facts, about_node
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["judge", "preflight"]
-
 #: Free bytes that the system's own disk should have: packages, logs, and what a container writes beside its volumes.
 _FREE = 2 * 2**30
 #: Seconds that the clocks of two nodes may differ: certificates begin to hold at a moment, and logs are read side by

@@ -21,8 +21,6 @@ from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts as Answer
 from swarmbook.ssh.probe import Probe, address, number, word
 
-__all__ = ["RESOLVES_S", "Facts", "Listener", "about_node", "read_facts"]
-
 _SECONDS = re.compile(r"[0-9]{1,12}(\.[0-9]{1,9})?")
 #: Seconds that a name may take: the resolver asks each of three servers twice, 5 s each, and most that answer do so in
 #: a few ms.

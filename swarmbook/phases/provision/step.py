@@ -40,8 +40,6 @@ from swarmbook.ssh.keys import (
 from swarmbook.ssh.probe import Probe, line, word
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["cancel", "doomed", "key", "machines", "price", "reach"]
-
 
 @dataclass(frozen=True)
 class KeyFile:

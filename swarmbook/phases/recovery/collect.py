@@ -16,8 +16,6 @@ from swarmbook.phases.recovery.innodb import position_in
 from swarmbook.phases.recovery.probe import standing_on
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["look_around"]
-
 #: Seconds in which members that hold data may find each other by themselves.
 _BY_THEMSELVES_S = 60
 #: Seconds after which a member without a container counts as one that does not start: the swarm tries every 5 s.

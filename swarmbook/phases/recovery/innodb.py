@@ -11,8 +11,6 @@ from swarmbook.phases.recovery.probe import recovered
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe
 
-__all__ = ["position_in"]
-
 # While a container of the member runs, it asks by itself, and InnoDB takes one server at a time.
 _SCRIPT = """
 d=@{folder}

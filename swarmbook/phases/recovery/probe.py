@@ -19,8 +19,6 @@ from swarmbook.phases.recovery.decide import MemberState, Position
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, number
 
-__all__ = ["known_positions", "read_standing", "recovered", "standing_on"]
-
 #: A primary component of more members than this is no answer.
 _MOST_MEMBERS = 100
 

@@ -24,8 +24,6 @@ from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, dec
 from swarmbook.phases.recovery.probe import known_positions, standing_on
 from swarmbook.ssh.commands import sh
 
-__all__ = ["positions", "recover"]
-
 #: Seconds in which a server that is made primary, or joins, may be taken for one that comes along by itself.
 _COMES_ALONG_S = 20
 

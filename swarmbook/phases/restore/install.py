@@ -11,8 +11,6 @@ from swarmbook.model.pitr import read_moment
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import sh
 
-__all__ = ["NEW", "REACHED", "mark_of", "put_in_place"]
-
 #: Beside the datadir: what becomes the next one.
 NEW = "restore.new"
 #: In a data folder: how far binary logs were replayed on what is in place, for a person.

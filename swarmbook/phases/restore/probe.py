@@ -11,8 +11,6 @@ from swarmbook.phases.restore.install import REACHED
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line, number, word
 
-__all__ = ["DataDirectory", "place_on", "read_place"]
-
 #: More schemas than this are counted, and not named.
 _NAMED = 40
 _MOST = 10_000

@@ -13,8 +13,6 @@ from swarmbook.model.checks import Check
 from swarmbook.model.pitr import reaches_of
 from swarmbook.phases.restore.probe import place_on
 
-__all__ = ["report"]
-
 
 @look()
 def report(book: Book) -> list[Check]:

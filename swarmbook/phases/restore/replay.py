@@ -26,8 +26,6 @@ from swarmbook.ssh.compression import UNPACK, packed
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe
 
-__all__ = ["APPROXIMATE", "LOGS_FOLDER", "ReplayPosition", "replay"]
-
 #: In the restored data, until they are replayed: a name that a server takes for no schema.
 LOGS_FOLDER = ".replay"
 _POSITION = re.compile(

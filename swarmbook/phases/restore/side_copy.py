@@ -29,8 +29,6 @@ from swarmbook.phases.restore.step import restore, snapshot_meant
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["copy"]
-
 _CONTAINER = "swarmbook-copy"
 #: The new database's comment until it is complete. Only a database with this comment is ever replaced.
 _INCOMPLETE = "swarmbook: incomplete restore"

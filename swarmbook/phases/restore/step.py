@@ -40,8 +40,6 @@ from swarmbook.phases.restore.probe import DataDirectory, place_on
 from swarmbook.phases.restore.replay import APPROXIMATE, ReplayPosition, replay
 from swarmbook.ssh.commands import sh
 
-__all__ = ["out_of_reach", "restore", "snapshot_meant", "snapshots"]
-
 _NEAREST = {
     Obstacle.NO_BACKUP: "the earliest point",
     Obstacle.NO_GTID: "the earliest point",

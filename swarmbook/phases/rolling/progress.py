@@ -8,8 +8,6 @@ from dataclasses import dataclass
 from swarmbook.base.files import write_atomic
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["Progress", "forget", "keep", "kept"]
-
 _FILE = "rolling.json"
 
 

@@ -20,8 +20,6 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.phases.rolling.progress import Progress, forget, keep, kept
 from swarmbook.phases.rolling.turn import TURNS, take_back
 
-__all__ = ["order", "roll"]
-
 #: What has been rolled through a book: when the step looks again, it does not begin again.
 _DONE: WeakKeyDictionary[Book, tuple[str, ...]] = WeakKeyDictionary()
 _ACTIONS: Mapping[str, Action] = {

@@ -23,8 +23,6 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, number, word
 
-__all__ = ["TURNS", "take_back"]
-
 #: Changes with each boot: of a machine that is a container, the kernel's own id stays the same.
 _BOOT: Probe[str] = Probe(
     sh("{ cat /proc/sys/kernel/random/boot_id; cut -d' ' -f22 /proc/1/stat; } | as boot"),

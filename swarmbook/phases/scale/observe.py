@@ -19,8 +19,6 @@ from swarmbook.providers import provider_for
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, name
 
-__all__ = ["Topology", "extent_of", "listing", "raft_peers"]
-
 
 @dataclass(frozen=True)
 class Topology:

@@ -12,8 +12,6 @@ from swarmbook.model.health import Role
 from swarmbook.params import Params
 from swarmbook.phases.scale.observe import Topology
 
-__all__ = ["checks", "demoted", "plan_scale", "strays"]
-
 
 def strays(params: Params, seen: Topology) -> list[str]:
     """List the nodes with a member that should have none any more.

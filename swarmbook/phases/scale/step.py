@@ -26,8 +26,6 @@ from swarmbook.providers import provider_for
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import fan_out
 
-__all__ = ["shrink"]
-
 
 class Shrink(Step[Topology, Params]):
     """Let nodes, members and managers go that the parameters do not name any more.

@@ -21,8 +21,6 @@ from swarmbook.params import Params
 from swarmbook.phases.standby.probe import Member, Row, member_on
 from swarmbook.ssh.hosts import Host
 
-__all__ = ["Pair", "Side", "away", "look_at", "put_row", "side_of"]
-
 _TABLE = (
     "CREATE DATABASE IF NOT EXISTS swarmbook; CREATE TABLE IF NOT EXISTS swarmbook.following (id TINYINT NOT NULL PRIMARY KEY, "
     "source VARCHAR(200) NOT NULL, hosts VARCHAR(1000) NOT NULL, login VARCHAR(80) NOT NULL, start VARCHAR(1000) NOT NULL, "

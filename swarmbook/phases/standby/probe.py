@@ -13,8 +13,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
-__all__ = ["Member", "Row", "member_on", "others"]
-
 _GTID = re.compile(r"[0-9]{1,10}-[0-9]{1,10}-[0-9]{1,19}")
 _PLACES = re.compile(r"[0-9A-Fa-f.:\[\] ]{0,1000}")
 _NAME = re.compile(r"[A-Za-z0-9._/-]{0,200}")

@@ -20,8 +20,6 @@ from swarmbook.params import Params
 from swarmbook.phases.standby.pair import Pair, Side, away, look_at, put_row, side_of
 from swarmbook.phases.standby.probe import Row, others
 
-__all__ = ["follow", "lag"]
-
 
 @dataclass(frozen=True)
 class DesiredReplication:

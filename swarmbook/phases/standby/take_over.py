@@ -19,8 +19,6 @@ from swarmbook.params import Params
 from swarmbook.phases.standby.pair import Pair, Side, away, look_at, put_row, side_of
 from swarmbook.phases.standby.probe import Row
 
-__all__ = ["take_over"]
-
 #: Seconds by which a standby may be behind when it is to take over: its source takes no writes for as long.
 BEHIND_S = 30
 

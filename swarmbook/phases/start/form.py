@@ -21,8 +21,6 @@ from swarmbook.params import Params, load_params, mistakes_in
 from swarmbook.render.widgets import somebody_watches
 from swarmbook.state.active_params import follow
 
-__all__ = ["Form", "edit", "rewrite"]
-
 #: What a reader sets first; the rest is folded away.
 _FIRST = (
     "cluster", "nodes", "provider", "hosts", "ssh_key_file", "swarm_managers", "datacenter", "storage_layout", "docker_disk", "overlay_subnet",

@@ -17,8 +17,6 @@ from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.providers import provider_for
 from swarmbook.render.drawing import Card, Part, topology
 
-__all__ = ["picture", "prerequisites"]
-
 #: What the book leaves here: environment, keys, records; and for a lab's machines their images and disks as they fill,
 #: measured with three.
 _DISK = 6 * 2**30

@@ -16,8 +16,6 @@ from swarmbook.phases.swarm.delivery import Images, deliver
 from swarmbook.phases.swarm.step import form
 from swarmbook.ssh.fleet import fan_out
 
-__all__ = ["build"]
-
 Seen = tuple[Swarm, Images]
 Wanted = tuple[Params, Images]
 

@@ -21,8 +21,6 @@ from swarmbook.model.checks import Check
 from swarmbook.model.deployed import Material
 from swarmbook.params import Params
 
-__all__ = ["deliver"]
-
 
 @dataclass(frozen=True)
 class Images:

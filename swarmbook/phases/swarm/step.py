@@ -27,8 +27,6 @@ from swarmbook.params import Params
 from swarmbook.phases.swarm.verify import swarm_checks
 from swarmbook.ssh.commands import Script, lines, sh
 
-__all__ = ["form"]
-
 _PORT = 2377
 #: Seconds in which each node reports to the managers. A node that is silent for three periods counts as down, and the
 #: swarm ends every container on it and starts it again, the database too. The engine's 5 s is short for a busy

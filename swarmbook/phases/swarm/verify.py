@@ -18,8 +18,6 @@ from swarmbook.model.health import Role
 from swarmbook.params import Params
 from swarmbook.render.drawing import Card, Part, topology
 
-__all__ = ["engine_checks", "nodes_table", "swarm_checks"]
-
 
 def swarm_checks(params: Params, seen: Swarm) -> list[Check]:
     """Check every node's role and state, one leader, and no node too many."""

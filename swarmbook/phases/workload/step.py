@@ -21,8 +21,6 @@ from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.render.widgets import somebody_watches
 from swarmbook.workload.session import Connector, Session
 
-__all__ = ["prove", "reach", "work"]
-
 #: What a live picture shows, seconds: what went before moves out of it.
 _LIVE_S = 60.0
 

@@ -25,8 +25,6 @@ from swarmbook.providers.ec2.credentials import credentials
 from swarmbook.providers.ec2.types import CLUSTER, Image, Instance, Kind, Spec, Subnet
 from swarmbook.ssh.probe import device, line, name, number, understood
 
-__all__ = ["Ec2Api", "installed"]
-
 T = TypeVar("T")
 _PAUSES_S = (0.5, 1.0, 2.0, 4.0, 8.0)
 _HERE = "127.0.0.1", "localhost", "::1"

@@ -11,8 +11,6 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.secrets import register
 
-__all__ = ["Credentials", "credentials"]
-
 _NAMES = ("aws_access_key_id", "aws_secret_access_key", "aws_session_token")
 
 

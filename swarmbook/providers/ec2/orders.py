@@ -16,8 +16,6 @@ from swarmbook.providers.ec2.api import Ec2Api
 from swarmbook.providers.ec2.types import Instance, Spec
 from swarmbook.render.progress import Progress
 
-__all__ = ["Orders"]
-
 #: Seconds after which an instance that was ordered shows itself for certain, or was never made.
 _SHOWN_S = 900
 

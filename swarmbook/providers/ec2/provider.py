@@ -41,8 +41,6 @@ from swarmbook.render.progress import Progress
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.keys import scan_host_key
 
-__all__ = ["Ec2Provider"]
-
 _STATES = {"pending": MachineState.COMING_UP, "stopping": MachineState.HALTED, "stopped": MachineState.HALTED}
 #: What cloud-init writes on the console when an instance has started for the first time.
 _HOST_KEYS = re.compile(r"-----BEGIN SSH HOST KEY KEYS-----(.*?)-----END SSH HOST KEY KEYS-----", re.DOTALL)

@@ -9,8 +9,6 @@ from typing import Any
 
 from swarmbook.ssh.probe import address, line, name, word
 
-__all__ = ["CLUSTER", "NODE", "SECOND_DISK", "Image", "Instance", "Kind", "Spec", "Subnet"]
-
 #: Tags by which the book knows its instances; ``Name`` is for people, who may change it.
 CLUSTER, NODE = "swarmbook-cluster", "swarmbook-node"
 #: What the second disk is called in an order. The instance calls it otherwise: see :meth:`Instance.second_disk`.

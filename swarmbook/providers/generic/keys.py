@@ -11,8 +11,6 @@ from swarmbook.ssh.identities import in_words
 from swarmbook.ssh.keys import fingerprint, public_part
 from swarmbook.ssh.routes import Route, RouteSettings, identities_of
 
-__all__ = ["key_checks", "ways_of"]
-
 
 def ways_of(book: Book) -> dict[str, Route]:
     """Find the way to each host of the parameters.

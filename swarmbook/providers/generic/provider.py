@@ -34,8 +34,6 @@ from swarmbook.ssh.logins import Login
 from swarmbook.ssh.probe import Facts, Probe, address
 from swarmbook.ssh.routes import Route, identities_of
 
-__all__ = ["GenericProvider"]
-
 _ASK = sh(
     """cat /etc/machine-id 2>/dev/null | as id
 ip -o -4 address show scope global | sed 's/.* inet \\([0-9.]*\\).*/\\1/' | as has

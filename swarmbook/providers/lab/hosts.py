@@ -18,8 +18,6 @@ from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.keys import generate_key, public_part
 from swarmbook.ssh.logins import Login, logins_of
 
-__all__ = ["stand_up", "take_down"]
-
 _SSH = 22
 #: Comment of a key that was made for them.
 _MADE = "swarmbook-lab-hosts"

@@ -19,8 +19,6 @@ from swarmbook.model.health import MachineState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.providers.lab.privileges import wanted_privileges, without_all
 
-__all__ = ["CLUSTER_LABEL", "Machine", "Machines"]
-
 CLUSTER_LABEL = "swarmbook.cluster"
 _NODE_LABEL = "swarmbook.node"
 _FOLDER_LABEL = "swarmbook.folder"

@@ -14,8 +14,6 @@ from swarmbook.images.labels import LABEL, PREFIX, RECIPE
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.providers.lab.privileges import wanted_privileges
 
-__all__ = ["with_images"]
-
 #: Seconds for packing the images; it takes some ten.
 _PACK_S = 300
 #: Of the helper: on a volume, since an engine's data do not lie on a container's own file system.

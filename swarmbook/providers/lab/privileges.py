@@ -6,8 +6,6 @@ from pathlib import Path
 
 from swarmbook.docker.containers import Privileges
 
-__all__ = ["ALL", "wanted_privileges", "without_all"]
-
 #: Everything.
 ALL = Privileges(all=True)
 

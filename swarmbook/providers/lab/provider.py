@@ -27,8 +27,6 @@ from swarmbook.providers.lab.preload import with_images
 from swarmbook.providers.lab.requirements import require_lab_host
 from swarmbook.ssh.fleet import fan_out
 
-__all__ = ["LabProvider"]
-
 #: What a lab machine shows on 127.0.0.1: SSH, the engine's API, Consul's HTTPS API, MariaDB.
 #: Published even where no member is: it may be later, and a machine's ports are chosen when it is made.
 _MARIADB = 3306

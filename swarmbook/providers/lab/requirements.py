@@ -11,8 +11,6 @@ from pathlib import Path
 from swarmbook.base.errors import WorldError
 from swarmbook.docker.api import Engine, Info
 
-__all__ = ["lab_host_problem", "require_lab_host"]
-
 #: Kernel modules for the second disk of a lab machine, and the file that names each one once it is loaded.
 _MODULES = {"loop": "/proc/devices", "btrfs": "/proc/filesystems"}
 _ELSEWHERE = "run the lab in a Linux virtual machine, or use provider: generic"

@@ -23,11 +23,6 @@ from swarmbook.providers.softlayer.simulator.auth import USERNAME
 from swarmbook.providers.softlayer.types import AccountKey, Instance, Offering, Price, Spec, dollars, said
 from swarmbook.ssh.probe import understood
 
-__all__ = [
-    "CLOSED_OFF",
-    "SoftLayerApi",
-]
-
 T = TypeVar("T")
 _INSTANCE = (
     "mask[id,hostname,domain,primaryIpAddress,primaryBackendIpAddress,provisionDate,powerState[keyName],"

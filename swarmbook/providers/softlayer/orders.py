@@ -14,8 +14,6 @@ from swarmbook.providers.softlayer.ssh_key import RegisteredKey
 from swarmbook.providers.softlayer.types import Instance, Spec
 from swarmbook.render.progress import Progress
 
-__all__ = ["Orders"]
-
 T = TypeVar("T")
 
 #: How often in a row an idle instance may refuse to be cancelled.

@@ -37,8 +37,6 @@ from swarmbook.render.progress import Progress
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.keys import scan_host_key
 
-__all__ = ["SoftLayerProvider"]
-
 #: Device "2" of an order, where "1" is for swap, and disks are xvda, xvdb, xvdc: what the 2016 walkthrough found there
 #: too.
 _DOCKER_DISK = "/dev/xvdc"

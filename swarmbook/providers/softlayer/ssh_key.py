@@ -10,8 +10,6 @@ from swarmbook.providers.softlayer.types import AccountKey
 from swarmbook.ssh.keys import fingerprint, same_key
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["RegisteredKey"]
-
 
 class RegisteredKey:
     """One key under one label.

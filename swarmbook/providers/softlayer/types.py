@@ -9,8 +9,6 @@ from typing import Any
 from swarmbook.base.sanitize import plain
 from swarmbook.ssh.probe import address, number
 
-__all__ = ["AccountKey", "Instance", "Offering", "Price", "Spec", "dollars", "said"]
-
 #: Characters of a text, and things of one kind that one instance may have.
 _LONGEST, _MOST = 4096, 1000
 

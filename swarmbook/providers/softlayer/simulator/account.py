@@ -17,8 +17,6 @@ from swarmbook.base.files import write_private
 from swarmbook.providers.softlayer.simulator.faults import Fault, FaultPlan
 from swarmbook.providers.softlayer.simulator.guests import Guest
 
-__all__ = ["Account", "AccountFile"]
-
 _FORMAT = 1
 
 

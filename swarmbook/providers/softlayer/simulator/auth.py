@@ -17,8 +17,6 @@ from urllib.parse import urlsplit
 
 from swarmbook.base.files import write_private
 
-__all__ = ["USERNAME", "kept_key", "new_key", "settings", "shown_to_slcli"]
-
 USERNAME = "rehearsal"
 
 

@@ -8,8 +8,6 @@ from typing import Any
 
 from swarmbook.providers.softlayer.simulator.faults import ServiceError
 
-__all__ = ["Catalog", "Item", "Vlan"]
-
 _PACKAGES = {"PUBLIC_CLOUD_SERVER": 835, "CLOUD_SERVER": 46}
 
 

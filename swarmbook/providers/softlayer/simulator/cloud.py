@@ -22,8 +22,6 @@ from swarmbook.providers.softlayer.simulator.guests import Guest, guest_document
 from swarmbook.providers.softlayer.simulator.machines import Condition, Machines
 from swarmbook.providers.softlayer.simulator.query import apply_mask, parse_mask, select
 
-__all__ = ["Answer", "Call", "Cloud"]
-
 #: Root's password on every instance: there to detect anything that asks for it.
 ROOT_PASSWORD = "REHEARSAL-root-password"  # noqa: S105
 

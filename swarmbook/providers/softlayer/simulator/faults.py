@@ -8,8 +8,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Literal, get_args
 
-__all__ = ["CALL_KINDS", "KINDS", "Fault", "FaultPlan", "HttpFailure", "ServiceError", "refusal"]
-
 Kind = Literal[
     "slow", "lost-answer", "http-500", "rate-limit", "bad-credentials", "quota", "unknown-datacenter", "refused",
     "cancel-refused", "never-up", "no-private-address"

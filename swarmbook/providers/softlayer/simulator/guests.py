@@ -9,8 +9,6 @@ from typing import Any
 from swarmbook.providers.softlayer.simulator.catalog import Catalog
 from swarmbook.providers.softlayer.simulator.machines import Condition
 
-__all__ = ["Guest", "guest_document"]
-
 
 @dataclass
 class Guest:

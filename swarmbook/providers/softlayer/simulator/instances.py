@@ -15,8 +15,6 @@ from swarmbook.providers.lab.machines import Machine, Machines
 from swarmbook.providers.lab.requirements import require_lab_host
 from swarmbook.providers.softlayer.simulator import Condition
 
-__all__ = ["LabInstances"]
-
 #: What an instance's second disk is called inside it, as the service calls it.
 _DISK = "/dev/xvdc"
 #: How long what the engine said of all machines is taken for how they are, seconds: a list of instances asks once for

@@ -8,8 +8,6 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
-__all__ = ["Condition", "Machines", "MemoryMachines"]
-
 
 @dataclass(frozen=True)
 class Condition:

@@ -12,8 +12,6 @@ from typing import Any, TypeAlias
 
 from swarmbook.providers.softlayer.simulator.faults import ServiceError
 
-__all__ = ["apply_mask", "ordered", "parse_mask", "select"]
-
 #: What a mask asks for, by property.
 Mask: TypeAlias = "dict[str, Mask]"
 _TOKEN = re.compile(r"[A-Za-z_][A-Za-z0-9_]*|[\[\],.]|\([^)]*\)")

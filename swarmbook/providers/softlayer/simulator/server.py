@@ -17,8 +17,6 @@ from urllib.parse import parse_qs, unquote, urlsplit
 from swarmbook.providers.softlayer.simulator.cloud import Answer, Call, Cloud
 from swarmbook.providers.softlayer.simulator.faults import HttpFailure, ServiceError
 
-__all__ = ["Simulator"]
-
 _PREFIX = "SoftLayer_"
 #: Bytes of a call. An order of 50 instances is below a tenth of it.
 _MOST = 1 << 20

@@ -15,8 +15,6 @@ from swarmbook.providers.softlayer.simulator import AccountFile, Cloud, Fault, S
 from swarmbook.providers.softlayer.simulator.auth import kept_key
 from swarmbook.providers.softlayer.simulator.instances import LabInstances
 
-__all__ = ["endpoint", "lab_name", "rehearse", "set_up"]
-
 #: Seconds that an instance takes to come up, unless set otherwise: long enough to see how waiting looks.
 UP_S = 20.0
 
