@@ -12,7 +12,7 @@ from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.galera.probe import Member, found_on
 from swarmbook.components.preconditions import require_swarm
-from swarmbook.components.swarm.state import listed
+from swarmbook.components.swarm.state import list_nodes
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.health import Role
@@ -70,7 +70,7 @@ class Discard(Step[Others, Params]):
         book.fleet.leave_out(names)  # the others are held while the machines go
         others = book.over(stay)
         try:
-            nodes = listed(others, require_swarm(others))
+            nodes = list_nodes(others, require_swarm(others))
             members = others.fleet.each(
                 lambda host: host.ask(found_on(others.params, host.name, port=False)),
                 [name for name in book.params.members() if name in others.params.nodes],

@@ -14,7 +14,7 @@ from swarmbook.book.step import Step
 from swarmbook.components.galera.declared import users_of
 from swarmbook.components.galera.members import watch_stack
 from swarmbook.components.preconditions import require_swarm
-from swarmbook.components.swarm.autolock import keep_new_key
+from swarmbook.components.swarm.autolock import rotate_unlock_key
 from swarmbook.components.swarm.state import NEW_JOIN_TOKENS
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
@@ -75,7 +75,7 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
         if "join-tokens" in names:
             manager.run(NEW_JOIN_TOKENS)
         if "unlock-key" in names:
-            keep_new_key(book, manager.name)
+            rotate_unlock_key(book, manager.name)
         if "swarm" in names:  # with an overlap, which ends by itself when every node has a new certificate
             manager.run(sh("docker swarm ca --rotate --quiet >/dev/null"), timeout_s=book.params.wait_timeout)
         # What is made aside removes nothing here.

@@ -1,6 +1,6 @@
 """Manage swarm autolock, which encrypts a manager's Raft keys.
 
-The key is in the cluster's folder. The swarm asks for it whenever a manager's engine starts.
+The unlock key is stored in the cluster's folder. It is required whenever a manager's engine starts.
 """
 
 from __future__ import annotations
@@ -13,34 +13,25 @@ from swarmbook.docker.unlock import replace_unlock_key, set_autolock, unlock, un
 from swarmbook.model.health import SwarmState
 from swarmbook.params import Params
 
-#: What the key is called among the cluster's secrets.
+#: The key's name among the cluster's secrets.
 KEY = "swarm-unlock-key"
 
 
 def key_is_kept(book: Book, manager: str) -> bool:
     """Tell whether the cluster's folder holds the swarm's current unlock key.
 
-    The stored key can be outdated after an interrupted or manual rotation.
-
-    Args:
-        book: The open book.
-        manager: A manager that is not locked, of a swarm with autolock.
+    The stored key can be outdated after an interrupted or manual rotation. ``manager`` must be an unlocked manager of a
+    swarm with autolock.
     """
-    return _is_there(book) and book.cluster.secret(KEY) == unlock_key(book.engine(manager))
+    return _key_file_exists(book) and book.cluster.secret(KEY) == unlock_key(book.engine(manager))
 
 
-def _is_there(book: Book) -> bool:
+def _key_file_exists(book: Book) -> bool:
     return (book.cluster.secrets_folder / KEY).exists()
 
 
 def lock(book: Book, manager: str, on: bool) -> None:
-    """Switch autolock, and keep the key.
-
-    Args:
-        book: The open book.
-        manager: A manager that takes commands.
-        on: Whether managers are locked when their engine starts.
-    """
+    """Turn autolock on or off, and store or delete the unlock key."""
     engine = book.engine(manager)
     set_autolock(engine, on)
     if on:
@@ -51,13 +42,8 @@ def lock(book: Book, manager: str, on: bool) -> None:
         book.cluster.forget_earlier(KEY)
 
 
-def keep_new_key(book: Book, manager: str) -> None:
-    """Have the swarm make another key, and keep the earlier one for a manager that has not taken the new one over.
-
-    Args:
-        book: The open book.
-        manager: A manager that takes commands.
-    """
+def rotate_unlock_key(book: Book, manager: str) -> None:
+    """Rotate the unlock key. The previous key is kept for managers that have not received the new key yet."""
     engine = book.engine(manager)
     replace_unlock_key(engine)
     key = unlock_key(engine)
@@ -69,12 +55,8 @@ def refuse_key_to_worker(params: Params, name: str) -> None:
 
     Otherwise a compromised worker could obtain the key by claiming to be locked.
 
-    Args:
-        params: The parameters.
-        name: A node whose engine says that it is locked.
-
     Raises:
-        WorldError: It is a worker.
+        WorldError: The node is a worker.
     """
     if name not in params.managers():
         raise WorldError(
@@ -90,26 +72,21 @@ def refuse_key_to_worker(params: Params, name: str) -> None:
 
 
 def unlock_manager(book: Book, name: str) -> None:
-    """Unlock a manager whose engine asks for the key; nothing where it does not.
-
-    Args:
-        book: The open book.
-        name: The node.
+    """Unlock a manager if its engine is locked.
 
     Raises:
-        WorldError: The cluster's folder has no key, or not the one that opens it; or the node is a worker by the
-            parameters.
+        WorldError: No stored key unlocks the manager, or the parameters define the node as a worker.
     """
     engine = book.engine(name)
     if engine.about().swarm is not SwarmState.LOCKED:
         return
     refuse_key_to_worker(book.params, name)
-    kept = [book.cluster.secret(KEY), *book.cluster.earlier(KEY)] if _is_there(book) else []
-    for key in kept:
+    stored_keys = [book.cluster.secret(KEY), *book.cluster.earlier(KEY)] if _key_file_exists(book) else []
+    for key in stored_keys:
         try:
             unlock(engine, key)
         except WorldError as error:
-            seen = error.seen
+            reason = error.seen
         else:
             return
     file = book.cluster.folder / "secrets" / KEY
@@ -117,7 +94,7 @@ def unlock_manager(book: Book, name: str) -> None:
         f"{name} is locked, and no stored unlock key works",
         where=name,
         wanted=f"the swarm's unlock key in {file}",
-        seen=seen if kept else "no such file",
+        seen=reason if stored_keys else "no such file",
         next=f"run docker swarm unlock-key on an unlocked manager and save the key in {typed(file)}, then: swarmbook run PARAMS --from 03",
         code=Code.SWARM_LOCKED,
     )

@@ -1,7 +1,7 @@
 """Label the nodes that are ready for a stack's global services.
 
-Without it the swarm would start them on a node as soon as that joins, again and again, long before anyone has sent the
-image: and each try adds the overlay there and takes it away, under what 06 tries on it.
+Without the label, the swarm would repeatedly try to start the services on a node as soon as it joins, long before the
+image arrives. Each attempt attaches and detaches the overlay, which disturbs the overlay checks of notebook 06.
 """
 
 from __future__ import annotations
@@ -16,54 +16,29 @@ from swarmbook.ssh.commands import lines, sh
 
 
 def label_of(stack: str) -> str:
-    """Return the label, as ``KEY=VALUE``.
-
-    Args:
-        stack: Name of the stack.
-    """
+    """Return the label that marks a node as ready for a stack, as ``KEY=VALUE``."""
     return f"{stack}=ready"
 
 
 def only_prepared(stack: str) -> dict[str, Any]:
-    """Return the placement of a service that starts on such nodes alone, as a stack file has it.
-
-    Args:
-        stack: Name of the stack.
-    """
+    """Return the stack file's placement section that restricts a service to labelled nodes."""
     key, _, value = label_of(stack).partition("=")
     return {"constraints": [f"node.labels.{key} == {value}"]}
 
 
 def nodes_with(engine: Engine, stack: str) -> frozenset[str]:
-    """Return the names of the nodes that have the label.
-
-    Args:
-        engine: A manager's.
-        stack: Name of the stack.
-    """
+    """Return the names of the nodes that have the stack's label. ``engine`` must be a manager."""
     key, _, value = label_of(stack).partition("=")
     return frozenset(node.name for node in engine.swarm_nodes() if node.labels.get(key) == value)
 
 
-def changes_for(stack: str, nodes: Iterable[str], there: frozenset[str]) -> list[Change]:
-    """List the labels that are still to be set.
-
-    Args:
-        stack: Name of the stack.
-        nodes: That should have it.
-        there: Those that have it.
-    """
-    return [Change(node, Action.LABEL, (label_of(stack),)) for node in nodes if node not in there]
+def changes_for(stack: str, nodes: Iterable[str], labelled: frozenset[str]) -> list[Change]:
+    """Plan the label for each node that does not have it yet."""
+    return [Change(node, Action.LABEL, (label_of(stack),)) for node in nodes if node not in labelled]
 
 
 def prepare(book: Book, manager: str, changes: Iterable[Change]) -> None:
-    """Set labels.
-
-    Args:
-        book: The open book.
-        manager: A manager's node.
-        changes: Of :func:`changes_for`.
-    """
+    """Apply the changes that :func:`changes_for` planned."""
     changes = list(changes)
     if not changes:
         return

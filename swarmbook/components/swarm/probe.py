@@ -18,19 +18,19 @@ NOT_INSTALLED = "not installed"
 
 @dataclass(frozen=True)
 class Local:
-    """What a node says about itself.
+    """A node's own view of its swarm membership.
 
     Args:
-        state: Its part in a swarm.
-        id: Its id in the swarm; empty while it is in none.
-        manager: Whether it manages the swarm.
-        swarm: The swarm's id, where it knows it.
-        autolock: Whether managers are locked when their engine starts, as far as it knows.
-        heartbeat_s: Seconds in which each node reports to the swarm, as far as it knows; 0 where it does not.
-        error: What its engine says is wrong with its part.
-        routes: Networks that it has routes to.
-        answers: Whether an engine answered at all.
-        silence: How its engine is where it does not answer: ``stopped``, ``not installed``, or what systemd says.
+        state: Its swarm state.
+        id: Its node ID; empty if it is not in a swarm.
+        manager: Whether it is a manager.
+        swarm: The swarm's ID; empty if the node does not know it.
+        autolock: Whether the node reports that autolock is on.
+        heartbeat_s: The swarm's heartbeat period in seconds; 0 if the node does not know it.
+        error: The swarm error that its engine reports.
+        routes: The networks that it has routes to.
+        answers: Whether its engine responded.
+        silence: The state of an unresponsive engine: ``stopped``, ``not installed``, or its systemd state.
         foreign: Whether its swarm is one that swarmbook did not create.
         unrecorded: Whether its swarm is the cluster's, but the node has no record of it.
     """
@@ -49,8 +49,8 @@ class Local:
     unrecorded: bool = False
 
 
-def _silence(unit: Sequence[str]) -> str:
-    """Say how an engine is that does not answer, from what systemd knows of its unit."""
+def _describe_unit(unit: Sequence[str]) -> str:
+    """Describe an unresponsive engine from the properties of its systemd unit."""
     known = dict(entry.split("=", 1) for entry in unit if "=" in entry)
     if known.get("LoadState") == "not-found":
         return NOT_INSTALLED
@@ -58,10 +58,10 @@ def _silence(unit: Sequence[str]) -> str:
     return {"inactive": "stopped", "active": "running, but unresponsive"}.get(state, state)
 
 
-def _local(facts: Facts) -> Local:
+def _parse_local(facts: Facts) -> Local:
     text = "".join(facts["swarm"])
     if not text.startswith("{"):
-        return Local(SwarmState.NONE, error=line(text), answers=False, silence=_silence(facts["unit"]))
+        return Local(SwarmState.NONE, error=line(text), answers=False, silence=_describe_unit(facts["unit"]))
     swarm: dict[str, Any] = json.loads(text)
     node, known = str(swarm.get("NodeID") or ""), swarm.get("Cluster") or {}
     cluster = str(known.get("ID") or "")
@@ -80,7 +80,7 @@ def _local(facts: Facts) -> Local:
     )
 
 
-#: What a node says about its own part in a swarm.
+#: A node's own view of its swarm membership.
 LOCAL: Probe[Local] = Probe(
     sh(
         "docker info --format '{{json .Swarm}}' 2>&1 | as swarm; "
@@ -89,18 +89,18 @@ LOCAL: Probe[Local] = Probe(
         "ip -4 -o route show scope link | cut -d' ' -f1 | as routes",
         ownership=SWARM_OWNERSHIP,
     ),
-    _local,
+    _parse_local,
 )
 
 
-def _listing(facts: Facts) -> tuple[SwarmNode, ...] | str:
+def _parse_listing(facts: Facts) -> tuple[SwarmNode, ...] | str:
     text = "".join(facts["nodes"])
     if not text.startswith("["):
         return line(text)
     return tuple(SwarmNode.from_json(entry) for entry in json.loads(text))
 
 
-#: Every node of the swarm, asked on a manager; what the engine says where it cannot list them.
+#: Run on a manager. Returns the swarm's nodes, or the engine's error message if it cannot list them.
 LISTING: Probe[tuple[SwarmNode, ...] | str] = Probe(
-    sh("docker node inspect $(docker node ls -q) 2>&1 | as nodes"), _listing
+    sh("docker node inspect $(docker node ls -q) 2>&1 | as nodes"), _parse_listing
 )

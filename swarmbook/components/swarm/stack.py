@@ -1,6 +1,6 @@
 """Render and deploy swarm stacks.
 
-What runs is what the file says, so the file in the run's folder is all you need to go on without swarmbook.
+The stack file fully describes what runs, so the copy in the run's folder is enough to continue without swarmbook.
 """
 
 from __future__ import annotations
@@ -23,51 +23,45 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.ssh.commands import sh
 from swarmbook.state.cluster import Cluster
 
-#: On every service: hash of its part of the file, by which a second run sees that nothing has changed.
+#: The label that holds the hash of a service's definition. A later run compares it to detect changes.
 SPEC_LABEL = "swarmbook.spec"
 CLUSTER_LABEL = "swarmbook.cluster"
-#: Consul's stack; Galera's is named by a parameter.
+#: The name of Consul's stack. The name of Galera's stack is a parameter.
 CONSUL = "consul"
 _FOLDER = "/etc/swarmbook/stacks"
 _HASHED = re.compile("-[0-9a-f]{10}$")
 
 
-class _ForGo(yaml.SafeDumper):
-    """Writes YAML for the client of Docker.
+class _DockerDumper(yaml.SafeDumper):
+    """A YAML dumper whose output the Docker client parses correctly.
 
-    PyYAML quotes a text that YAML 1.1 takes for a number, and the client reads YAML 1.2 (go-yaml): a hash such as
-    ``8915993665174e15`` stands as it is for the one and is a float for the other, and its label becomes another text.
-    So every text that could begin a number, or a time, is quoted.
+    PyYAML quotes strings that are numbers in YAML 1.1, but the client (go-yaml) reads YAML 1.2. PyYAML would leave a
+    hash such as ``8915993665174e15`` unquoted, and the client would read it as a float and change the label. Every
+    string that starts like a number or a time is therefore quoted.
     """
 
 
-def _text(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
+def _represent_string(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
     style = "'" if text[:1] in tuple("0123456789+-.") else None
     return dumper.represent_scalar("tag:yaml.org,2002:str", text, style=style)
 
 
-_ForGo.add_representer(str, _text)
+_DockerDumper.add_representer(str, _represent_string)
 
 
 def _yaml(document: Mapping[str, Any]) -> str:
-    return yaml.dump(dict(document), Dumper=_ForGo, sort_keys=False)
+    return yaml.dump(dict(document), Dumper=_DockerDumper, sort_keys=False)
 
 
 def stamp(cluster: str, service: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a service with its labels: the cluster's, and the hash of what it says."""
+    """Return the service with two labels added: the cluster's name, and the hash of the service's definition."""
     digest = hashlib.sha256(json.dumps(service, sort_keys=True).encode()).hexdigest()[:16]
     deploy = {**service.get("deploy", {}), "labels": {SPEC_LABEL: digest, CLUSTER_LABEL: cluster}}
     return {**service, "deploy": deploy}
 
 
 def file(cluster: str, name: str, document: Mapping[str, Any]) -> str:
-    """Render a stack file as ``docker stack deploy`` reads it.
-
-    Args:
-        cluster: The cluster's name.
-        name: The stack's.
-        document: What it says.
-    """
+    """Render the file of the stack ``name`` for ``docker stack deploy``."""
     command = f"docker stack deploy --resolve-image never -c stack-{name}.yaml {name}"
     head = f"# Stack {name} of cluster {cluster}; deploy: {command}\n"
     return head + _yaml(document)
@@ -81,14 +75,9 @@ def saved_file(cluster: Cluster, name: str) -> Path:
 def deploy(
     book: Book, manager: str, name: str, document: Mapping[str, Any], part: Mapping[str, Any] | None = None
 ) -> None:
-    """Deploy a stack from a manager; services that are not named are left alone.
+    """Deploy a stack from a manager. Services that are not in the file are left unchanged.
 
-    Args:
-        book: The open book.
-        manager: A manager's name.
-        name: The stack's.
-        document: The whole stack file; the cluster's folder keeps it.
-        part: The part of it that is deployed now; all by default.
+    The whole ``document`` is saved in the cluster's folder. If ``part`` is given, only that part is deployed.
     """
     write_atomic(saved_file(book.cluster, name), file(book.cluster.name, name, document))
     host = book.fleet[manager]
@@ -98,30 +87,23 @@ def deploy(
 
 
 def specs(engine: Engine, stack: str) -> dict[str, str]:
-    """Return the hash on each service of a stack, by name without the stack's.
+    """Return the definition hash of each service in a stack, by name without the stack prefix.
 
     The hash of a service that was scaled to zero is empty, so that the service is deployed again.
-
-    Args:
-        engine: A manager's.
-        stack: The stack's name.
     """
     services = engine.stack_services(stack)
     return {name: "" if service.stopped else service.labels.get(SPEC_LABEL, "") for name, service in services.items()}
 
 
 def salt_of(cluster: Cluster) -> bytes:
-    """Return what keys the hashes in the names of a cluster's secrets."""
+    """Return the HMAC key for the hashes in the names of the cluster's swarm secrets."""
     return cluster.secret("secret-name-salt").reveal().encode()
 
 
 def secret_name(salt: bytes, name: str, content: str | bytes) -> str:
-    """Return the name of a swarm secret: a secret cannot be changed, so its content's hash is part of its name.
+    """Return a swarm secret's full name. Secrets are immutable, so the name includes a hash of the content.
 
-    Args:
-        salt: Keys the hash (:func:`salt_of`), so that a weak secret of the operator's own cannot be tried out on it.
-        name: What it is called.
-        content: What it holds.
+    The hash is keyed with ``salt`` (:func:`salt_of`), so that a weak secret cannot be guessed from its name.
     """
     data = content.encode() if isinstance(content, str) else content
     return f"{name}-{hmac.new(salt, data, hashlib.sha256).hexdigest()[:10]}"
@@ -132,54 +114,41 @@ def secret_base(name: str) -> str:
     return name.rpartition("-")[0]
 
 
-def replaced_secrets(have: Iterable[str], wanted: Iterable[str], bases: Iterable[str] = ()) -> tuple[str, ...]:
+def replaced_secrets(existing: Iterable[str], desired: Iterable[str], bases: Iterable[str] = ()) -> tuple[str, ...]:
     """List the swarm secrets that have been replaced.
 
     Their contents should not remain in the managers' logs.
 
     Args:
-        have: Names of those that are there.
-        wanted: Full names of those that are used.
-        bases: Names without hash that earlier versions used, and that have no successor.
+            existing: The names of the existing secrets.
+            desired: The full names of the secrets in use.
+            bases: Names, without the hash, that earlier versions used and that have no successor.
     """
-    wanted = set(wanted)
-    ours = {*map(secret_base, wanted), *bases}
-    return tuple(sorted(n for n in have if n not in wanted and secret_base(n) in ours and _HASHED.search(n)))
+    desired = set(desired)
+    own_bases = {*map(secret_base, desired), *bases}
+    return tuple(sorted(n for n in existing if n not in desired and secret_base(n) in own_bases and _HASHED.search(n)))
 
 
-def none_replaced(have: Iterable[str], wanted: Iterable[str], bases: Iterable[str] = ()) -> Check:
+def none_replaced(existing: Iterable[str], desired: Iterable[str], bases: Iterable[str] = ()) -> Check:
     """Check that none of :func:`replaced_secrets` is left."""
-    left = replaced_secrets(have, wanted, bases)
+    left = replaced_secrets(existing, desired, bases)
     return equal("cluster", "secrets that were replaced", "none", " ".join(left) or "none")
 
 
 def remove_secrets(book: Book, manager: str, names: Iterable[str]) -> None:
-    """Remove secrets of the swarm; one that a service still uses stays, and is seen by who looks again.
-
-    Args:
-        book: The open book.
-        manager: A manager's name.
-        names: Of the secrets.
-    """
+    """Remove swarm secrets. A secret that a service still uses remains, and the next observation reports it."""
     for name in names:
         book.fleet[manager].run(sh("docker secret rm @{name}", name=name), check=False)
 
 
-def ensure_secrets(book: Book, engine: Engine, wanted: Mapping[str, str | bytes], labels: Mapping[str, str]) -> None:
-    """Create the swarm secrets that are not there.
-
-    Args:
-        book: The open book.
-        engine: A manager's.
-        wanted: Content by full name.
-        labels: Labels besides the cluster's.
-    """
-    have = engine.secrets()
-    for name, content in wanted.items():
-        if name in have:
+def ensure_secrets(book: Book, engine: Engine, desired: Mapping[str, str | bytes], labels: Mapping[str, str]) -> None:
+    """Create the missing swarm secrets. ``desired`` maps full names to contents; ``labels`` adds to the cluster's."""
+    existing = engine.secrets()
+    for name, content in desired.items():
+        if name in existing:
             continue
         started = time.monotonic()
         data = content.encode() if isinstance(content, str) else content
         engine.create_secret(name, data, labels={CLUSTER_LABEL: book.cluster.name, **labels})
-        typed = sh("docker secret create @{name} -", name=name)
-        book.transcript.record(engine.name, f"{typed}   # content over standard input", 0, time.monotonic() - started)
+        command = sh("docker secret create @{name} -", name=name)
+        book.transcript.record(engine.name, f"{command}   # content over standard input", 0, time.monotonic() - started)

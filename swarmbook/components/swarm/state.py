@@ -20,31 +20,31 @@ from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 
-#: Run on a manager. With the tokens of before, no node joins any more.
+#: Run on a manager. Rotates the join tokens, so that no node can join with the old tokens.
 NEW_JOIN_TOKENS = sh(
     "for role in worker manager; do docker swarm join-token --rotate --quiet $role >/dev/null || exit; done"
 )
 
-#: A manager that takes part in raft.
+#: The states of a manager that participates in Raft.
 IN_RAFT = ("leader", "reachable")
-#: Managers miss their leader after 10 to 20 s; and the next one calls a node down that has not reported after two of
-#: its heartbeats.
-_ELECTED_S = 40
-#: In a swarm, on the way into one, or in none; every other word of an engine is a fault.
-_SOUND = (SwarmState.ACTIVE, SwarmState.PENDING, SwarmState.INACTIVE)
+#: Timeout for a leader election, in seconds. Managers notice a lost leader after 10 to 20 s, and the new leader marks a
+#: node as down after two missed heartbeats.
+_ELECTION_TIMEOUT_S = 40
+#: In a swarm, joining a swarm, or in no swarm. Every other state is a fault.
+_HEALTHY_STATES = (SwarmState.ACTIVE, SwarmState.PENDING, SwarmState.INACTIVE)
 
 
 @dataclass(frozen=True)
 class Swarm:
-    """What each node says about itself, and what the managers say about all.
+    """The swarm's state, as each node and a manager report it.
 
     Args:
-        local: By node.
-        nodes: By the swarm's node id.
-        id: The swarm's id, or nothing when there is none.
+        local: Each node's own view, by name.
+        nodes: The manager's list of nodes, by node ID.
+        id: The swarm's ID; empty if there is no swarm.
         autolock: Whether managers are locked when their engine starts.
-        heartbeat_s: Seconds in which each node reports to the managers.
-        key_is_kept: Whether the cluster's folder has the key that unlocks them.
+        heartbeat_s: The nodes' heartbeat period, in seconds.
+        key_is_kept: Whether the cluster's folder holds the current unlock key.
     """
 
     local: Mapping[str, Local]
@@ -55,76 +55,66 @@ class Swarm:
     key_is_kept: bool = False
 
     def node(self, name: str) -> SwarmNode | None:
-        """Return a node's entry, by what the node itself says its id is."""
+        """Return the manager's entry for a node, looked up by the ID that the node itself reports."""
         return self.nodes.get(self.local[name].id)
 
 
 def observe(book: Book, *, fresh: bool = False) -> Swarm:
-    """Ask every node, then the first manager that answers.
-
-    Args:
-        book: The open book.
-        fresh: Ask again what they have said a moment ago.
+    """Query every node, then a manager. With ``fresh``, bypass the cache of recent probe results.
 
     Raises:
-        OutOfOrder: An engine does not run, or is not installed.
+        OutOfOrder: An engine is not running or not installed.
         ForeignData: A node belongs to another swarm.
-        WorldError: The swarm has no leader, or an engine takes no part in it: it is locked, or its certificate has
-            expired.
+        WorldError: The swarm has no leader, or an engine is locked or has an expired certificate.
     """
     local = book.fleet.each(lambda host: host.ask(LOCAL) if fresh else ask_lately(book, host, LOCAL))
-    if any(not seen.answers for seen in local.values()):
-        raise _silent(local)
+    if any(not view.answers for view in local.values()):
+        raise _unresponsive_error(local)
     return read(book, local)
 
 
-def _silent(local: Mapping[str, Local]) -> OutOfOrder:
-    """Build the error for engines that do not answer."""
-    silent = {name: seen for name, seen in local.items() if not seen.answers}
-    names = ", ".join(silent)
-    missing = any(seen.silence == NOT_INSTALLED for seen in silent.values())
+def _unresponsive_error(local: Mapping[str, Local]) -> OutOfOrder:
+    unresponsive = {name: view for name, view in local.items() if not view.answers}
+    names = ", ".join(unresponsive)
+    missing = any(view.silence == NOT_INSTALLED for view in unresponsive.values())
     return OutOfOrder(
         f"Docker is not installed on {names}; run notebook 03 first"
         if missing
         else f"Docker is not running on {names}",
         where=names,
         wanted="a running Docker Engine",
-        seen="\n".join(f"{name}: {seen.silence}: {seen.error}" for name, seen in silent.items()),
+        seen="\n".join(f"{name}: {view.silence}: {view.error}" for name, view in unresponsive.items()),
         next="swarmbook run PARAMS --from 03",
         code=None if missing else Code.ENGINE_STOPPED,
     )
 
 
 def read(book: Book, local: Mapping[str, Local]) -> Swarm:
-    """Add to what the nodes say about themselves what a manager says about all.
-
-    Args:
-        book: The open book.
-        local: What each node said; all their engines answer.
+    """Combine the nodes' own views with a manager's list of nodes. All engines in ``local`` must have responded.
 
     Raises:
         ForeignData: A node belongs to another swarm.
-        WorldError: The swarm has no leader, an engine takes no part in it, or only workers call themselves managers.
+        WorldError: The swarm has no leader, an engine cannot participate in it, or only workers claim to be managers.
     """
-    broken = [name for name, seen in local.items() if seen.state not in _SOUND]
+    broken = [name for name, view in local.items() if view.state not in _HEALTHY_STATES]
     if broken:
-        raise _broken(broken, local)
-    manager = believed_manager(book.params, [name for name, seen in local.items() if seen.manager])
+        raise _inactive_error(broken, local)
+    manager = believed_manager(book.params, [name for name, view in local.items() if view.manager])
     if manager is None:
-        stranded = [name for name, seen in local.items() if seen.state is not SwarmState.INACTIVE]
+        stranded = [name for name, view in local.items() if view.state is not SwarmState.INACTIVE]
         if stranded:
             raise ForeignData(
                 f"{subject(stranded, 'belongs', 'belong')} to a swarm that has no manager among this cluster's nodes",
                 where=", ".join(stranded),
                 wanted="no swarm, or a swarm with a manager among the nodes",
-                seen=_words(stranded, local),
+                seen=_describe_states(stranded, local),
                 next=f"if that swarm is lost: swarmbook ssh {stranded[0]} docker swarm leave --force",
             )
         return Swarm(local)
-    nodes = {node.id: node for node in listed(book, manager)}
+    nodes = {node.id: node for node in list_nodes(book, manager)}
     if not local[manager].swarm:
         local = {**local, manager: _after_election(book, manager)}
-    foreign = [name for name, seen in local.items() if seen.state is SwarmState.ACTIVE and seen.id not in nodes]
+    foreign = [name for name, view in local.items() if view.state is SwarmState.ACTIVE and view.id not in nodes]
     if foreign:
         raise ForeignData(
             f"{subject(foreign, 'belongs', 'belong')} to another swarm",
@@ -133,9 +123,9 @@ def read(book: Book, local: Mapping[str, Local]) -> Swarm:
             seen=", ".join(f"{name}: node id {local[name].id}" for name in foreign),
             next=f"to leave that swarm: swarmbook ssh {foreign[0]} docker swarm leave --force",
         )
-    seen = local[manager]
-    key = seen.autolock and key_is_kept(book, manager)
-    return Swarm(local, nodes, seen.swarm, seen.autolock, seen.heartbeat_s, key)
+    view = local[manager]
+    key = view.autolock and key_is_kept(book, manager)
+    return Swarm(local, nodes, view.swarm, view.autolock, view.heartbeat_s, key)
 
 
 def _after_election(book: Book, manager: str) -> Local:
@@ -143,52 +133,48 @@ def _after_election(book: Book, manager: str) -> Local:
 
     Without a leader, a manager reports neither the swarm's ID nor its settings, as if there were no swarm.
     """
-    seen = Local()
+    view = Local()
 
-    def knows() -> tuple[bool, str]:
-        nonlocal seen
-        seen = book.fleet[manager].ask(LOCAL)
-        return bool(seen.swarm), seen.error
+    def knows_swarm() -> tuple[bool, str]:
+        nonlocal view
+        view = book.fleet[manager].ask(LOCAL)
+        return bool(view.swarm), view.error
 
     wait_for(
         "the manager reports its swarm's ID and settings",
-        knows,
-        timeout_s=scaled(_ELECTED_S, book.params.wait_timeout),
+        knows_swarm,
+        timeout_s=scaled(_ELECTION_TIMEOUT_S, book.params.wait_timeout),
         where=manager,
         next="swarmbook status PARAMS",
     )
-    return seen
+    return view
 
 
-def listed(book: Book, manager: str) -> tuple[SwarmNode, ...]:
+def list_nodes(book: Book, manager: str) -> tuple[SwarmNode, ...]:
     """Return the swarm's nodes as a manager lists them.
 
-    Where the leader has just gone, the others elect one, and it calls every node unknown until that node has reported
-    to it: this waits for both, though not for nodes that cannot be asked.
-
-    Args:
-        book: The open book.
-        manager: The manager's node.
+    After the loss of a leader, the managers elect a new leader, which lists each node as unknown until its first
+    heartbeat. Wait for the election and for the heartbeats of the reachable nodes.
 
     Raises:
         WorldError: The swarm has no leader.
     """
     found: tuple[SwarmNode, ...] | str = ""
 
-    def known() -> tuple[bool, str]:
+    def all_known() -> tuple[bool, str]:
         nonlocal found
         found = book.fleet[manager].ask(LISTING)
         if isinstance(found, str):
             return False, found
-        unheard = [node.name for node in found if node.state == "unknown" and node.name in book.ready()]
-        return not unheard, f"no heartbeat yet from {', '.join(unheard)}"
+        unknown = [node.name for node in found if node.state == "unknown" and node.name in book.ready()]
+        return not unknown, f"no heartbeat yet from {', '.join(unknown)}"
 
-    # A node that stays unknown is no error here: the one that asks sees its state.
+    # A node that stays unknown is not an error here. The caller sees its state.
     with contextlib.suppress(WaitTimeout):
         wait_for(
             "the swarm has a leader that reports the state of every node",
-            known,
-            timeout_s=scaled(_ELECTED_S, book.params.wait_timeout),
+            all_known,
+            timeout_s=scaled(_ELECTION_TIMEOUT_S, book.params.wait_timeout),
             where=manager,
         )
     if isinstance(found, str):
@@ -196,7 +182,7 @@ def listed(book: Book, manager: str) -> tuple[SwarmNode, ...]:
     return found
 
 
-def _broken(names: list[str], local: Mapping[str, Local]) -> WorldError:
+def _inactive_error(names: list[str], local: Mapping[str, Local]) -> WorldError:
     """Build the error for nodes that belong to a swarm but are not active in it.
 
     Leaving the swarm would destroy state that can still be repaired.
@@ -206,7 +192,7 @@ def _broken(names: list[str], local: Mapping[str, Local]) -> WorldError:
         f"the Docker Engine on {', '.join(names)} cannot participate in its swarm",
         where=", ".join(names),
         wanted="the swarm state active or inactive",
-        seen=_words(names, local),
+        seen=_describe_states(names, local),
         next="unlock it: swarmbook run PARAMS --from 03"
         if locked
         else f"see Docker's error above, and read its log: swarmbook ssh {names[0]} journalctl -u docker -n 50",
@@ -214,18 +200,17 @@ def _broken(names: list[str], local: Mapping[str, Local]) -> WorldError:
     )
 
 
-def _words(names: list[str], local: Mapping[str, Local]) -> str:
-    """Quote what engines say of their part."""
+def _describe_states(names: list[str], local: Mapping[str, Local]) -> str:
     return "\n".join(
         f"{name}: {local[name].state}" + (f": {local[name].error}" if local[name].error else "") for name in names
     )
 
 
 def late(node: SwarmNode) -> bool:
-    """Tell whether the swarm does not find a node ready, or a manager takes no part in raft."""
+    """Tell whether a node is not ready, or is a manager that does not participate in Raft."""
     return node.state != "ready" or (node.role is Role.MANAGER and node.manager not in IN_RAFT)
 
 
-def gone(params: Params, node: SwarmNode) -> bool:
-    """Tell whether a node is one that the run goes on without."""
+def is_excluded(params: Params, node: SwarmNode) -> bool:
+    """Tell whether the run excludes a node with ``--without``."""
     return node.name in params.without

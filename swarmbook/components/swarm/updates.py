@@ -7,32 +7,27 @@ from collections.abc import Iterable, Mapping
 
 from swarmbook.docker.types import Service
 
-#: The swarm forgets how the last update went when the next one is asked for, and begins a moment later, more than a
-#: moment on a busy machine. One that moves no container (another placement that the same node fulfils) never begins,
-#: seconds.
-_BEGINS_S = 30.0
+#: Seconds to wait for an update to start. The swarm clears the previous update's status when a new update is requested,
+#: and starts it shortly afterwards, or much later on a busy machine. An update that moves no container never starts,
+#: for example a new placement that the same node satisfies.
+_START_TIMEOUT_S = 30.0
 
 
 class Updates:
-    """The updates that were asked for just now."""
+    """Tracks service updates that were just requested."""
 
     def __init__(self) -> None:
-        self._began = time.monotonic()
+        self._requested_at = time.monotonic()
 
     def late(self, services: Mapping[str, Service], names: Iterable[str]) -> dict[str, str]:
-        """Return those that are not through, with the state of each.
-
-        Args:
-            services: As the swarm lists them, by name.
-            names: Which were deployed.
-        """
+        """Return the state of each service in ``names`` whose update has not finished."""
         return {
             name: services[name].update or "not started"
             for name in names
-            if name in services and not self._through(services[name])
+            if name in services and not self._is_finished(services[name])
         }
 
-    def _through(self, service: Service) -> bool:
+    def _is_finished(self, service: Service) -> bool:
         if service.update:
             return service.update in ("completed", "rollback_completed")
-        return not service.rolls or time.monotonic() - self._began > _BEGINS_S
+        return not service.rolls or time.monotonic() - self._requested_at > _START_TIMEOUT_S

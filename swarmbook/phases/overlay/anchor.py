@@ -1,9 +1,9 @@
 """Run an idle container on every node, which keeps the node attached to the overlay.
 
-An engine leaves an overlay with the last container there, and comes back with the next. Where several engines do that
-within seconds, others may not hear of it: they then know neither the names nor the addresses of what runs there, for
-half a minute, or until it is started again (https://github.com/moby/moby/issues/47728; seen with 26.1). Members of a
-database that had all crashed at once did not find each other.
+An engine leaves an overlay when its last container on it stops, and rejoins with the next container. If several engines
+do so within seconds, the other engines can miss the update. They then cannot resolve or reach the new containers for
+half a minute, or until the containers restart (https://github.com/moby/moby/issues/47728; observed with Docker 26.1).
+Database members that had all crashed at once could not find each other for this reason.
 """
 
 from __future__ import annotations
@@ -22,22 +22,21 @@ from swarmbook.components.swarm.node_labels import changes_for, nodes_with, only
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.phases.overlay.discovery import introduce
+from swarmbook.phases.overlay.discovery import ensure_discovery
 from swarmbook.phases.overlay.endpoints import anchor_stack
 
 _SERVICE = "anchor"
-#: Ends at once when it is asked to: a shell that waits hears a signal, and ``sleep`` as the first process of a
-#: container does not.
-_STAY = 'trap "exit 0" TERM; sleep infinity & wait'
+#: Exits promptly on SIGTERM. A waiting shell handles the signal, whereas ``sleep`` as PID 1 ignores it.
+_IDLE_COMMAND = 'trap "exit 0" TERM; sleep infinity & wait'
 
 
 @dataclass(frozen=True)
 class AnchorState:
-    """What there is.
+    """The observed state of the anchor service.
 
     Args:
-        spec: Hash of what the service says; empty where there is none.
-        prepared: Nodes on which it may start.
+        spec: The hash of the service's definition; empty if the service does not exist.
+        prepared: The nodes that are labelled to run the service.
     """
 
     spec: str = ""
@@ -46,13 +45,7 @@ class AnchorState:
 
 @dataclass(frozen=True)
 class DesiredAnchor:
-    """The service as it should be.
-
-    Args:
-        stack: Name of its stack.
-        nodes: Where it runs.
-        document: The stack file.
-    """
+    """The desired anchor service: its stack's name, its nodes and its stack file."""
 
     stack: str
     nodes: tuple[str, ...]
@@ -60,22 +53,16 @@ class DesiredAnchor:
 
     @property
     def spec(self) -> str:
-        """The hash of what the service says."""
+        """The hash of the service's definition."""
         return str(self.document["services"][_SERVICE]["deploy"]["labels"][stack.SPEC_LABEL])
 
 
-def wanted_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
-    """Build the service.
-
-    Args:
-        params: The parameters.
-        cluster: Name of the book's cluster.
-        image: One with a shell and ping, which every node has: Consul's.
-    """
+def desired_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
+    """Build the anchor service from an image with a shell and ping. The Consul image has both and is on every node."""
     name = anchor_stack(params.overlay_network)
     service = {
         "image": image,
-        "entrypoint": ["sh", "-c", _STAY],
+        "entrypoint": ["sh", "-c", _IDLE_COMMAND],
         "user": "65534",  # owns nothing
         "networks": ["overlay"],
         "read_only": True,
@@ -98,7 +85,7 @@ def wanted_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
 
 
 class Anchor(Step[AnchorState, DesiredAnchor]):
-    """Keep every node in the overlay network, whatever becomes of what runs on it.
+    """Keep every node attached to the overlay network, even when its other containers stop.
 
     Raises:
         OutOfOrder: There is no swarm.
@@ -111,7 +98,7 @@ class Anchor(Step[AnchorState, DesiredAnchor]):
         return AnchorState(stack.specs(engine, name).get(_SERVICE, ""), nodes_with(engine, name))
 
     def want(self, book: Book, seen: AnchorState) -> DesiredAnchor:
-        return wanted_anchor(book.params, book.cluster.name, image_of(book, "consul"))
+        return desired_anchor(book.params, book.cluster.name, image_of(book, "consul"))
 
     def plan(self, wanted: DesiredAnchor, seen: AnchorState) -> list[Change]:
         changes = changes_for(wanted.stack, wanted.nodes, seen.prepared)
@@ -125,15 +112,19 @@ class Anchor(Step[AnchorState, DesiredAnchor]):
             labels = todo.take(Action.LABEL)
             if todo.take(Action.DEPLOY):
                 stack.deploy(book, manager, wanted.stack, wanted.document)
-            # Not before: the swarm would start there what the service was until now, and replace it at once.
+            # Label after deploying. Otherwise the swarm would start the old definition on these nodes and replace it at
+            # once.
             prepare(book, manager, labels)
-        introduce(book, book.params.overlay_network, book.engine(manager))
+        ensure_discovery(book, book.params.overlay_network, book.engine(manager))
 
     def verify(self, wanted: DesiredAnchor, seen: AnchorState) -> list[Check]:
-        said = "as the file says"
+        expected = "as the file says"
         return [
             equal(
-                "cluster", f"service {wanted.stack}_{_SERVICE}", said, said if seen.spec == wanted.spec else "another"
+                "cluster",
+                f"service {wanted.stack}_{_SERVICE}",
+                expected,
+                expected if seen.spec == wanted.spec else "another",
             ),
             equal(
                 "cluster",

@@ -14,103 +14,79 @@ from swarmbook.ssh.probe import Probe
 
 
 def anchor_stack(network: str) -> str:
-    """Return the name of the anchor's stack.
-
-    Args:
-        network: The overlay's name.
-    """
+    """Return the name of the anchor's stack on an overlay network."""
     return f"{network}-overlay"
 
 
 @dataclass(frozen=True)
 class OverlayEndpoint:
-    """Where a container stands on the network.
-
-    Args:
-        address: Its address there.
-        container: Its id.
-        pid: Of its first process, on its node.
-    """
+    """A container on the overlay: its address, its ID, and the PID of its main process on the node."""
 
     address: str
     container: str
     pid: int
 
 
-def places_of(
+def endpoints_of(
     tasks: Iterable[Task], nodes: Iterable[SwarmNode], network: str
 ) -> tuple[dict[str, OverlayEndpoint], dict[str, str]]:
-    """Find out where a service runs.
-
-    Args:
-        tasks: The service's.
-        nodes: The swarm's.
-        network: The network's name.
-
-    Returns:
-        By node, where its container stands; and why none runs on others, as far as that is known.
-    """
+    """Return a service's endpoints by node, and the known reasons why it is not running on other nodes."""
     names = {node.id: node.name for node in nodes}
-    there, why = {}, {}
+    endpoints, reasons = {}, {}
     for task in tasks:
         node = names.get(task.node, "")
         if task.state == "running" and task.pid and network in task.addresses:
-            there[node] = OverlayEndpoint(task.addresses[network], task.container, task.pid)
+            endpoints[node] = OverlayEndpoint(task.addresses[network], task.container, task.pid)
         elif task.why:
-            why[node] = task.why
-    return there, {node: words for node, words in why.items() if node not in there}
+            reasons[node] = task.why
+    return endpoints, {node: reason for node, reason in reasons.items() if node not in endpoints}
 
 
-def standing(book: Book, network: str, manager: Engine, gone: Collection[str] = ()) -> dict[str, OverlayEndpoint]:
-    """Wait until the anchor runs on every node.
+def wait_for_anchors(
+    book: Book, network: str, manager: Engine, removed: Collection[str] = ()
+) -> dict[str, OverlayEndpoint]:
+    """Wait until the anchor runs on every node, and return its endpoints by node.
 
-    Args:
-        book: The open book.
-        network: The network's name.
-        manager: The engine that is asked.
-        gone: Containers that were taken away, which the swarm may not know yet.
-
-    Returns:
-        Where it stands, by node.
+    ``removed`` lists containers that were stopped, but that the swarm may still report as running.
 
     Raises:
-        WaitTimeout: It does not run on one; says why.
+        WaitTimeout: The anchor is not running on some node. The error gives the reason.
     """
     nodes, names = manager.swarm_nodes(), book.ready()
-    there: dict[str, OverlayEndpoint] = {}
+    endpoints: dict[str, OverlayEndpoint] = {}
 
-    def look() -> tuple[bool, str]:
-        found, why = places_of(manager.tasks(anchor_stack(network)), nodes, network)
-        there.clear()
-        there.update({name: place for name, place in found.items() if place.container not in gone})
-        absent = [f"{name}: {why.get(name, 'not yet')}" for name in names if name not in there]
+    def check() -> tuple[bool, str]:
+        found, reasons = endpoints_of(manager.tasks(anchor_stack(network)), nodes, network)
+        endpoints.clear()
+        endpoints.update({name: endpoint for name, endpoint in found.items() if endpoint.container not in removed})
+        absent = [f"{name}: {reasons.get(name, 'not yet')}" for name in names if name not in endpoints]
         return not absent, "; ".join(absent)
 
     wait_for(
         "the anchor container is running on every node",
-        look,
+        check,
         timeout_s=book.params.wait_timeout,
         where=manager.name,
         next=f"swarmbook ssh {manager.name} docker stack ps --no-trunc {anchor_stack(network)}",
     )
-    return there
+    return endpoints
 
 
-def from_place(place: OverlayEndpoint, others: Mapping[str, str], mtu: int | None) -> Probe[dict[str, PingResult]]:
+def from_place(source: OverlayEndpoint, others: Mapping[str, str], mtu: int | None) -> Probe[dict[str, PingResult]]:
     """Ping other addresses from a container's network namespace.
 
     The container is not affected, unless its node has no ping program.
 
     Args:
-        place: Where to ping from.
-        others: Addresses by the names of their nodes.
-        mtu: The network's, bytes; None to send small packets alone.
+            source: The container to ping from.
+            others: The target addresses, by node.
+            mtu: The network's MTU in bytes, or None to send only small packets.
     """
     command = sh(
         """if command -v nsenter && command -v ping; then run="nsenter --net --target @{pid}"; else run="docker exec @{container}"; fi >/dev/null
 $run sh -c @{pings} | as came""",
-        pid=place.pid,
-        container=place.container,
+        pid=source.pid,
+        container=source.container,
         pings=pings(others, mtu),
     )
     return Probe(command, lambda facts: read_pings(facts["came"], others))

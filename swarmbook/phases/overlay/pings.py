@@ -7,20 +7,20 @@ from dataclasses import dataclass
 
 from swarmbook.ssh.commands import Script, lines, sh
 
-#: Bytes of IP's and ICMP's headers.
+#: Size of the IP and ICMP headers, in bytes.
 _HEADERS = 28
-#: Bytes that every network carries.
+#: A payload size that every network carries, in bytes.
 _SMALL = 64
 
 
 @dataclass(frozen=True)
 class PingResult:
-    """What got from one node's container to another's.
+    """The pings that one node's container received replies to from another node's container.
 
     Args:
         small: A small packet.
-        full: One of the network's MTU.
-        more: One that has a byte more.
+        full: A packet as large as the network's MTU.
+        more: A packet that is one byte larger than the MTU.
     """
 
     small: bool = False
@@ -31,11 +31,11 @@ class PingResult:
 #: Source, target.
 Pair = tuple[str, str]
 
-# All at once.
+# Runs in the background, so that all pings are concurrent.
 _PING = """({ ping -q -c 1 @{wait} -M do -s @{size} @{address} >/dev/null 2>&1 && echo @{name} @{what}; } || true) &"""
-#: The kernel refuses what does not fit at once. With -W, ping waits for an answer all the same; with -w it ends after
-#: one interval.
-_FOR_AN_ANSWER, _FOR_A_REFUSAL = ("-W", "1"), ("-w", "1", "-i", "0.02")
+#: The kernel rejects an oversized packet immediately. With -W, ping would still wait for a reply; with -w it exits
+#: after one interval.
+_EXPECT_REPLY, _EXPECT_REJECTION = ("-W", "1"), ("-w", "1", "-i", "0.02")
 
 
 def pings(addresses: Mapping[str, str], mtu: int | None) -> Script:
@@ -44,33 +44,28 @@ def pings(addresses: Mapping[str, str], mtu: int | None) -> Script:
     The DF flag is set to prevent fragmentation.
 
     Args:
-        addresses: By the name of their node.
-        mtu: Of the network, bytes; None to send small ones alone.
+            addresses: The target addresses, by node.
+            mtu: The network's MTU in bytes, or None to send only small packets.
     """
     sizes = {"small": _SMALL}
     if mtu is not None:
         sizes |= {"full": mtu - _HEADERS, "more": mtu - _HEADERS + 1}
-    every = [
+    commands = [
         sh(
             _PING,
-            wait=_FOR_A_REFUSAL if what == "more" else _FOR_AN_ANSWER,
+            wait=_EXPECT_REJECTION if kind == "more" else _EXPECT_REPLY,
             size=size,
             address=address,
             name=name,
-            what=what,
+            what=kind,
         )
         for name, address in addresses.items()
-        for what, size in sizes.items()
+        for kind, size in sizes.items()
     ]
-    return lines(*every, sh("wait"))
+    return lines(*commands, sh("wait"))
 
 
 def read_pings(answer: Iterable[str], targets: Iterable[str]) -> dict[str, PingResult]:
-    """Read what got through.
-
-    Args:
-        answer: Lines ``NODE SIZE``, one for each packet that came back.
-        targets: The nodes that were pinged.
-    """
-    came = {tuple(line.split()) for line in answer}
-    return {name: PingResult(*((name, size) in came for size in ("small", "full", "more"))) for name in targets}
+    """Parse the output of :func:`pings`, which has one line ``NODE SIZE`` for each reply."""
+    replies = {tuple(line.split()) for line in answer}
+    return {name: PingResult(*((name, size) in replies for size in ("small", "full", "more"))) for name in targets}

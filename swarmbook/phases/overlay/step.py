@@ -23,23 +23,24 @@ from swarmbook.phases.overlay.endpoints import anchor_stack
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, network, number, word
 
-#: What VXLAN's headers take from every packet (RFC 7348: outer IP 20, UDP 8, VXLAN 8, inner Ethernet 14).
+#: VXLAN overhead per packet, in bytes (RFC 7348: outer IP 20, UDP 8, VXLAN 8, inner Ethernet 14).
 VXLAN_BYTES = 50
-#: What the engine takes off for an encrypted overlay, before it rounds down: SPI 4, sequence number 4, IV 8, padding
-#: and next header 2, checksum 8. https://github.com/moby/moby/blob/v26.1.4/libnetwork/drivers/overlay/encryption.go
+#: The overhead that the engine subtracts for an encrypted overlay before rounding down: SPI 4, sequence number 4, IV 8,
+#: padding and next header 2, checksum 8.
+#: https://github.com/moby/moby/blob/v26.1.4/libnetwork/drivers/overlay/encryption.go
 ESP_BYTES = 26
-_ESP_ROUNDS_TO = 4
-#: MTU of a network card that nothing else was said of, bytes.
-_ETHERNET = 1500
-#: The engine's option names the MTU below the tunnel: its overlay driver takes VXLAN's bytes off by itself.
+_ESP_ALIGNMENT = 4
+#: The default MTU of a network interface, in bytes.
+_DEFAULT_MTU = 1500
+#: This option sets the underlay MTU. The overlay driver subtracts the VXLAN overhead itself.
 _MTU_OPTION = "com.docker.network.driver.mtu"
-#: Set, with whatever value, it encrypts.
+#: This option enables encryption, whatever its value.
 _ENCRYPTED_OPTION = "encrypted"
 
 
 @dataclass(frozen=True)
 class Network:
-    """The overlay network as it should be, or is: name, subnet, MTU in bytes, driver, whether it is encrypted."""
+    """The desired or actual settings of an overlay network. The MTU is in bytes."""
 
     name: str
     subnet: str
@@ -53,14 +54,14 @@ class Network:
 
 @dataclass(frozen=True)
 class Overlay:
-    """What there is.
+    """The observed state of the overlay and of the nodes' links.
 
     Args:
-        routes: Per node, the networks it has routes to.
-        mtu: Per node, the MTU of the interface that carries its private address, bytes.
-        network: The network of the wanted name; None when there is none.
-        esp: Per node, whether its kernel can encrypt an overlay.
-        engines: Per node, the version of its engine.
+        routes: The networks that each node has routes to.
+        mtu: The MTU of the interface that carries each node's private address, in bytes.
+        network: The overlay network; None if it does not exist.
+        esp: Whether each node's kernel can encrypt an overlay.
+        engines: Each node's Docker version.
     """
 
     routes: Mapping[str, tuple[str, ...]]
@@ -74,11 +75,7 @@ _LINKS = sh("ip -j -4 route | as routes; ip -j -4 addr | as addresses; { @!{esp}
 
 
 def links(address: str) -> Probe[tuple[tuple[str, ...], int, bool]]:
-    """Ask for the networks that a node has routes to, the MTU of its link, bytes, and whether its kernel has ESP.
-
-    Args:
-        address: The node's private address: its link is the one that carries it.
-    """
+    """Build a probe for a node's routed networks, the MTU of the interface with ``address``, and ESP support."""
 
     def read(facts: Facts) -> tuple[tuple[str, ...], int, bool]:
         routes, interfaces = (json.loads("".join(facts[name])) for name in ("routes", "addresses"))
@@ -89,35 +86,31 @@ def links(address: str) -> Probe[tuple[tuple[str, ...], int, bool]]:
     return Probe(_LINKS, read)
 
 
-def inner_mtu(below: int, encrypted: bool) -> int:
-    """Return the MTU of an overlay's containers, as the engine makes it of the MTU below the tunnel, bytes."""
+def inner_mtu(underlay_mtu: int, encrypted: bool) -> int:
+    """Return the MTU that the engine gives an overlay's containers for an underlay MTU, in bytes."""
     if not encrypted:
-        return below - VXLAN_BYTES
-    mtu = below - VXLAN_BYTES - ESP_BYTES
-    return mtu - mtu % _ESP_ROUNDS_TO
+        return underlay_mtu - VXLAN_BYTES
+    mtu = underlay_mtu - VXLAN_BYTES - ESP_BYTES
+    return mtu - mtu % _ESP_ALIGNMENT
 
 
 def network_named(name: str) -> Probe[Network | None]:
-    """Ask for a network of the swarm; None when there is none of that name."""
+    """Build a probe for a swarm network. It returns None if the network does not exist."""
 
     def read(facts: Facts) -> Network | None:
         found = json.loads("".join(facts["network"]) or "[]")
         if not found:
             return None
         options = found[0]["Options"] or {}
-        below, encrypted = number(options.get(_MTU_OPTION, _ETHERNET), 1 << 20), _ENCRYPTED_OPTION in options
+        underlay_mtu, encrypted = number(options.get(_MTU_OPTION, _DEFAULT_MTU), 1 << 20), _ENCRYPTED_OPTION in options
         subnet = network(found[0]["IPAM"]["Config"][0]["Subnet"])
-        return Network(name, subnet, inner_mtu(below, encrypted), word(str(found[0]["Driver"])), encrypted)
+        return Network(name, subnet, inner_mtu(underlay_mtu, encrypted), word(str(found[0]["Driver"])), encrypted)
 
     return Probe(sh("docker network inspect @{name} 2>/dev/null | as network", name=name), read)
 
 
 def find_network(book: Book, manager: str) -> Network | None:
-    """Return the book's network; None if the swarm has none of that name.
-
-    Args:
-        book: The open book.
-        manager: The one to ask.
+    """Return the cluster's overlay network, or None if it does not exist.
 
     Raises:
         WorldError: The swarm has no leader.
@@ -127,12 +120,11 @@ def find_network(book: Book, manager: str) -> Network | None:
 
 
 class Create(Step[Overlay, Network]):
-    """Make the overlay network.
+    """Create the overlay network.
 
     Raises:
-        UsageError: Its subnet overlaps a network of a node; both are named.
-        WorldError: A network of that name is there, with another subnet or MTU; or it is to be encrypted, and a kernel
-            has no ESP.
+        UsageError: The subnet overlaps one of a node's networks.
+        WorldError: The network exists with a different subnet or MTU, or encryption is required and a kernel lacks ESP.
     """
 
     name = "overlay network"
@@ -148,7 +140,7 @@ class Create(Step[Overlay, Network]):
         return Overlay(routes, mtu, find_network(book, manager), esp, engines)
 
     def want(self, book: Book, seen: Overlay) -> Network:
-        return wanted_network(book.params, seen)
+        return desired_network(book.params, seen)
 
     def plan(self, wanted: Network, seen: Overlay) -> list[Change]:
         if wanted.encrypted and (conflict := incompatible_engines(seen.engines)):
@@ -181,7 +173,7 @@ class Create(Step[Overlay, Network]):
                     f"docker network rm {wanted.name}",
                 )
             return []
-        if wanted.encrypted and (lacking := [name for name, there in seen.esp.items() if not there]):
+        if wanted.encrypted and (lacking := [name for name, supported in seen.esp.items() if not supported]):
             raise WorldError(
                 f"an encrypted overlay requires ESP, which is missing from the kernel of {', '.join(lacking)}",
                 where=", ".join(lacking),
@@ -208,8 +200,8 @@ class Create(Step[Overlay, Network]):
         with Todo(changes) as todo:
             for change in todo.take(Action.CREATE_NETWORK):
                 name, subnet, mtu, *encrypted = change.things
-                below = int(mtu) + VXLAN_BYTES + (ESP_BYTES if encrypted else 0)
-                options = [f"{_MTU_OPTION}={below}", *encrypted]
+                underlay_mtu = int(mtu) + VXLAN_BYTES + (ESP_BYTES if encrypted else 0)
+                options = [f"{_MTU_OPTION}={underlay_mtu}", *encrypted]
                 book.fleet[require_swarm(book)].run(
                     sh(
                         "docker network create --driver overlay --attachable --subnet @{subnet} @{options} "
@@ -222,35 +214,37 @@ class Create(Step[Overlay, Network]):
                 )
 
     def verify(self, wanted: Network, seen: Overlay) -> list[Check]:
-        there = seen.network or Network(wanted.name, "none", 0, "no")
+        actual = seen.network or Network(wanted.name, "none", 0, "no")
         return [
             equal(
                 "cluster",
                 f"network {wanted.name}",
                 f"{wanted.driver} {wanted.subnet}",
-                f"{there.driver} {there.subnet}",
+                f"{actual.driver} {actual.subnet}",
             ),
-            equal("cluster", "MTU", wanted.mtu, there.mtu),
-            equal("cluster", "encrypted", "yes" if wanted.encrypted else "no", "yes" if there.encrypted else "no"),
+            equal("cluster", "MTU", wanted.mtu, actual.mtu),
+            equal("cluster", "encrypted", "yes" if wanted.encrypted else "no", "yes" if actual.encrypted else "no"),
         ]
 
     def assume(self, ahead: Forecast, params: Params, seen: Overlay | None) -> Overlay:
-        return seen or Overlay({}, dict.fromkeys(params.nodes, _ETHERNET))
+        return seen or Overlay({}, dict.fromkeys(params.nodes, _DEFAULT_MTU))
 
 
-def wanted_network(params: Params, seen: Overlay) -> Network:
-    """Return the network by the parameters.
+def desired_network(params: Params, observed: Overlay) -> Network:
+    """Return the network that the parameters describe.
 
-    Its MTU is theirs, or the smallest of the nodes' less the headers. Where the parameters leave it open, a network
-    that is there stays encrypted or not as it is, and a new one is encrypted where every node can.
+    The default MTU is the smallest node MTU minus the overhead. With ``overlay_encrypted: auto``, an existing network
+    keeps its setting, and a new network is encrypted if every node supports it.
     """
     if params.overlay_encrypted == "auto":
-        encrypted = seen.network.encrypted if seen.network else bool(seen.esp) and all(seen.esp.values())
+        encrypted = (
+            observed.network.encrypted if observed.network else bool(observed.esp) and all(observed.esp.values())
+        )
     else:
         encrypted = params.overlay_encrypted == "always"
-    mtu = params.overlay_mtu or inner_mtu(min(seen.mtu.values()), encrypted)
+    mtu = params.overlay_mtu or inner_mtu(min(observed.mtu.values()), encrypted)
     if encrypted:
-        mtu -= mtu % _ESP_ROUNDS_TO
+        mtu -= mtu % _ESP_ALIGNMENT
     return Network(params.overlay_network, str(ipaddress.ip_network(params.overlay_subnet)), mtu, encrypted=encrypted)
 
 

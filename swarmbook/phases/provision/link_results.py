@@ -9,19 +9,19 @@ from typing import NamedTuple
 
 from swarmbook.components.firewall.ports import Port
 
-#: Rounds in a row that bring nothing new, after which what is left has no answer.
-_FRUITLESS = 2
+#: Stop after this many consecutive rounds without progress. The remaining tests count as unanswered.
+_MAX_STALLED_ROUNDS = 2
 
 
 @dataclass(frozen=True)
-class Received:
-    """What of a node reached the others.
+class LinkResults:
+    """The results of one node's connection tests.
 
     Args:
-        closed: Ports of another node that it does not reach, by that one's name.
-        full: Whether an undivided packet of its link's MTU gets to another node; only where it has ``ping``.
-        mtu: Of its link, bytes.
-        tried: How many ports of each other node were tried.
+        closed: Unreachable ports, by target node.
+        full: Whether an unfragmented MTU-sized packet arrived, by target node. Empty if the node has no ``ping``.
+        mtu: The MTU of the node's link, in bytes.
+        tried: The number of ports tested, by target node.
     """
 
     closed: Mapping[str, tuple[Port, ...]] = field(default_factory=dict)
@@ -31,14 +31,9 @@ class Received:
 
 
 class LinkTest(NamedTuple):
-    """A connection (tcp), a datagram (udp) or a whole packet (full, port 0) from one node to another.
+    """One test: a TCP connection (tcp), a datagram (udp) or an MTU-sized packet (full, port 0) to another node.
 
-    A tuple, since a hundred nodes have 120,000 of them.
-
-    Args:
-        to: The other node's name.
-        protocol: tcp, udp or full.
-        port: Its port.
+    This is a tuple to save memory: a hundred nodes need 120,000 tests.
     """
 
     to: str
@@ -47,13 +42,13 @@ class LinkTest(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Answers:
-    """What one round of a node's tries came to; a try that is in none of them had no answer.
+class RoundResults:
+    """The results of one round of a node's tests. A test that is in none of the sets was not answered.
 
     Args:
-        through: They reached the other node.
-        refused: The other node said no.
-        split: Whole packets that were too large for the way.
+        through: Tests that reached the target.
+        refused: Connections that the target refused.
+        split: MTU-sized packets that were too large for the path.
     """
 
     through: frozenset[LinkTest] = frozenset()
@@ -62,12 +57,12 @@ class Answers:
 
 
 class Links:
-    """All tries between some nodes, and what has become of them; pure.
+    """The connection tests between a set of nodes, and their results. Pure.
 
     Args:
-        addresses: Of the nodes, by name.
-        listening: Protocols and ports at which a node has a test listener, by node.
-        busy: Ports that have a listener of their own, by node: a connection is tried, and no datagram.
+        addresses: The nodes' addresses, by name.
+        listening: The protocol and port of each test listener, by node.
+        busy: Ports that are already in use, by node. Only the TCP ports among them are tested.
     """
 
     def __init__(
@@ -77,67 +72,75 @@ class Links:
         busy: Mapping[str, Collection[tuple[str, int]]],
     ) -> None:
         self._busy = {(name, *end) for name, ends in busy.items() for end in ends}
-        to = {name: self._to(name, listening.get(name, ()), busy.get(name, ())) for name in addresses}
+        to = {name: self._tests_against(name, listening.get(name, ()), busy.get(name, ())) for name in addresses}
         self.open: dict[str, set[LinkTest]] = {
-            name: {one for other in addresses if other != name for one in to[other]} for name in addresses
+            name: {test for other in addresses if other != name for test in to[other]} for name in addresses
         }
-        self._unsure: set[tuple[str, LinkTest]] = set()
+        self._inconclusive: set[tuple[str, LinkTest]] = set()
         self.full: dict[str, dict[str, bool]] = {name: {} for name in addresses}
         self._all = {name: frozenset(tries) for name, tries in self.open.items()}
-        self._fruitless = 0
+        self._stalled_rounds = 0
 
     @staticmethod
-    def _to(name: str, listening: Collection[tuple[str, int]], busy: Collection[tuple[str, int]]) -> list[LinkTest]:
-        """Return what every other node tries at one."""
+    def _tests_against(
+        name: str, listening: Collection[tuple[str, int]], busy: Collection[tuple[str, int]]
+    ) -> list[LinkTest]:
+        """Return the tests that every other node runs against the node ``name``."""
         ends = {*listening, *(end for end in busy if end[0] == "tcp")}
         return [*(LinkTest(name, protocol, port) for protocol, port in ends), LinkTest(name, "full")]
 
-    def take(self, answers: Mapping[str, Answers], arrived: Mapping[str, Collection[tuple[str, int]]]) -> None:
-        """Note what a round brought.
+    def take(self, answers: Mapping[str, RoundResults], arrived: Mapping[str, Collection[tuple[str, int]]]) -> None:
+        """Record the results of a round.
 
         Args:
-            answers: By the node that sent.
-            arrived: Senders and ports of datagrams, by the node where they arrived.
+            answers: The results, by sending node.
+            arrived: The sender and port of each received datagram, by receiving node.
         """
         before = self.left
         for name, answer in answers.items():
-            for one in answer.through | answer.split:
-                if one.protocol == "full":
-                    self.full[name][one.to] = one in answer.through
+            for test in answer.through | answer.split:
+                if test.protocol == "full":
+                    self.full[name][test.to] = test in answer.through
             through = set(answer.through) | {
-                one for one in self.open[name] if one.protocol == "udp" and (name, one.port) in arrived.get(one.to, ())
+                test
+                for test in self.open[name]
+                if test.protocol == "udp" and (name, test.port) in arrived.get(test.to, ())
             }
-            # A port of a container has a listener from the container's start on, and is refused until what is in it
-            # listens as well: not up yet. That is no firewall, and says nothing of the way either.
-            unsure = {one for one in answer.refused if (one.to, one.protocol, one.port) in self._busy}
-            self._unsure |= {(name, one) for one in unsure}
-            self.open[name] -= through | unsure
-        self._fruitless = 0 if self.left < before else self._fruitless + 1
+            # A container's published port has a listener as soon as the container starts, but refuses connections until
+            # the application listens too. Such a refusal is inconclusive, so it does not count as a blocked port.
+            inconclusive = {test for test in answer.refused if (test.to, test.protocol, test.port) in self._busy}
+            self._inconclusive |= {(name, test) for test in inconclusive}
+            self.open[name] -= through | inconclusive
+        self._stalled_rounds = 0 if self.left < before else self._stalled_rounds + 1
 
     @property
     def left(self) -> int:
-        """How many tries have not come through."""
+        """The number of tests that have not succeeded yet."""
         return sum(map(len, self.open.values()))
 
     @property
     def over(self) -> bool:
-        """Tell whether nothing more is to be expected."""
-        return not self.left or self._fruitless >= _FRUITLESS
+        """Whether all tests have succeeded, or the rounds have stopped making progress."""
+        return not self.left or self._stalled_rounds >= _MAX_STALLED_ROUNDS
 
     def __str__(self) -> str:
-        every = sum(map(len, self._all.values()))
-        return f"{every - self.left} of {every} connection tests succeeded"
+        total = sum(map(len, self._all.values()))
+        return f"{total - self.left} of {total} connection tests succeeded"
 
-    def heard(self, name: str, ports: Sequence[Port], mtu: int) -> Received:
-        """Return what became of a node's tries."""
-        shut: dict[str, set[tuple[str, int]]] = defaultdict(set)
-        for one in self.open[name]:
-            if one.protocol != "full":
-                shut[one.to].add((one.protocol, one.port))
+    def heard(self, name: str, ports: Sequence[Port], mtu: int) -> LinkResults:
+        """Return the results of one node's tests."""
+        blocked: dict[str, set[tuple[str, int]]] = defaultdict(set)
+        for test in self.open[name]:
+            if test.protocol != "full":
+                blocked[test.to].add((test.protocol, test.port))
         closed = {
-            other: tuple(port for port in ports if (port.protocol, port.number) in shut[other])
+            other: tuple(port for port in ports if (port.protocol, port.number) in blocked[other])
             for other in self.open
-            if other in shut
+            if other in blocked
         }
-        sure = Counter(one.to for one in self._all[name] if one.protocol != "full" and (name, one) not in self._unsure)
-        return Received(closed, self.full[name], mtu, {other: sure[other] for other in self.open if other != name})
+        conclusive = Counter(
+            test.to for test in self._all[name] if test.protocol != "full" and (name, test) not in self._inconclusive
+        )
+        return LinkResults(
+            closed, self.full[name], mtu, {other: conclusive[other] for other in self.open if other != name}
+        )

@@ -1,10 +1,9 @@
 """Test the connections between nodes on the cluster's ports.
 
-Nothing has to be installed: every machine has systemd, whose ``systemd-socket-activate`` listens, and bash, which
-connects.
+Nothing has to be installed: every machine has bash to connect and ``systemd-socket-activate`` to listen.
 
-A slow machine is no closed port. No try has a time of its own: a node's tries end when nothing has come of any of them
-for a while, and what has had no answer is tried again, as long as another round still brings something.
+A slow machine must not be mistaken for a closed port, so a single test has no timeout. A node's round ends when none of
+its tests has produced a result for a while. Unanswered tests are repeated as long as the rounds make progress.
 """
 
 from __future__ import annotations
@@ -17,24 +16,24 @@ from dataclasses import dataclass
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.components.firewall.ports import Port
 from swarmbook.model.node import Node
-from swarmbook.phases.provision.link_results import Answers, Links, LinkTest, Received
+from swarmbook.phases.provision.link_results import LinkResults, Links, LinkTest, RoundResults
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.fleet import Fleet
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, number
 
-#: Seconds in which nothing came of any try of a node: what a firewall drops is silent for longer.
-_SILENCE_S = 3
-#: Nodes of one computer that send at once, as lab machines do. Each starts a process for every try.
-_SENDERS = 4
-#: Listeners end by themselves where no one has looked at them for so long: of a run that was killed.
-_FORGOTTEN_S = 60
+#: A node's round ends after this many seconds without a result. Packets that a firewall drops never produce one.
+_IDLE_TIMEOUT_S = 3
+#: Maximum number of concurrent senders that share a computer, as lab machines do. Each test starts a process.
+_MAX_SENDERS = 4
+#: Listeners exit after this many seconds without being polled, so a killed run does not leave them behind.
+_LISTENER_TTL_S = 60
 
 _FOLDER = re.compile(r"/run/swarmbook-preflight-[A-Za-z0-9]{6}")
-_END = re.compile(r"(?P<protocol>tcp|udp)/(?P<number>[0-9]{1,5})")
+_PROTOCOL_AND_PORT = re.compile(r"(?P<protocol>tcp|udp)/(?P<number>[0-9]{1,5})")
 
 
-# -- what a node is asked ----------------------------------------------------------------------------------------------
+# -- probes ---
 
 
 @dataclass(frozen=True)
@@ -42,21 +41,16 @@ class Listening:
     """A node's test listeners.
 
     Args:
-        folder: Where what arrives is kept.
-        ends: Protocol and port of those that have come up.
+        folder: The directory in which received datagrams are stored.
+        ends: The protocol and port of each listener that started.
     """
 
     folder: str
     ends: frozenset[tuple[str, int]]
 
 
-def _listen(own: str, free: Sequence[Port]) -> Probe[Listening]:
-    """Listen at the free ports in the background.
-
-    Args:
-        own: The node's private address.
-        free: Ports without a listener.
-    """
+def _listen(address: str, free: Sequence[Port]) -> Probe[Listening]:
+    """Start background listeners on the free ports of the node's private address."""
     tcp = [port for port in free if port.protocol == "tcp"]
     script = [
         sh(
@@ -68,19 +62,19 @@ setsid sh -c 'while sleep 5; [ -d "$0" ]; do
   [ $(($(date +%s) - $(stat -c %Y "$0"))) -lt "$1" ] || { for pid in $(cat "$0/pids"); do kill -- -$pid; done; rm -rf "$0"; }
 done' $dir @{forgotten} </dev/null >/dev/null 2>&1 &
 echo $dir | as folder""",
-            forgotten=_FORGOTTEN_S,
+            forgotten=_LISTENER_TTL_S,
         )
     ]
-    if tcp:  # no one has to accept: the kernel completes connections as long as someone holds the sockets
-        ends = [word for port in tcp for word in ("-l", f"{own}:{port.number}")]
+    if tcp:  # nothing has to accept: the kernel completes connections while the sockets are open
+        ends = [word for port in tcp for word in ("-l", f"{address}:{port.number}")]
         script.append(sh("listen @{ends} /bin/sleep infinity; holder=$!", ends=ends))
     waits = [sh("up t @{number} $holder tcp", number=port.number) for port in tcp]
     for port in free:
-        if port.protocol == "udp":  # each of its own: they are handed over at the first datagram
+        if port.protocol == "udp":  # one process per port, because a socket is handed over at the first datagram
             script.append(
                 sh(
                     "listen -d -l @{end} /bin/sh -c 'exec cat <&3 >> '$dir/@{number}; pid_@!{word}=$!",
-                    end=f"{own}:{port.number}",
+                    end=f"{address}:{port.number}",
                     number=port.number,
                     word=sh("@{number}", number=port.number),
                 )
@@ -98,16 +92,16 @@ def _read_listening(facts: Facts) -> Listening:
         raise ValueError(f"unexpected directory: {folder[:80]!r}")
     ends = set()
     for line in filter(None, facts["up"]):
-        match = _END.fullmatch(line)
+        match = _PROTOCOL_AND_PORT.fullmatch(line)
         if match is None:
             raise ValueError(f"invalid port: {line[:80]!r}")
         ends.add((match["protocol"], number(match["number"], 65535)))
     return Listening(folder, frozenset(ends))
 
 
-#: One line a connection: name, address, port. What it comes to is said when it is known, so that the reader sees that
-#: something goes on. A lost packet is reported before it is sent again: both pings together outlast the silence. A
-#: later `through` overrules `split`.
+#: Runs the tests. Each input line for TCP has a name, an address and a port. Results are printed as soon as they are
+#: known, so that the reader sees progress. A lost ping is reported before it is retried, because both attempts together
+#: take longer than the idle timeout. A later `through` overrides `split`.
 _CONNECT = """while read -r name at port; do [ -z "$name" ] || (
   why=$( { exec 3<>"/dev/tcp/$at/$port"; } 2>&1 ) && said=through || case $why in *'Connection refused'*) said=refused ;; *'timed out'*) exit ;; *) said=barred ;; esac
   echo "$said $name tcp $port" ) & done <<< "$1"
@@ -121,18 +115,22 @@ wait"""
 
 
 def _try(
-    own: str, tries: Sequence[LinkTest], addresses: Mapping[str, str], mtu: int, silence_s: int = _SILENCE_S
-) -> Probe[Answers]:
-    """Send from one node to the others, all at once.
+    own_name: str,
+    tests: Sequence[LinkTest],
+    addresses: Mapping[str, str],
+    mtu: int,
+    idle_timeout_s: int = _IDLE_TIMEOUT_S,
+) -> Probe[RoundResults]:
+    """Run one node's tests concurrently.
 
     Args:
-        own: Its name, which its datagrams say.
-        tries: What to try.
-        addresses: Of the other nodes, by name.
-        mtu: Of its link.
-        silence_s: Seconds without any answer after which the round ends.
+        own_name: The sender's name, which is the payload of its datagrams.
+        tests: The tests to run.
+        addresses: The nodes' addresses, by name.
+        mtu: The MTU of the sender's link.
+        idle_timeout_s: The round ends after this many seconds without a result.
     """
-    of = {kind: [one for one in tries if one.protocol == kind] for kind in ("tcp", "udp", "full")}
+    by_protocol = {kind: [test for test in tests if test.protocol == kind] for kind in ("tcp", "udp", "full")}
     script = sh(
         """export LC_ALL=C
 exec 4< <(exec setsid bash -c @{connect} tries @{tcp} @{udp} @{full} @{own} @{size} 2>/dev/null)
@@ -141,23 +139,23 @@ while read -r -t @{silence} -u 4 line; do echo "$line"; done
 kill -KILL -- -$group 2>/dev/null
 true""",
         connect=_CONNECT,
-        tcp="\n".join(f"{one.to} {addresses[one.to]} {one.port}" for one in of["tcp"]),
-        udp="\n".join(f"{addresses[one.to]} {one.port}" for one in of["udp"]),
-        full="\n".join(f"{one.to} {addresses[one.to]}" for one in of["full"]),
-        own=own,
+        tcp="\n".join(f"{test.to} {addresses[test.to]} {test.port}" for test in by_protocol["tcp"]),
+        udp="\n".join(f"{addresses[test.to]} {test.port}" for test in by_protocol["udp"]),
+        full="\n".join(f"{test.to} {addresses[test.to]}" for test in by_protocol["full"]),
+        own=own_name,
         size=mtu - 28,
-        silence=silence_s,
+        silence=idle_timeout_s,
     )
-    sent = frozenset(tries)
+    sent = frozenset(tests)
 
-    def read(facts: Facts) -> Answers:
+    def read(facts: Facts) -> RoundResults:
         found: dict[str, set[LinkTest]] = {"through": set(), "refused": set(), "barred": set(), "split": set()}
-        for said, name, protocol, port in (line.split() for line in facts["tries"] if line):
-            one = LinkTest(name, protocol, number(port, 65535))
-            if one in sent:
-                found[said].add(one)
-        # One that is barred on the way has had no answer from the other node.
-        return Answers(*(frozenset(found[said]) for said in ("through", "refused", "split")))
+        for outcome, name, protocol, port in (line.split() for line in facts["tries"] if line):
+            test = LinkTest(name, protocol, number(port, 65535))
+            if test in sent:
+                found[outcome].add(test)
+        # A connection that was rejected on the path ("barred") counts as unanswered.
+        return RoundResults(*(frozenset(found[outcome]) for outcome in ("through", "refused", "split")))
 
     return Probe(sh("bash -c @{script} | as tries", script=script), read)
 
@@ -177,8 +175,8 @@ true""",
     return Probe(script, read)
 
 
-#: Ends the listeners of the folder ``$dir``, and takes it away. A number may be another process's by now, of a run that
-#: was killed.
+#: Kills the listeners recorded in ``$dir``, and removes the directory. Each command line is checked first, because a
+#: PID that a killed run left may have been reused.
 CLEAR = sh("""for pid in $(cat "$dir/pids" 2>/dev/null); do
   case $(tr '\\0' ' ' < /proc/$pid/cmdline 2>/dev/null) in
     *systemd-socket-activate\\ *|/bin/sleep\\ infinity*|/bin/sh*cat*|cat*) kill -s KILL -- -$pid && while grep -q '^State:.[^Z]' /proc/$pid/status; do sleep 0.05; done ;;
@@ -188,33 +186,31 @@ rm -rf "$dir\"""")
 
 
 def _clear(folder: str) -> Probe[None]:
-    """End a node's listeners."""
+    """Stop a node's listeners."""
     return Probe(sh("dir=@{folder}\n@!{clear}", folder=folder, clear=CLEAR), lambda facts: None)
 
 
-# -- the tries ---------------------------------------------------------------------------------------------------------
+# -- running the tests ---
 
 
 def _groups(names: Iterable[str], kernels: Mapping[str, str]) -> list[list[str]]:
-    """Return who sends at once: every machine, but only some of those that share a computer.
+    """Group the senders so that only a few of those that share a computer send concurrently.
+
+    ``kernels`` holds each node's boot ID, which is the same for all containers on one computer.
 
     Example:
         >>> _groups(["sw1", "sw2"], {"sw1": "a", "sw2": "b"})
         [['sw1', 'sw2']]
-
-    Args:
-        names: Who has something to send.
-        kernels: The boot id of each one's kernel; containers on one computer have the same.
     """
     groups: dict[int, list[str]] = defaultdict(list)
     senders: Counter[str] = Counter()
     for name in names:
-        groups[senders[kernels[name]] // _SENDERS].append(name)
+        groups[senders[kernels[name]] // _MAX_SENDERS].append(name)
         senders[kernels[name]] += 1
     return list(groups.values())
 
 
-def try_links(
+def check_links(
     fleet: Fleet,
     nodes: Sequence[Node],
     ports: Sequence[Port],
@@ -224,28 +220,24 @@ def try_links(
     used: Collection[str] = (),
     *,
     timeout_s: float,
-) -> dict[str, Received]:
-    """Try every port between every two nodes.
+) -> dict[str, LinkResults]:
+    """Test every port between every pair of nodes, and return the results by node.
 
     Args:
-        fleet: SSH to them.
-        nodes: Which.
-        ports: Which ports.
-        busy: Ports that already have a listener, by node: a connection to it is tried, and no datagram.
-        mtu: Of each node's link, bytes.
-        kernels: The boot id of each node's kernel.
-        used: Nodes on which no test listener is started: what runs there may be about to start, and would find its port
-            taken.
-        timeout_s: Seconds that all of it may take.
-
-    Returns:
-        What each node's tries came to.
+        fleet: The SSH connections.
+        nodes: The nodes to test.
+        ports: The ports to test.
+        busy: Ports that are already in use, by node. Only the TCP ports among them are tested.
+        mtu: The MTU of each node's link, in bytes.
+        kernels: The boot ID of each node's kernel.
+        used: Nodes that get no test listeners, because a service that is starting there could find its port taken.
+        timeout_s: The timeout for all rounds together.
 
     Raises:
-        WaitTimeout: The tries still make headway when the time is over.
+        WaitTimeout: The tests were still making progress at the timeout.
     """
     if len(nodes) < 2:
-        return {node.name: Received(mtu=mtu[node.name]) for node in nodes}
+        return {node.name: LinkResults(mtu=mtu[node.name]) for node in nodes}
     addresses = {node.name: node.private_address for node in nodes}
     free = {name: [port for port in ports if port not in busy[name] and name not in used] for name in addresses}
     listeners: dict[str, Listening] = {}
@@ -264,14 +256,18 @@ def try_links(
             {name: [(port.protocol, port.number) for port in ports if port in busy[name]] for name in addresses},
         )
 
-        def send(host: Host) -> Answers:
+        def send(host: Host) -> RoundResults:
             probe = _try(
-                host.name, sorted(links.open[host.name]), addresses, mtu[host.name], int(scaled(_SILENCE_S, timeout_s))
+                host.name,
+                sorted(links.open[host.name]),
+                addresses,
+                mtu[host.name],
+                int(scaled(_IDLE_TIMEOUT_S, timeout_s)),
             )
             return host.ask(probe, timeout_s=timeout_s, quiet=True)
 
         def one_round() -> tuple[bool, str]:
-            answers: dict[str, Answers] = {}
+            answers: dict[str, RoundResults] = {}
             for group in _groups((name for name in addresses if links.open[name]), kernels):
                 answers |= fleet.each(send, group)
             links.take(

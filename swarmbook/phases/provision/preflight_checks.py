@@ -22,73 +22,68 @@ from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.node import Node
 from swarmbook.params import Params
 from swarmbook.params.kinds import near_name
-from swarmbook.phases.provision.link_results import Received
-from swarmbook.phases.provision.links import try_links
+from swarmbook.phases.provision.link_results import LinkResults
+from swarmbook.phases.provision.links import check_links
 from swarmbook.phases.provision.netfilter import netfilter_problems
-from swarmbook.phases.provision.preflight_probe import RESOLVES_S, Facts, about_node
+from swarmbook.phases.provision.preflight_probe import DNS_TIMEOUT_S, Facts, about_node
 from swarmbook.ssh.hosts import Host
 
-#: Free bytes that the system's own disk should have: packages, logs, and what a container writes beside its volumes.
-_FREE = 2 * 2**30
-#: Seconds that the clocks of two nodes may differ: certificates begin to hold at a moment, and logs are read side by
-#: side.
-_SKEW_S = 2.0
-#: Seconds that a node's clock may differ from this computer's. Certificates are made here, and begin five minutes ago:
-#: on nodes that are further behind, none of them would be valid yet.
-_SKEW_FROM_HERE_S = 60.0
-#: Who may hold a port on a node that the book has been on before; the kernel's VXLAN has no name.
-_OURS = {"dockerd", "docker-proxy", "containerd", "consul", "mariadbd", ""}
-_ANY = {"0.0.0.0", "*", "::"}  # noqa: S104 - read, not bound
+#: Minimum free bytes on the root disk, for packages, logs, and container data outside volumes.
+_MIN_FREE_BYTES = 2 * 2**30
+#: Maximum clock skew between two nodes, in seconds. Certificates have a start time, and logs are compared across nodes.
+_MAX_SKEW_S = 2.0
+#: Maximum clock skew between a node and this computer, in seconds. Certificates are issued here and backdated by five
+#: minutes, so they would not be valid yet on a node that is further behind.
+_MAX_LOCAL_SKEW_S = 60.0
+#: Processes that may hold a port on a node that swarmbook has set up. The kernel's VXLAN socket has no process name.
+_OWN_PROCESSES = {"dockerd", "docker-proxy", "containerd", "consul", "mariadbd", ""}
+_WILDCARD_ADDRESSES = {"0.0.0.0", "*", "::"}  # noqa: S104 - read, not bound
 
 
-def _ask(host: Host, nodes: Sequence[Node], params: Params) -> Facts:
-    await_start(host, params.wait_timeout)  # which opens the connection: its time is not the clock's
+def _gather_facts(host: Host, nodes: Sequence[Node], params: Params) -> Facts:
+    # also opens the connection, so that the login does not distort the clock reading
+    await_start(host, params.wait_timeout)
     facts = host.ask(about_node([node.name for node in nodes if node.name != host.name]))
     ports = (params.docker_api_port, params.consul_https_port)
     tunnelled = [port for port in ports if host.node.tunnelled(port)]
     return replace(facts, barred=tuple((p, why) for p in tunnelled if (why := host.refuses_forward("127.0.0.1", p))))
 
 
-def held(ports: Iterable[Port], facts: Facts, address: str) -> dict[Port, str]:
-    """Return which of these ports are already taken where the nodes would listen, and by which process."""
+def ports_in_use(ports: Iterable[Port], facts: Facts, address: str) -> dict[Port, str]:
+    """Return the ports that are already in use on ``address``, each with the process that holds it."""
     found = {}
     for port in ports:
         for listener in facts.listeners:
             if (listener.protocol, listener.port) == (port.protocol, port.number) and listener.address in {
-                *_ANY,
+                *_WILDCARD_ADDRESSES,
                 address,
             }:
                 found[port] = listener.process or "the kernel"
     return found
 
 
-def judge(
-    params: Params, nodes: Sequence[Node], seen: Mapping[str, Facts], heard: Mapping[str, Received]
+def preflight_checks(
+    params: Params, nodes: Sequence[Node], all_facts: Mapping[str, Facts], link_results: Mapping[str, LinkResults]
 ) -> list[Check]:
-    """Compare what was found with what is needed; pure.
-
-    Args:
-        params: The parameters.
-        nodes: The nodes.
-        seen: What each says of itself.
-        heard: What of it reached the others.
-    """
+    """Compare each node's facts and link results with the requirements. Pure."""
     rows = []
     for node in nodes:
-        rows += _alone(node, seen[node.name])
-        rows += _platform(params, node, seen[node.name], seen[nodes[0].name].architecture)
-        rows += _among(node, nodes, seen)
-        rows += _ports(params, node, seen[node.name])
-        later = {
+        rows += _system_checks(node, all_facts[node.name])
+        rows += _platform_checks(params, node, all_facts[node.name], all_facts[nodes[0].name].architecture)
+        rows += _peer_checks(node, nodes, all_facts)
+        rows += _port_checks(params, node, all_facts[node.name])
+        not_yet_admitted = {
             other.name
             for other in nodes
-            if _shut_out(params, node, seen[other.name], heard[node.name].closed.get(other.name))
+            if _blocked_until_admitted(
+                params, node, all_facts[other.name], link_results[node.name].closed.get(other.name)
+            )
         }
-        rows += _links(params, node, nodes, heard[node.name], later)
+        rows += _link_checks(params, node, nodes, link_results[node.name], not_yet_admitted)
     return rows
 
 
-def _shut_out(params: Params, node: Node, other: Facts, closed: Sequence[Port] | None) -> bool:
+def _blocked_until_admitted(params: Params, node: Node, other: Facts, closed: Sequence[Port] | None) -> bool:
     """Tell whether another node's firewall blocks this node until notebook 03 admits it.
 
     This covers swarmbook's own firewall, and a ufw or firewalld that notebook 03 configures.
@@ -98,7 +93,7 @@ def _shut_out(params: Params, node: Node, other: Facts, closed: Sequence[Port] |
     return bool(other.admits) and node.private_address not in other.admits
 
 
-def _platform(params: Params, node: Node, facts: Facts, architecture: str) -> list[Check]:
+def _platform_checks(params: Params, node: Node, facts: Facts, architecture: str) -> list[Check]:
     """Check what would otherwise fail only after the disks are formatted."""
     netfilter = netfilter_problems(facts.netfilter, firewall=params.walled())
     engine, problem = _engine(params, facts)
@@ -148,35 +143,40 @@ def _engine(params: Params, facts: Facts) -> tuple[str, str]:
     return "to be installed from the system's packages", ""
 
 
-def _among_nodes(params: Params) -> list[Port]:
+def _inter_node_ports(params: Params) -> list[Port]:
     return [port for port in wanted_ports(params) if Users.NODES in port.users]
 
 
-def _row(node: Node, name: str, wanted: str, seen: str, ok: bool, fix: str, code: Code = Code.CHECK_FAILED) -> Check:
-    return Check(node.name, name, wanted, seen if ok else f"{seen}; {fix}", ok, code)
+def _row(
+    node: Node, name: str, expected: str, actual: str, ok: bool, fix: str, code: Code = Code.CHECK_FAILED
+) -> Check:
+    return Check(node.name, name, expected, actual if ok else f"{actual}; {fix}", ok, code)
 
 
-def _alone(node: Node, facts: Facts) -> list[Check]:
+def _system_checks(node: Node, facts: Facts) -> list[Check]:
     system = facts.release.get("PRETTY_NAME", "unknown")
     try:
         family_of(node.name, facts.release)
-        fine, fix = True, ""
+        supported, fix = True, ""
     except WorldError as error:
-        fine, fix = False, error.wanted or ""
+        supported, fix = False, error.wanted or ""
     lacking = sorted({"overlay", "VXLAN"} - facts.kernel)
-    without = {
+    consequences = {
         "IPVS": "no virtual IPs, which swarmbook does not use",
         "ESP": "no encrypted overlays",
         "device-mapper": "no LVM layouts",
     }
-    notes = [f"{name} {'yes' if name in facts.kernel else f'no ({what})'}" for name, what in without.items()]
+    notes = [
+        f"{name} {'yes' if name in facts.kernel else f'no ({consequence})'}"
+        for name, consequence in consequences.items()
+    ]
     return [
         _row(
             node,
             "system",
             "one that the book knows, with systemd",
             system,
-            fine and facts.init == "systemd",
+            supported and facts.init == "systemd",
             fix or f"PID 1 is {facts.init}",
         ),
         _row(
@@ -207,16 +207,16 @@ def _alone(node: Node, facts: Facts) -> list[Check]:
             "free disk",
             "2 GiB or more on /",
             gib(facts.free),
-            facts.free >= _FREE,
+            facts.free >= _MIN_FREE_BYTES,
             "free some disk space",
         ),
     ]
 
 
-def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list[Check]:
-    facts, others = seen[node.name], [other for other in nodes if other.name != node.name]
+def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Facts]) -> list[Check]:
+    facts, others = all_facts[node.name], [other for other in nodes if other.name != node.name]
     short = facts.hostname.split(".")[0]
-    named = ", ".join(near_name(seen[n.name].hostname) for n in nodes)
+    named = ", ".join(near_name(all_facts[n.name].hostname) for n in nodes)
     barred = ", ".join(f"{port} ({why})" for port, why in facts.barred)
     forwarded = [
         _row(
@@ -230,20 +230,26 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             code=Code.FORWARDING_REFUSED,
         )
     ]
-    twins = [
+    duplicates = [
         o.name
         for o in others
-        if seen[o.name].machine == facts.machine
+        if all_facts[o.name].machine == facts.machine
         or o.private_address == node.private_address
         or o.host_key == node.host_key
     ]
     wrong = {
-        name: at for name, at in facts.names.items() if at not in _own(name, nodes, seen) and not at.startswith("127.")
+        name: address
+        for name, address in facts.names.items()
+        if address not in _addresses_of(name, nodes, all_facts) and not address.startswith("127.")
     }
-    ahead = {o.name: facts.clock[0] - seen[o.name].clock[0] for o in others}
-    # More than the round trip can account for.
-    far = abs(facts.clock[0]) > _SKEW_FROM_HERE_S + facts.clock[1]
-    off = {name: by for name, by in ahead.items() if abs(by) > _SKEW_S + facts.clock[1] + seen[name].clock[1]}
+    ahead = {o.name: facts.clock[0] - all_facts[o.name].clock[0] for o in others}
+    # Allow for the uncertainty of the round trip.
+    skewed_from_here = abs(facts.clock[0]) > _MAX_LOCAL_SKEW_S + facts.clock[1]
+    skewed = {
+        name: offset
+        for name, offset in ahead.items()
+        if abs(offset) > _MAX_SKEW_S + facts.clock[1] + all_facts[name].clock[1]
+    }
     return [
         *(forwarded if node.tunnel else []),
         _row(
@@ -259,8 +265,10 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             node,
             "a machine of its own",
             "no other node's machine id, address or host key",
-            f"the same as {', '.join(twins)}" if twins else f"shared with none of {many(len(others), 'node')}",
-            not twins,
+            f"the same as {', '.join(duplicates)}"
+            if duplicates
+            else f"shared with none of {many(len(others), 'node')}",
+            not duplicates,
             "check whether the host is listed twice; if it is a clone: rm /etc/machine-id /etc/ssh/ssh_host_*; "
             "systemd-machine-id-setup; ssh-keygen -A",
         ),
@@ -278,7 +286,7 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             node,
             "names of the others",
             "theirs, or unknown",
-            ", ".join(f"{name} resolves to {at}" for name, at in wrong.items())
+            ", ".join(f"{name} resolves to {address}" for name, address in wrong.items())
             or f"{len(facts.names)} theirs, {len(others) - len(facts.names)} unknown",
             not wrong,
             "correct /etc/hosts or the DNS records",
@@ -287,63 +295,73 @@ def _among(node: Node, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> list
             node.name,
             "name servers, to know",
             "-",
-            f"no DNS response within {RESOLVES_S} s for {', '.join(facts.unanswered)}: downloads will fail; check /etc/resolv.conf"
+            f"no DNS response within {DNS_TIMEOUT_S} s for {', '.join(facts.unanswered)}: downloads will fail; check /etc/resolv.conf"
             if facts.unanswered
-            else f"{many(len(others), 'name')} asked, each answered within {RESOLVES_S} s",
+            else f"{many(len(others), 'name')} asked, each answered within {DNS_TIMEOUT_S} s",
             True,
         ),
         _row(
             node,
             "clock",
-            f"within {_SKEW_S:g} s of the others'",
-            ", ".join(f"{abs(by):.1f} s {'ahead of' if by > 0 else 'behind'} {name}" for name, by in off.items())
-            or _apart(
-                max(((abs(by), facts.clock[1] + seen[name].clock[1]) for name, by in ahead.items()), default=(0, 0))
+            f"within {_MAX_SKEW_S:g} s of the others'",
+            ", ".join(
+                f"{abs(offset):.1f} s {'ahead of' if offset > 0 else 'behind'} {name}"
+                for name, offset in skewed.items()
+            )
+            or _describe_skew(
+                max(
+                    ((abs(offset), facts.clock[1] + all_facts[name].clock[1]) for name, offset in ahead.items()),
+                    default=(0, 0),
+                )
             ),
-            not off,
+            not skewed,
             "run timedatectl set-ntp true, or install chrony",
             code=Code.CLOCKS_DIFFER,
         ),
         _row(
             node,
             "clock, from here",
-            f"within {_SKEW_FROM_HERE_S:g} s of this computer's",
+            f"within {_MAX_LOCAL_SKEW_S:g} s of this computer's",
             f"{abs(facts.clock[0]):.0f} s {'ahead of' if facts.clock[0] > 0 else 'behind'} this computer"
-            if far
-            else _apart(facts.clock),
-            not far,
+            if skewed_from_here
+            else _describe_skew(facts.clock),
+            not skewed_from_here,
             "synchronize the clocks of this computer and the nodes: run timedatectl set-ntp true, or install chrony",
             code=Code.CLOCKS_DIFFER,
         ),
     ]
 
 
-def _apart(clock: tuple[float, float]) -> str:
+def _describe_skew(clock: tuple[float, float]) -> str:
     """Return the largest difference between the clocks, in whole seconds.
 
     More precision is pointless, because reading a clock over SSH takes a variable amount of time.
     """
-    by, trip = clock
-    return f"{math.ceil(abs(by) + trip) or 1} s apart at most"
+    offset, uncertainty = clock
+    return f"{math.ceil(abs(offset) + uncertainty) or 1} s apart at most"
 
 
-def _own(name: str, nodes: Sequence[Node], seen: Mapping[str, Facts]) -> set[str]:
+def _addresses_of(name: str, nodes: Sequence[Node], all_facts: Mapping[str, Facts]) -> set[str]:
     node = next(node for node in nodes if node.name == name)
-    return {node.private_address, node.public_address, *seen[name].addresses}
+    return {node.private_address, node.public_address, *all_facts[name].addresses}
 
 
-def _ports(params: Params, node: Node, facts: Facts) -> list[Check]:
-    taken = held(wanted_ports(params), facts, node.private_address)
-    foreign = {port: who for port, who in taken.items() if not (facts.ours and who.replace("the kernel", "") in _OURS)}
-    holders = ", ".join(f"{port} ({port.what}) by {who}" for port, who in foreign.items())
+def _port_checks(params: Params, node: Node, facts: Facts) -> list[Check]:
+    taken = ports_in_use(wanted_ports(params), facts, node.private_address)
+    foreign = {
+        port: process
+        for port, process in taken.items()
+        if not (facts.ours and process.replace("the kernel", "") in _OWN_PROCESSES)
+    }
+    holders = ", ".join(f"{port} ({port.what}) by {process}" for port, process in foreign.items())
     free = len(wanted_ports(params)) - len(taken)
-    seen = f"held: {holders}" if foreign else f"{free} free" + (f", {len(taken)} used by swarmbook" if taken else "")
+    summary = f"held: {holders}" if foreign else f"{free} free" + (f", {len(taken)} used by swarmbook" if taken else "")
     return [
         _row(
             node,
             "ports",
             "free, or the book's own",
-            seen,
+            summary,
             not foreign,
             "stop the process that uses the port (ss -lntup lists it), or choose another port if it has a parameter",
             code=Code.PORT_HELD,
@@ -351,30 +369,36 @@ def _ports(params: Params, node: Node, facts: Facts) -> list[Check]:
     ]
 
 
-def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Received, later: Collection[str]) -> list[Check]:
+def _link_checks(
+    params: Params, node: Node, nodes: Sequence[Node], link_results: LinkResults, not_yet_admitted: Collection[str]
+) -> list[Check]:
     others = {
-        other.name: other.private_address for other in nodes if other.name != node.name and other.name not in later
+        other.name: other.private_address
+        for other in nodes
+        if other.name != node.name and other.name not in not_yet_admitted
     }
-    closed = {name: ", ".join(map(str, heard.closed[name])) for name in others if heard.closed.get(name)}
-    split = [name for name in others if heard.full.get(name) is False]
+    closed = {name: ", ".join(map(str, link_results.closed[name])) for name in others if link_results.closed.get(name)}
+    split = [name for name in others if link_results.full.get(name) is False]
     for_containers = [port for port in wanted_ports(params) if Users.CONTAINERS in port.users]
-    all_ports = len(_among_nodes(params)) * len(others)
-    tried = sum(heard.tried.get(name, 0) for name in others)
-    # What was not tried is not said to be reached.
-    fine = (
+    all_ports = len(_inter_node_ports(params)) * len(others)
+    tried = sum(link_results.tried.get(name, 0) for name in others)
+    # Do not report untested ports as reached.
+    summary = (
         f"{all_ports} of {all_ports} reached"
         if tried == all_ports
         else f"{tried} of {all_ports} reached; the others not tried: no test listener starts on a node in use"
     )
-    if later:
-        known = fine if others else "not tried"
-        fine = f"{known}; the firewall of {', '.join(sorted(later))} allows the connections after notebook 03"
+    if not_yet_admitted:
+        known = summary if others else "not tried"
+        summary = (
+            f"{known}; the firewall of {', '.join(sorted(not_yet_admitted))} allows the connections after notebook 03"
+        )
     rows = [
         _row(
             node,
             "ports of the others",
             "reached",
-            "not reached: " + "; ".join(f"{ports} of {name}" for name, ports in closed.items()) if closed else fine,
+            "not reached: " + "; ".join(f"{ports} of {name}" for name, ports in closed.items()) if closed else summary,
             not closed,
             f"allow these ports from {node.private_address} to {', '.join(others[name] for name in closed)} in the "
             "hosts' firewalls and in any security group. "
@@ -383,8 +407,8 @@ def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Received, l
         )
     ]
     if others:
-        unknown = [name for name in others if name not in heard.full]
-        passes = f"{heard.mtu} bytes, to {many(len(others), 'node')}"
+        unknown = [name for name in others if name not in link_results.full]
+        passes = f"{link_results.mtu} bytes, to {many(len(others), 'node')}"
         if unknown:
             passes = (
                 f"not tried to {len(unknown)} of {many(len(others), 'node')}: ping is missing, or too slow to answer"
@@ -393,9 +417,9 @@ def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Received, l
             _row(
                 node,
                 "MTU to the others",
-                f"{heard.mtu} bytes pass whole",
+                f"{link_results.mtu} bytes pass whole",
                 f"not to {', '.join(split)}" if split else passes,
-                not split or 0 < params.overlay_mtu < heard.mtu - 50,
+                not split or 0 < params.overlay_mtu < link_results.mtu - 50,
                 "fix the MTU of the link between the nodes, or set overlay_mtu to the path MTU minus 50",
                 code=Code.PACKETS_TOO_LARGE,
             )
@@ -405,34 +429,36 @@ def _links(params: Params, node: Node, nodes: Sequence[Node], heard: Received, l
 
 @look()
 def preflight(book: Book) -> CheckTable:
-    """Check every machine and the links between them, before anything is put on one.
+    """Check every machine, and the links between the machines, before anything is installed.
 
     Raises:
-        CheckFailed: A machine is not fit; each row names its fix.
+        CheckFailed: A machine does not meet a requirement. Each failed row gives the fix.
     """
     nodes = book.nodes
-    seen = book.fleet.each(lambda host: _ask(host, nodes, book.params))
+    all_facts = book.fleet.each(lambda host: _gather_facts(host, nodes, book.params))
     if images_to_build(book):
-        require_builder(seen[nodes[0].name].architecture)
-    ports = _among_nodes(book.params)
-    busy = {node.name: frozenset(held(ports, seen[node.name], node.private_address)) for node in nodes}
+        require_builder(all_facts[nodes[0].name].architecture)
+    ports = _inter_node_ports(book.params)
+    busy = {node.name: frozenset(ports_in_use(ports, all_facts[node.name], node.private_address)) for node in nodes}
     mtu = {
-        node.name: seen[node.name].mtu.get(seen[node.name].addresses.get(node.private_address, ""), 1500)
+        node.name: all_facts[node.name].mtu.get(all_facts[node.name].addresses.get(node.private_address, ""), 1500)
         for node in nodes
     }
-    # Where an address is not a node's own, nothing can listen at it: the row above says so.
-    there = [node for node in nodes if node.private_address in seen[node.name].addresses]
-    # Nor where the book has been before: an engine that is just starting would find its ports taken, and its swarm
-    # would not come up.
-    heard = try_links(
+    # A node cannot listen on an address that it does not have. The address check reports such nodes.
+    testable = [node for node in nodes if node.private_address in all_facts[node.name].addresses]
+    # Start no listeners on nodes that swarmbook has set up: an engine that is starting would find its ports taken, and
+    # its swarm would not come up.
+    link_results = check_links(
         book.fleet,
-        there,
+        testable,
         ports,
         busy,
         mtu,
-        {name: facts.boot for name, facts in seen.items()},
-        [name for name, facts in seen.items() if facts.ours],
+        {name: facts.boot for name, facts in all_facts.items()},
+        [name for name, facts in all_facts.items() if facts.ours],
         timeout_s=book.params.wait_timeout,
     )
-    rows = judge(book.params, nodes, seen, {node.name: heard.get(node.name, Received()) for node in nodes})
+    rows = preflight_checks(
+        book.params, nodes, all_facts, {node.name: link_results.get(node.name, LinkResults()) for node in nodes}
+    )
     return CheckTable([*rows, *outside_checks(book, before_wall=True)])

@@ -22,11 +22,11 @@ from swarmbook.ssh.probe import Facts as Answer
 from swarmbook.ssh.probe import Probe, address, number, word
 
 _SECONDS = re.compile(r"[0-9]{1,12}(\.[0-9]{1,9})?")
-#: Seconds that a name may take: the resolver asks each of three servers twice, 5 s each, and most that answer do so in
-#: a few ms.
-RESOLVES_S = 12
-#: The clock first: what comes after it takes its time.
-_ASK = """date +%s.%N | as now
+#: Timeout for resolving a name, in seconds. The resolver tries each of three servers twice, for 5 s each. A working
+#: server usually answers within a few milliseconds.
+DNS_TIMEOUT_S = 12
+#: The clock is read first, because the other commands can be slow.
+_SCRIPT = """date +%s.%N | as now
 # Listeners that a killed preflight left would be taken for someone's.
 for dir in /run/swarmbook-preflight-*; do [ ! -d "$dir" ] || { @!{clear}
 }; done
@@ -75,26 +75,26 @@ class Listener:
 
 @dataclass(frozen=True)
 class Facts:
-    """What a node says of itself.
+    """The facts that a node reports before installation.
 
     Args:
-        release: Its os-release.
-        init: Its first process.
-        hostname: What it calls itself.
-        machine: Its machine id.
-        boot: The boot id of its kernel.
-        free: Bytes free on the system's disk.
-        addresses: Interface by IPv4 address.
-        mtu: By interface, bytes.
-        kernel: What its kernel has, of overlay, VXLAN, IPVS, ESP, device-mapper.
-        listeners: Who listens.
-        ours: Whether the book has been there before.
-        clock: Seconds that its clock is ahead of this computer's, and by how many that may be wrong.
-        names: Where it finds the other nodes' names, as far as it does.
-        unanswered: Names for which its name servers had no answer in time, not even that there is none.
-        packages: Who works with its package manager; empty where no one does.
-        barred: Ports to which its SSH server forwards nothing, and what it says.
-        admits: Addresses that a wall of ours on it takes for nodes; empty where none stands.
+        release: The contents of its os-release file.
+        init: The name of process 1.
+        hostname: Its hostname.
+        machine: Its machine ID.
+        boot: Its kernel's boot ID.
+        free: Free bytes on the root disk.
+        addresses: Interface names, by IPv4 address.
+        mtu: MTUs in bytes, by interface.
+        kernel: The supported features among overlay, VXLAN, IPVS, ESP and device-mapper.
+        listeners: Its listening sockets.
+        ours: Whether swarmbook has set up the node before.
+        clock: Its clock's offset from this computer's clock, and the uncertainty of that offset, in seconds.
+        names: The addresses to which it resolves the other nodes' names.
+        unanswered: Names whose DNS lookup timed out.
+        packages: The process that is using the package manager; empty if there is none.
+        barred: Ports to which its SSH server refuses to forward, each with the reason.
+        admits: The node addresses that swarmbook's firewall admits; empty if the firewall is not installed.
         netfilter: Packet filtering features that its kernel lacks.
         architecture: Its CPU architecture, by Docker's name.
         engine: The version of its Docker Engine; empty if none is installed.
@@ -128,77 +128,72 @@ class Facts:
     host_firewall: str = ""
 
 
-def read_facts(said: Answer, began: float, ended: float) -> Facts:
-    """Read what a node has answered.
+def read_facts(output: Answer, began: float, ended: float) -> Facts:
+    """Parse the output of :func:`about_node`.
 
     Args:
-        said: The facts of :func:`about_node`.
-        began: This computer's clock when it was asked.
-        ended: And when the answer was there.
+        output: The probe's output.
+        began: This computer's time when the probe was sent.
+        ended: This computer's time when the output arrived.
 
     Raises:
-        ValueError: It is not what it should be.
+        ValueError: The output is malformed.
     """
 
-    def one(name: str) -> str:
-        return "".join(said[name]).strip()[:200]
+    def single(name: str) -> str:
+        return "".join(output[name]).strip()[:200]
 
     def pairs(name: str) -> list[list[str]]:
-        return [line.split() for line in said[name] if len(line.split()) == 2]
+        return [line.split() for line in output[name] if len(line.split()) == 2]
 
     listeners = []
-    for protocol, end, *process in (line.split() for line in said["listeners"] if line):
+    for protocol, end, *process in (line.split() for line in output["listeners"] if line):
         address_part, _, port = end.rpartition(":")
         name = process[0].split('"')[1] if process and '"' in process[0] else ""
         address_part = address_part.partition("%")[0].strip("[]")
         listeners.append(Listener(word(protocol), address_part[:60], number(port, 65535), name[:60]))
     return Facts(
-        release=read_os_release(said["os"]),
-        init=word(one("init")),
-        hostname=word(one("hostname")),
-        machine=word(one("machine")),
-        boot=word(one("boot")),
-        free=number(one("free") or "0"),
+        release=read_os_release(output["os"]),
+        init=word(single("init")),
+        hostname=word(single("hostname")),
+        machine=word(single("machine")),
+        boot=word(single("boot")),
+        free=number(single("free") or "0"),
         addresses={address(found): word(interface) for interface, found in pairs("addresses")},
         mtu={word(interface): number(mtu, 1 << 20) for interface, mtu in pairs("mtu")},
-        kernel=frozenset(word(line) for line in said["kernel"]),
+        kernel=frozenset(word(line) for line in output["kernel"]),
         listeners=tuple(listeners),
-        ours=one("ours") == "yes",
-        # It looked at its clock at some moment in between.
-        clock=(_moment(one("now")) - (began + ended) / 2, (ended - began) / 2),
+        ours=single("ours") == "yes",
+        # The node read its clock at some time between `began` and `ended`.
+        clock=(_parse_timestamp(single("now")) - (began + ended) / 2, (ended - began) / 2),
         names={word(name): address(found) for name, found in pairs("names") if found != "-"},
         unanswered=tuple(sorted(word(name) for name, found in pairs("names") if found == "-")),
-        packages=USERS_OF_PACKAGES.read(said),
-        admits=frozenset(address(found) for found in said["admits"] if found),
-        netfilter=frozenset(word(line) for line in said["netfilter"]),
-        architecture=docker_architecture(word(one("architecture"))),
-        engine=word(one("engine")),
-        candidate=word(one("candidate")),
-        owner=word(one("owner")),
-        host_firewall=word(one("host_firewall")),
+        packages=USERS_OF_PACKAGES.read(output),
+        admits=frozenset(address(found) for found in output["admits"] if found),
+        netfilter=frozenset(word(line) for line in output["netfilter"]),
+        architecture=docker_architecture(word(single("architecture"))),
+        engine=word(single("engine")),
+        candidate=word(single("candidate")),
+        owner=word(single("owner")),
+        host_firewall=word(single("host_firewall")),
     )
 
 
-def _moment(text: str) -> float:
-    """Parse seconds since 1970. Python reads `nan` as a number too, and a clock of nan would differ from none."""
+def _parse_timestamp(text: str) -> float:
+    """Parse a Unix timestamp. ``float`` alone would accept ``nan``, which passes every skew comparison."""
     if not _SECONDS.fullmatch(text):
         raise ValueError(f"invalid time: {text[:80]!r}")
     return float(text)
 
 
 def about_node(others: Sequence[str], clock: Callable[[], float] = time.time) -> Probe[Facts]:
-    """Ask what a node says about itself, and where it finds the others' names.
-
-    Args:
-        others: Names of the other nodes.
-        clock: This computer's.
-    """
+    """Build the probe that gathers a node's facts and resolves the names of the other nodes."""
     began = clock()
     script = lines(
         sh(
-            _ASK,
+            _SCRIPT,
             others=others,
-            within=RESOLVES_S,
+            within=DNS_TIMEOUT_S,
             esp=HAS_ESP,
             admits=ADMITS,
             clear=CLEAR,
@@ -211,4 +206,4 @@ def about_node(others: Sequence[str], clock: Callable[[], float] = time.time) ->
         ),
         OS_RELEASE,
     )
-    return Probe(script, lambda said: read_facts(said, began, clock()))
+    return Probe(script, lambda output: read_facts(output, began, clock()))

@@ -43,13 +43,13 @@ from swarmbook.state.cluster import Cluster
 
 @dataclass(frozen=True)
 class KeyFile:
-    """The cluster's SSH key, as far as it is there.
+    """The state of the cluster's SSH key.
 
     Args:
-        there: Whether it is.
-        private: Whether only its owner may read it.
-        needed: Whether anyone logs in with it.
-        keys: What logs in to hosts of one's own.
+        there: Whether the key file exists.
+        private: Whether only its owner can read it.
+        needed: Whether any login uses the key.
+        keys: Checks of the keys that log in to the user's own hosts.
     """
 
     there: bool
@@ -64,9 +64,9 @@ class Key(Step[KeyFile, str]):
     No key is generated if the user's own hosts accept other keys.
 
     Raises:
-        UsageError: The key that is named cannot be used, or none is known for a host.
-        WorldError: An ssh-agent is not there, or does not hold a key that is named.
-        ForeignData: The cluster has another one already.
+            UsageError: The configured key is unusable, or a host has no known key.
+            WorldError: No ssh-agent is running, or the agent does not hold a configured key.
+            ForeignData: The cluster already has a different key.
     """
 
     name = "SSH key"
@@ -77,19 +77,19 @@ class Key(Step[KeyFile, str]):
 
     def observe(self, book: Book) -> KeyFile:
         file = book.cluster.key_file
-        there = file.exists()
-        source = _source(book)
+        exists = file.exists()
+        source = _key_to_import(book)
         if source is not None:
-            wanted = public_part(source)
-            if there and not same_key(wanted, public_part(file)):
+            source_key = public_part(source)
+            if exists and not same_key(source_key, public_part(file)):
                 raise ForeignData(
                     "the cluster already has a different SSH key",
                     where=str(file),
-                    wanted=f"the key of {source}, {fingerprint(wanted)}",
+                    wanted=f"the key of {source}, {fingerprint(source_key)}",
                     seen=fingerprint(public_part(file)),
                     next="leave ssh_key_file empty to use the existing key, which the nodes already accept",
                 )
-        elif not there and any(node.identity.own for node in book.cluster.nodes):
+        elif not exists and any(node.identity.own for node in book.cluster.nodes):
             raise HostUnreachable(
                 "the cluster's SSH key is missing, and its nodes would not accept a new key",
                 where=str(file),
@@ -97,10 +97,10 @@ class Key(Step[KeyFile, str]):
                 code=Code.KEY_GONE,
             )
         keys = key_checks(book) if book.params.provider == "generic" else []
-        return KeyFile(there, there and file.stat().st_mode & 0o077 == 0, source is not None or not keys, tuple(keys))
+        return KeyFile(exists, exists and file.stat().st_mode & 0o077 == 0, source is not None or not keys, tuple(keys))
 
     def want(self, book: Book, seen: KeyFile) -> str:
-        return str(_source(book) or "")
+        return str(_key_to_import(book) or "")
 
     def plan(self, wanted: str, seen: KeyFile) -> list[Change]:
         if seen.there or not seen.needed:
@@ -121,15 +121,15 @@ class Key(Step[KeyFile, str]):
         return [*own, *seen.keys]
 
 
-def _source(book: Book) -> Path | None:
-    """Return the path of the key that is to be taken; from the book's folder, wherever the kernel runs.
+def _key_to_import(book: Book) -> Path | None:
+    """Return the path of the key to import, relative to the book's folder instead of the kernel's directory.
 
-    One that an agent has to hold stays where it is.
+    Return None for a key that is only usable through an ssh-agent.
     """
     p = book.params
     path = book.cluster.root / Path(p.ssh_key_file).expanduser() if p.ssh_key_file else None
-    agents = p.provider == "generic" and p.ssh_agent
-    return None if path is not None and agents and not usable(path) and public_beside(path) else path
+    uses_agent = p.provider == "generic" and p.ssh_agent
+    return None if path is not None and uses_agent and not usable(path) and public_beside(path) else path
 
 
 key = Key()
@@ -137,7 +137,7 @@ key = Key()
 
 @look(hosts=0)
 def price(book: Book) -> Table:
-    """Show what the machines are and cost, before anything is ordered."""
+    """Show the machines' specifications and prices before anything is ordered."""
     offers = provider_for(book).offers(book.params.nodes)
     monthly = any(o.monthly_cost for o in offers)
     costs = [o.monthly_cost if monthly else o.hourly_cost for o in offers]
@@ -150,13 +150,13 @@ def price(book: Book) -> Table:
 
 @dataclass(frozen=True)
 class Machines:
-    """The machines as they are.
+    """The observed state of the machines.
 
     Args:
-        found: What the provider knows of.
-        inventory: What the cluster's folder says.
-        nodes: What the inventory should say; empty while a machine is missing or does not run.
-        pinned: The host keys that are pinned.
+        found: The machines that the provider reports.
+        inventory: The nodes in the cluster's inventory.
+        nodes: The nodes that the inventory should contain; empty while a machine is missing or stopped.
+        pinned: The pinned host keys.
     """
 
     found: tuple[Found, ...]
@@ -167,12 +167,12 @@ class Machines:
 
 @dataclass(frozen=True)
 class DesiredMachines:
-    """What the provider makes of it.
+    """The desired machines, and the provider's plan for them.
 
     Args:
         names: The nodes that should run.
-        changes: What the provider would do.
-        pin: The line by which a node's host key is pinned.
+        changes: The changes that the provider would make.
+        pin: Returns the line that pins a node's host key.
     """
 
     names: tuple[str, ...]
@@ -181,7 +181,7 @@ class DesiredMachines:
 
 
 class ProvideMachines(Step[Machines, DesiredMachines]):
-    """Get every machine of the parameters running, and write the inventory.
+    """Start every machine that the parameters list, and write the inventory.
 
     Raises:
         ConfirmationMissing: Machines cost money, and the parameter ``confirm`` is not ``ORDER``.
@@ -215,7 +215,8 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
         changes = list(wanted.changes)
         known = {node.name: node for node in seen.inventory}
         for node in seen.nodes:
-            # A machine that was restarted behind our back is published on other ports; a key file may have been edited.
+            # A machine that was restarted outside swarmbook is published on new ports, and a key file may have been
+            # edited.
             if known.get(node.name) != node:
                 changes.append(Change(node.name, Action.INVENTORY))
             elif wanted.pin(node) not in seen.pinned:
@@ -228,7 +229,7 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
             _require_usable(book, provider)
         provider.provision([c for c in changes if c.action not in (Action.INVENTORY, Action.PIN)])
         nodes = provider.wait(book.params.nodes)
-        if not provider.logs_in:  # what is known of the cluster is not given up for machines that let no one in
+        if not provider.logs_in:  # do not overwrite the inventory with machines that refuse the login
             _prove(book, [node for node in nodes if node not in seen.inventory])
         book.cluster.save_nodes(nodes, provider.name)
 
@@ -243,10 +244,10 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
 
     def forecast(self, ahead: Forecast, seen: Machines, changes: list[Change]) -> None:
         ahead.absent |= {change.host for change in changes if change.action in NEW_NODE}
-        late = [change.host for change in changes if change.action not in NEW_NODE]
-        if late:
+        pending = [change.host for change in changes if change.action not in NEW_NODE]
+        if pending:
             ahead.unknown = (
-                f"{', '.join(late)} cannot be inspected until notebook 01 has run (swarmbook run PARAMS --only 01)"
+                f"{', '.join(pending)} cannot be inspected until notebook 01 has run (swarmbook run PARAMS --only 01)"
             )
 
 
@@ -278,23 +279,23 @@ def _prove(book: Book, nodes: Sequence[Node]) -> None:
     The logins use the host keys that the provider reports.
 
     Raises:
-        HostUnreachable: One does not answer.
-        HostKeyMismatch: Another machine does.
-        LoginRefused: It does not let us in.
+            HostUnreachable: A machine does not respond.
+            HostKeyMismatch: A different machine responds at the address.
+            LoginRefused: A machine refuses the login.
     """
 
-    def one(node: Node) -> None:
+    def log_in(node: Node) -> None:
         with tempfile.NamedTemporaryFile("w", prefix="swarmbook-pins-") as pins:
             pins.write(book.cluster.pins_of(node))
             pins.flush()
             with contextlib.closing(Host(node, book.cluster, book.transcript, Path(pins.name))) as host:
-                host.ask(_WHO, quiet=True)
+                host.ask(_USER_AND_KERNEL, quiet=True)
 
-    fan_out(one, {node.name: node for node in nodes}, HOSTS_AT_ONCE)
+    fan_out(log_in, {node.name: node for node in nodes}, HOSTS_AT_ONCE)
 
 
-#: Who we are on a node, and what it runs.
-_WHO: Probe[tuple[str, str]] = Probe(
+#: The login user and the kernel of a node.
+_USER_AND_KERNEL: Probe[tuple[str, str]] = Probe(
     sh("id -un | as user; uname -sr | as kernel"),
     lambda facts: (word("".join(facts["user"])), line("".join(facts["kernel"]))[:80]),
 )
@@ -302,28 +303,31 @@ _WHO: Probe[tuple[str, str]] = Probe(
 
 @look()
 def reach(book: Book) -> CheckTable:
-    """Log in to every node over SSH, with the host key that was pinned."""
-    seen = book.fleet.each(lambda host: host.ask(_WHO))
-    wanted = "with the pinned host key, as root"
+    """Log in to every node over SSH, using its pinned host key."""
+    logins = book.fleet.each(lambda host: host.ask(_USER_AND_KERNEL))
+    expected = "with the pinned host key, as root"
     return CheckTable(
-        [Check(name, "logs in", wanted, f"{user}, {kernel}", user == "root") for name, (user, kernel) in seen.items()]
+        [
+            Check(name, "logs in", expected, f"{user}, {kernel}", user == "root")
+            for name, (user, kernel) in logins.items()
+        ]
     )
 
 
 @look(hosts=0)
 def doomed(book: Book) -> Table:
-    """Name all that 91 would remove; nothing is touched."""
-    return Table(["will be removed"], [[thing] for thing in _things(book)])
+    """List everything that notebook 91 would remove, without changing anything."""
+    return Table(["will be removed"], [[thing] for thing in _removable_resources(book)])
 
 
-def _things(book: Book) -> tuple[str, ...]:
+def _removable_resources(book: Book) -> tuple[str, ...]:
     return (*provider_for(book).doomed(), *_folder(book.cluster))
 
 
 def _folder(cluster: Cluster) -> list[str]:
-    """Name the cluster's folder, if it holds more than the lock of this command.
+    """Describe the cluster's folder, unless it holds only this command's lock.
 
-    A run that got no further than the key leaves one too.
+    Even a run that stopped after creating the SSH key leaves a folder.
     """
     folder = cluster.folder
     kept = {path.name for path in folder.iterdir()} - {"lock", "lock.json"} if folder.is_dir() else set()
@@ -343,7 +347,7 @@ class Cancel(Step[tuple[str, ...], None]):
 
     Raises:
         ConfirmationMissing: The parameter ``confirm`` is not ``CANCEL``.
-        PlanMismatch: There is more than what was approved.
+            PlanMismatch: More resources exist than were approved.
     """
 
     name = "cancel"
@@ -353,7 +357,7 @@ class Cancel(Step[tuple[str, ...], None]):
         return len(book.cluster.nodes)
 
     def observe(self, book: Book) -> tuple[str, ...]:
-        return _things(book)
+        return _removable_resources(book)
 
     def want(self, book: Book, seen: tuple[str, ...]) -> None:
         return None
@@ -364,12 +368,12 @@ class Cancel(Step[tuple[str, ...], None]):
     def apply(self, book: Book, wanted: None, seen: tuple[str, ...], changes: list[Change]) -> None:
         with Todo(changes) as todo:
             approved = {thing for change in todo.take(Action.REMOVE) for thing in change.things}
-        # A provider removes all that is the cluster's at once: what has come since is not among it.
-        if more := [thing for thing in _things(book) if thing not in approved]:
+        # A provider removes all of the cluster's resources at once, including any created after the approval.
+        if unapproved := [thing for thing in _removable_resources(book) if thing not in approved]:
             raise PlanMismatch(
                 "more resources would be removed than were approved; nothing was removed",
                 where=book.cluster.name,
-                seen="\n".join(more),
+                seen="\n".join(unapproved),
                 next="to review and approve the complete list: swarmbook cancel PARAMS",
             )
         provider_for(book).destroy()

@@ -13,7 +13,7 @@ from swarmbook.components.galera.probe import Member, found_on
 from swarmbook.components.galera.stack import own_secrets
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.state import listed
+from swarmbook.components.swarm.state import list_nodes
 from swarmbook.docker.types import SwarmNode
 from swarmbook.providers import provider_for
 from swarmbook.ssh.commands import sh
@@ -66,7 +66,7 @@ def listing(book: Book, manager: str) -> dict[str, SwarmNode]:
     Raises:
         WorldError: The swarm has no leader.
     """
-    return {node.name: node for node in listed(book, manager)}
+    return {node.name: node for node in list_nodes(book, manager)}
 
 
 def raft_peers(book: Book, name: str) -> dict[str, bool]:

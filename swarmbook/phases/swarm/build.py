@@ -16,11 +16,11 @@ from swarmbook.phases.swarm.delivery import Images, deliver
 from swarmbook.phases.swarm.step import form
 from swarmbook.ssh.fleet import fan_out
 
-Seen = tuple[Swarm, Images]
-Wanted = tuple[Params, Images]
+Observed = tuple[Swarm, Images]
+Desired = tuple[Params, Images]
 
 
-class Build(Step[Seen, Wanted]):
+class Build(Step[Observed, Desired]):
     """Form the swarm and distribute the images.
 
     Every node receives the Consul image. Managers and nodes that will run a member receive the MariaDB image.
@@ -33,25 +33,25 @@ class Build(Step[Seen, Wanted]):
 
     name = "swarm"
 
-    def observe(self, book: Book) -> Seen:
+    def observe(self, book: Book) -> Observed:
         return form.observe(book), deliver.observe(book)
 
-    def want(self, book: Book, seen: Seen) -> Wanted:
+    def want(self, book: Book, seen: Observed) -> Desired:
         return form.want(book, seen[0]), deliver.want(book, seen[1])
 
-    def plan(self, wanted: Wanted, seen: Seen) -> list[Change]:
+    def plan(self, wanted: Desired, seen: Observed) -> list[Change]:
         return form.plan(wanted[0], seen[0]) + deliver.plan(wanted[1], seen[1])
 
-    def apply(self, book: Book, wanted: Wanted, seen: Seen, changes: list[Change]) -> Seen:
+    def apply(self, book: Book, wanted: Desired, seen: Observed, changes: list[Change]) -> Observed:
         images = [change for change in changes if change.action is Action.IMAGES]
         others = [change for change in changes if change.action is not Action.IMAGES]
-        swarm = [seen[0]]  # as it is in the end
+        swarm = [seen[0]]  # the last entry is the final state
         parts: dict[str, Callable[[], None]] = {}
         if others:
             parts["the swarm"] = lambda: swarm.append(form.apply(book, wanted[0], seen[0], others))
         if images:
             parts["the images"] = lambda: deliver.apply(book, wanted[1], seen[1], images)
-        # To machines elsewhere, a manager of the swarm passes the images on: it has to be there first.
+        # For remote machines, a swarm manager forwards the images, so the swarm must exist first.
         if all(node.here for node in book.nodes):
             fan_out(lambda part: part(), parts)
         else:
@@ -60,20 +60,20 @@ class Build(Step[Seen, Wanted]):
         with book.asking():
             return swarm[-1], deliver.observe(book)
 
-    def verify(self, wanted: Wanted, seen: Seen) -> list[Check]:
+    def verify(self, wanted: Desired, seen: Observed) -> list[Check]:
         return form.verify(wanted[0], seen[0]) + deliver.verify(wanted[1], seen[1])
 
-    def materials(self, book: Book, wanted: Wanted, seen: Seen) -> list[Material]:
+    def materials(self, book: Book, wanted: Desired, seen: Observed) -> list[Material]:
         return deliver.materials(book, wanted[1], seen[1])
 
-    def files(self, book: Book, wanted: Wanted) -> Mapping[str, str]:
+    def files(self, book: Book, wanted: Desired) -> Mapping[str, str]:
         return deliver.files(book, wanted[1])
 
-    def assume(self, ahead: Forecast, params: Params, seen: Seen | None) -> Seen:
+    def assume(self, ahead: Forecast, params: Params, seen: Observed | None) -> Observed:
         swarm, images = seen or (None, None)
         return form.assume(ahead, params, swarm), deliver.assume(ahead, params, images)
 
-    def forecast(self, ahead: Forecast, seen: Seen, changes: list[Change]) -> None:
+    def forecast(self, ahead: Forecast, seen: Observed, changes: list[Change]) -> None:
         form.forecast(ahead, seen[0], changes)
 
 

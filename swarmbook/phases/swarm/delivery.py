@@ -24,11 +24,11 @@ from swarmbook.params import Params
 
 @dataclass(frozen=True)
 class Images:
-    """What every node should have, and what of that it lacks.
+    """The images that each node needs, and those that it lacks.
 
     Args:
-        names: By node, names of images by their tags.
-        lacking: Tags by node.
+        names: For each node, the image names by tag.
+        lacking: The missing tags, by node.
     """
 
     names: Mapping[str, Mapping[str, str]]
@@ -39,23 +39,23 @@ class Images:
         return tuple(self.names[node])
 
 
-def _wanted(params: Params, tag_of: Callable[[str], str]) -> Images:
+def _required_images(params: Params, tag_of: Callable[[str], str]) -> Images:
     """Return the images that each node needs.
 
     Every node needs the Consul image. The MariaDB image goes to nodes that will run a member, and to the managers,
     which forward it.
     """
-    keepers = {*params.members(), *params.managers()}
-    names = {node: ("consul", *(("galera",) if node in keepers else ())) for node in params.nodes}
+    galera_nodes = {*params.members(), *params.managers()}
+    names = {node: ("consul", *(("galera",) if node in galera_nodes else ())) for node in params.nodes}
     tags = {name: tag_of(name) for name in ALWAYS}
     return Images({node: {tags[name]: name for name in images} for node, images in names.items()})
 
 
 class Deliver(Step[Images, Images]):
-    """Send Consul's image to every node, and MariaDB's to the managers and to those that will carry a member."""
+    """Send the Consul image to every node, and the MariaDB image to the managers and the members' nodes."""
 
     def observe(self, book: Book) -> Images:
-        wanted = _wanted(book.params, lambda name: image_of(book, name))
+        wanted = _required_images(book.params, lambda name: image_of(book, name))
         lacking = missing_images(book.engines(), {name: wanted.tags(name) for name in book.ready()})
         return replace(wanted, lacking=lacking)
 
@@ -64,7 +64,7 @@ class Deliver(Step[Images, Images]):
 
     def plan(self, wanted: Images, seen: Images) -> list[Change]:
         return [
-            # Not by the content: until an image is built no one knows it, and a plan would not be the same after that.
+            # Omit the content hash: it is unknown until the image is built, so the plan would change after the build.
             Change(node, Action.IMAGES, tuple(tag.partition("-")[0] for tag in lacking))
             for node, lacking in seen.lacking.items()
             if lacking
@@ -73,7 +73,8 @@ class Deliver(Step[Images, Images]):
     def apply(self, book: Book, wanted: Images, seen: Images, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             sent = todo.take(Action.IMAGES)
-            # What shares layers goes in one archive, so a node that lacks one is offered all that it should have.
+            # Images that share layers are sent in one archive, so a node that lacks any image is offered all of its
+            # images.
             ensure_images(book, {change.host: list(wanted.names[change.host].values()) for change in sent})
 
     def verify(self, wanted: Images, seen: Images) -> list[Check]:
@@ -93,13 +94,13 @@ class Deliver(Step[Images, Images]):
 
     def files(self, book: Book, wanted: Images) -> Mapping[str, str]:
         found: dict[str, str] = {}
-        for node in wanted.lacking:  # the first that carries each image; mostly the first of all
+        for node in wanted.lacking:  # read each SBOM from the first node that has the image
             if new := [tag for tag, name in wanted.names[node].items() if f"sbom/{name}.cdx.json" not in found]:
                 found |= image_sboms(book.engine(node), new)
         return found
 
     def assume(self, ahead: Forecast, params: Params, seen: Images | None) -> Images:
-        known = seen or _wanted(params, lambda name: recipe_of(params, name).tag)
+        known = seen or _required_images(params, lambda name: recipe_of(params, name).tag)
         return replace(known, lacking={name: known.lacking.get(name, known.tags(name)) for name in params.nodes})
 
 

@@ -19,7 +19,7 @@ from swarmbook.book.step import Step
 from swarmbook.components.host.ownership import claim, record_new_swarm
 from swarmbook.components.swarm.autolock import lock
 from swarmbook.components.swarm.probe import LOCAL, Local
-from swarmbook.components.swarm.state import NEW_JOIN_TOKENS, Swarm, gone, late, observe
+from swarmbook.components.swarm.state import NEW_JOIN_TOKENS, Swarm, is_excluded, late, observe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
 from swarmbook.model.health import Role
@@ -28,15 +28,15 @@ from swarmbook.phases.swarm.verify import swarm_checks
 from swarmbook.ssh.commands import Script, lines, sh
 
 _PORT = 2377
-#: Seconds in which each node reports to the managers. A node that is silent for three periods counts as down, and the
-#: swarm ends every container on it and starts it again, the database too. The engine's 5 s is short for a busy
-#: computer, and nothing here waits for the swarm to notice: no service moves to another node.
+#: The nodes' heartbeat period, in seconds. A node that misses three heartbeats counts as down, and the swarm restarts
+#: all of its containers, including the database. Docker's default of 5 s is too short for a busy computer. Slower
+#: detection costs nothing here, because no service moves to another node.
 _HEARTBEAT_S = 20
-#: The engine's own; any other is what a person has set.
+#: Docker's default. Any other value was set by an operator and is kept.
 _DEFAULT_HEARTBEAT_S = 5
 #: Seconds between the leader's heartbeats to the other managers.
 _RAFT_TICK_S = 1.0
-#: Label of a node that a run went on without, and drained; a node that a person has drained does not have it.
+#: Marks a node that swarmbook drained because a run excluded it. A node drained by an operator lacks this label.
 _LEFT_OUT = "swarmbook.left-out"
 
 
@@ -85,24 +85,24 @@ class Form(Step[Swarm, Params]):
                 )
             if node.labels.get("name") != name:
                 if seen.local[name].foreign:
-                    raise _not_ours(name)
+                    raise _foreign_swarm_error(name)
                 changes.append(label)
             if seen.local[name].foreign or seen.local[name].unrecorded:
                 changes.append(Change(name, Action.RECORD_SWARM))
             if _LEFT_OUT in node.labels:
                 changes.append(Change(name, Action.TAKE_BACK, (node.id,)))
-            if late(node):  # its engine answers: it is on its way, after a manager was lost, say
+            if late(node):  # its engine responds, so it is reconnecting, for example after the loss of a manager
                 changes.append(Change(name, Action.AWAIT_NODE, because=node.state))
         if seen.id and seen.heartbeat_s == _DEFAULT_HEARTBEAT_S:
             changes.append(Change("cluster", Action.HEARTBEAT, (str(_HEARTBEAT_S),)))
-        # A machine that was made again joins as a new node. Its old entry would count as a lost manager for ever, and a
-        # raft in which two members have one address loses its way: it goes first, whether or not it is down already.
-        # What a person has switched on by hand, and keeps the key of, stays.
+        # Keep autolock on if an operator enabled it manually and holds the key.
         if wanted.swarm_autolock and not (seen.autolock and seen.key_is_kept):
             changes.append(Change("cluster", Action.AUTOLOCK, ("on",)))
         elif not wanted.swarm_autolock and seen.autolock and seen.key_is_kept:
             changes.append(Change("cluster", Action.AUTOLOCK, ("off",)))
-        return [*_forgotten(wanted, seen), *changes, *_left_out(wanted, seen)]
+        # A rebuilt machine joins as a new node. Its old entry would count as a lost manager forever, and Raft breaks
+        # when two members share an address. The old entry is therefore removed first, even if it is not down yet.
+        return [*_plan_stale_node_removal(wanted, seen), *changes, *_plan_drains(wanted, seen)]
 
     def apply(self, book: Book, wanted: Params, seen: Swarm, changes: list[Change]) -> Swarm:
         address = {node.name: node.private_address for node in book.nodes}
@@ -110,13 +110,13 @@ class Form(Step[Swarm, Params]):
             new = []
             for change in todo.take(Action.INIT_SWARM):
                 book.fleet[change.host].run(
-                    record_new_swarm(book.cluster.name, _init(address[change.host], wanted.swarm_address_pool))
+                    record_new_swarm(book.cluster.name, _init_script(address[change.host], wanted.swarm_address_pool))
                 )
                 new.append(change.host)
-            leader = _leader(wanted, seen)
-            forgotten = [_forget(change) for change in todo.take(Action.FORGET)]
-            if forgotten:
-                book.fleet[leader].run(lines(sh("set -e"), *forgotten))
+            leader = _ready_manager(wanted, seen)
+            removals = [_remove_node_script(change) for change in todo.take(Action.FORGET)]
+            if removals:
+                book.fleet[leader].run(lines(sh("set -e"), *removals))
             joins = todo.take(Action.JOIN_SWARM)
             if claimed := [change.host for change in (*todo.take(Action.RECORD_SWARM), *joins)]:
                 record = claim(book.cluster.name, seen.id or book.fleet[leader].ask(LOCAL).swarm)
@@ -160,7 +160,7 @@ class Form(Step[Swarm, Params]):
             todo.take(Action.AWAIT_NODE)
             for change in todo.take(Action.AUTOLOCK):
                 lock(book, leader, change.things == ("on",))
-        return _settled(book)
+        return _wait_until_ready(book)
 
     def verify(self, wanted: Params, seen: Swarm) -> list[Check]:
         return swarm_checks(wanted, seen)
@@ -186,7 +186,7 @@ class Form(Step[Swarm, Params]):
 form = Form()
 
 
-def _not_ours(name: str) -> ForeignData:
+def _foreign_swarm_error(name: str) -> ForeignData:
     return ForeignData(
         f"{name} is in a swarm that swarmbook did not create; the swarm was not changed",
         where=name,
@@ -198,9 +198,9 @@ def _not_ours(name: str) -> ForeignData:
     )
 
 
-def _refuse_overlap(params: Params, seen: Swarm) -> None:
+def _refuse_overlap(params: Params, swarm: Swarm) -> None:
     pool = ipaddress.ip_network(params.swarm_address_pool)
-    for name, local in seen.local.items():
+    for name, local in swarm.local.items():
         clash = next((r for r in local.routes if pool.overlaps(ipaddress.ip_network(r, strict=False))), None)
         if clash:
             raise UsageError(
@@ -212,53 +212,53 @@ def _refuse_overlap(params: Params, seen: Swarm) -> None:
             )
 
 
-def _forgotten(params: Params, seen: Swarm) -> list[Change]:
-    ours = {local.id for local in seen.local.values()}
+def _plan_stale_node_removal(params: Params, swarm: Swarm) -> list[Change]:
+    current_ids = {local.id for local in swarm.local.values()}
     changes = []
-    for node in seen.nodes.values():
+    for node in swarm.nodes.values():
         name = node.name
-        if name in params.nodes and node.id not in ours:
+        if name in params.nodes and node.id not in current_ids:
             changes.append(Change(name, Action.FORGET, (node.id, node.role.value)))
     return changes
 
 
-def _left_out(params: Params, seen: Swarm) -> list[Change]:
+def _plan_drains(params: Params, swarm: Swarm) -> list[Change]:
     """Plan the changes that stop the swarm from relying on unavailable nodes.
 
     Otherwise the swarm would wait for those nodes in the middle of an update.
     """
     return [
         Change(node.name, Action.LEAVE_OUT, (node.id,))
-        for node in seen.nodes.values()
-        if gone(params, node) and node.availability == "active"
+        for node in swarm.nodes.values()
+        if is_excluded(params, node) and node.availability == "active"
     ]
 
 
-def _forget(change: Change) -> Script:
+def _remove_node_script(change: Change) -> Script:
     id, role = change.things
     demote = sh("docker node demote @{id}", id=id) if role == Role.MANAGER.value else sh("true")
     return lines(demote, sh("docker node rm --force @{id}", id=id))
 
 
-def _init(own: str, pool: str) -> Script:
+def _init_script(address: str, pool: str) -> Script:
     return sh(
         "docker swarm init --advertise-addr @{own} --data-path-addr @{own} --listen-addr @{listen} "
         "--default-addr-pool @{pool} --default-addr-pool-mask-length 24 --dispatcher-heartbeat @{heartbeat}s >/dev/null",
-        own=own,
-        listen=f"{own}:{_PORT}",
+        own=address,
+        listen=f"{address}:{_PORT}",
         pool=pool,
         heartbeat=str(_HEARTBEAT_S),
     )
 
 
-def _leader(params: Params, seen: Swarm) -> str:
+def _ready_manager(params: Params, swarm: Swarm) -> str:
     """Return a manager that is ready to take commands."""
-    if not seen.id:
+    if not swarm.id:
         return params.managers()[0]
     ready = (
         name
         for name in params.nodes
-        if (node := seen.node(name)) and node.role is Role.MANAGER and node.state == "ready"
+        if (node := swarm.node(name)) and node.role is Role.MANAGER and node.state == "ready"
     )
     return next(ready)
 
@@ -267,8 +267,8 @@ def _join_all(book: Book, joins: list[Change], address: Mapping[str, str], leade
     tokens = book.engine(leader).join_tokens()
     remote = f"{address[leader]}:{_PORT}"
     by_role = {role: [c.host for c in joins if c.things == (role.value,)] for role in Role}
-    # Managers one after the other, since each changes the raft group: at once, two took up to twice as long. Workers
-    # all at once.
+    # Managers join one at a time, because each changes the Raft group: two concurrent joins took up to twice as long.
+    # Workers join concurrently.
     for name in by_role[Role.MANAGER]:
         _join(book, name, address[name], remote, tokens.manager)
     workers = by_role[Role.WORKER]
@@ -276,55 +276,55 @@ def _join_all(book: Book, joins: list[Change], address: Mapping[str, str], leade
 
 
 def _wait_for_heartbeat(book: Book, manager: str) -> None:
-    """Wait for the heartbeat by which a new manager learns who leads.
+    """Wait for the Raft heartbeat that tells a new manager which node is the leader.
 
-    It holds a question that comes earlier for a whole second (``LeaderConn`` in swarmkit's raft.go), so these are given
-    up quickly.
+    The manager blocks an earlier request for a whole second (``LeaderConn`` in swarmkit's raft.go), so each attempt has
+    a short timeout.
     """
     engine = book.engine(manager)
 
-    def knows() -> tuple[bool, str]:
+    def knows_leader() -> tuple[bool, str]:
         try:
             return engine.reaches_leader(0.1), ""
         except EngineUnavailable:
             return False, "no answer"
 
-    with contextlib.suppress(WaitTimeout):  # a slow manager is waited for with all other nodes
-        wait_for(f"{manager} reports a leader", knows, timeout_s=_RAFT_TICK_S, slowest_s=0.05)
+    with contextlib.suppress(WaitTimeout):  # the later wait for all nodes covers a slow manager
+        wait_for(f"{manager} reports a leader", knows_leader, timeout_s=_RAFT_TICK_S, slowest_s=0.05)
 
 
-def _join(book: Book, name: str, own: str, remote: str, token: str) -> None:
-    """Join over the API: on a command line, every user of the node could read the token."""
+def _join(book: Book, name: str, address: str, remote: str, token: str) -> None:
+    """Join through the API, because every user on the node could read a token on a command line."""
     register(token)
-    listen = f"{own}:{_PORT}"
+    listen = f"{address}:{_PORT}"
     started = time.monotonic()
     with doing(name, "docker swarm join"):
-        book.engine(name).join_swarm(remote, token, listen=listen, advertise=own)
-    typed = sh(
+        book.engine(name).join_swarm(remote, token, listen=listen, advertise=address)
+    command = sh(
         "docker swarm join --token @{token} --advertise-addr @{own} --data-path-addr @{own} --listen-addr @{listen} @{remote}",
         token=token,
-        own=own,
+        own=address,
         listen=listen,
         remote=remote,
     )
-    book.transcript.record(name, typed, 0, time.monotonic() - started)
+    book.transcript.record(name, command, 0, time.monotonic() - started)
 
 
-def _settled(book: Book) -> Swarm:
-    """Wait until every node is ready; return the swarm as it is then."""
+def _wait_until_ready(book: Book) -> Swarm:
+    """Wait until every node is ready, and return the swarm's state."""
 
-    def look() -> tuple[bool, Swarm | str]:
-        seen = observe(book, fresh=True)
+    def check() -> tuple[bool, Swarm | str]:
+        swarm = observe(book, fresh=True)
         missing = [
             f"{node.hostname}: {node.state} {node.manager}"
-            for node in seen.nodes.values()
-            if not gone(book.params, node) and late(node)
+            for node in swarm.nodes.values()
+            if not is_excluded(book.params, node) and late(node)
         ]
-        return not missing, "; ".join(missing) or seen
+        return not missing, "; ".join(missing) or swarm
 
     found = wait_for(
         "every node is ready",
-        look,
+        check,
         timeout_s=book.params.wait_timeout,
         where="swarm",
         next="swarmbook status PARAMS",

@@ -11,7 +11,7 @@ from swarmbook.book.shared_probes import ask_lately
 from swarmbook.book.step import look
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.probe import LOCAL, Local
-from swarmbook.components.swarm.state import IN_RAFT, Swarm, gone, read
+from swarmbook.components.swarm.state import IN_RAFT, Swarm, is_excluded, read
 from swarmbook.docker.types import SwarmNode
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.health import Role
@@ -19,44 +19,44 @@ from swarmbook.params import Params
 from swarmbook.render.drawing import Card, Part, topology
 
 
-def swarm_checks(params: Params, seen: Swarm) -> list[Check]:
-    """Check every node's role and state, one leader, and no node too many."""
+def swarm_checks(params: Params, swarm: Swarm) -> list[Check]:
+    """Check every node's role and state, that there is one leader, and that the swarm has no extra nodes."""
     rows = []
     managers = params.managers()
     for name in params.nodes:
         role = "manager" if name in managers else "worker"
-        node = seen.node(name)
+        node = swarm.node(name)
         if node is None:
-            rows.append(equal(name, "swarm", role, seen.local[name].state))
+            rows.append(equal(name, "swarm", role, swarm.local[name].state))
             continue
         rows += [
             equal(name, "role", role, node.role),
             equal(name, "state", "ready, active", f"{node.state}, {node.availability}"),
         ]
         if role == "manager":
-            fine = node.manager in IN_RAFT
-            rows.append(Check(name, "manager status", "leader or reachable", node.manager, fine))
-    leaders = [node.hostname for node in seen.nodes.values() if node.manager == "leader"]
+            healthy = node.manager in IN_RAFT
+            rows.append(Check(name, "manager status", "leader or reachable", node.manager, healthy))
+    leaders = [node.hostname for node in swarm.nodes.values() if node.manager == "leader"]
     rows.append(equal("cluster", "leaders", 1, len(leaders)))
-    here = [node for node in seen.nodes.values() if not gone(params, node)]
-    rows.append(equal("cluster", "nodes in the swarm", len(params.nodes), len(here)))
+    included = [node for node in swarm.nodes.values() if not is_excluded(params, node)]
+    rows.append(equal("cluster", "nodes in the swarm", len(params.nodes), len(included)))
     if params.swarm_autolock:
-        key = "" if seen.key_is_kept else ", but the unlock key is not in the cluster directory"
-        rows.append(equal("cluster", "autolock", "on", f"on{key}" if seen.autolock else "off"))
+        key = "" if swarm.key_is_kept else ", but the unlock key is not in the cluster directory"
+        rows.append(equal("cluster", "autolock", "on", f"on{key}" if swarm.autolock else "off"))
     return rows
 
 
 def _card(name: str, node: SwarmNode | None) -> Card:
     if node is None:
         return Card(name, (Part("swarm", "not joined", "bad"),))
-    fine = node.manager in IN_RAFT or node.role is Role.WORKER
+    healthy = node.manager in IN_RAFT or node.role is Role.WORKER
     return Card(
         name,
         (
             Part("state", node.state, "ok" if node.state == "ready" else "bad"),
             Part("availability", node.availability, "ok" if node.availability == "active" else "bad"),
             Part("role", node.role.value, "ok"),
-            Part("raft", node.manager or "none", "ok" if fine else "bad"),
+            Part("raft", node.manager or "none", "ok" if healthy else "bad"),
         ),
     )
 
@@ -67,14 +67,19 @@ def engine_checks(local: Mapping[str, Local]) -> list[Check]:
     When Docker is stopped, the node's manager, Consul agent and member are down too.
     """
     return [
-        Check(name, "engine", "running", "running" if seen.answers else seen.silence, seen.answers, Code.ENGINE_STOPPED)
-        for name, seen in local.items()
+        Check(
+            name, "engine", "running", "running" if state.answers else state.silence, state.answers, Code.ENGINE_STOPPED
+        )
+        for name, state in local.items()
     ]
 
 
 @look()
 def nodes_table(book: Book) -> CheckTable:
-    """Show every node's role, state, manager status, engine and labels; of engines that do not answer, only that."""
+    """Show every node's role, state, manager status, engine and labels.
+
+    If any engine does not respond, show only the engines' states.
+    """
     require_swarm(book)
     local = book.fleet.each(lambda host: ask_lately(book, host, LOCAL))
     engines_up = engine_checks(local)
@@ -82,10 +87,10 @@ def nodes_table(book: Book) -> CheckTable:
         cards = [Card(c.host, (Part("engine", c.seen, "ok" if c.ok else "bad"),)) for c in engines_up]
         show_picture(topology(cards, "The engines"), "the engines: the table below")
         return CheckTable(engines_up)
-    seen = read(book, local)
-    rows = swarm_checks(book.params, seen)
-    engines = sorted({node.engine for node in seen.nodes.values()})
-    cards = [_card(name, seen.node(name)) for name in book.params.nodes]
+    swarm = read(book, local)
+    rows = swarm_checks(book.params, swarm)
+    engines = sorted({node.engine for node in swarm.nodes.values()})
+    cards = [_card(name, swarm.node(name)) for name in book.params.nodes]
     show_picture(topology(cards, "The swarm"), "the swarm: the table below")
     rows.append(Check("cluster", "engine versions", "one", ", ".join(engines), len(engines) == 1))
     return CheckTable(rows)

@@ -331,7 +331,7 @@ def test_overlay(file: Path) -> None:
         observed = dict(case["observed"])
         there = overlay.Network(params.overlay_network, **observed.pop("network")) if "network" in observed else None
         seen = overlay.Overlay(**observed, network=there)
-        return partial(overlay.create.plan, overlay.wanted_network(params, seen), seen)
+        return partial(overlay.create.plan, overlay.desired_network(params, seen), seen)
 
     check(file, "06", prepare)
 

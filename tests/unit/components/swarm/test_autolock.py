@@ -84,7 +84,7 @@ def test_a_key_that_is_not_the_swarms_any_more_is_not_kept(book: Book, swarm: Sw
 
 def test_a_manager_is_unlocked_by_the_new_key_or_by_the_one_before(book: Book, swarm: Swarm) -> None:
     autolock.lock(book, "sw1", True)
-    autolock.keep_new_key(book, "sw1")
+    autolock.rotate_unlock_key(book, "sw1")
     assert book.cluster.secret(autolock.KEY).reveal() == NEW
     for key in (NEW, OLD):  # one that has not taken the new one over yet
         swarm.key, swarm.locked = key, True

@@ -12,7 +12,7 @@ from swarmbook.base.errors import CheckFailed, OutOfOrder, WorldError
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import state
 from swarmbook.components.swarm.probe import NOT_INSTALLED, Local
-from swarmbook.components.swarm.state import listed, observe
+from swarmbook.components.swarm.state import list_nodes, observe
 from swarmbook.docker.types import SwarmNode
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
@@ -67,7 +67,7 @@ def test_a_leader_that_was_just_elected_is_given_the_time_to_hear_of_its_nodes()
     heard = (node("sw2"), node("sw3"), node("gone", "unknown"))
     asked = Host("sw2", "The swarm does not have a leader.", (node("sw2"), node("sw3", "unknown")), heard)
     one = SimpleNamespace(fleet=Fleet(sw2=asked), params=Params(), ready=lambda: ["sw2", "sw3"])
-    assert listed(cast(Any, one), "sw2") == heard and len(asked.asked) == 3
+    assert list_nodes(cast(Any, one), "sw2") == heard and len(asked.asked) == 3
 
 
 def test_a_swarm_that_was_electing_when_it_was_asked_is_not_founded_again() -> None:
@@ -81,10 +81,10 @@ def test_a_swarm_that_was_electing_when_it_was_asked_is_not_founded_again() -> N
 
 
 def test_a_swarm_that_elects_none_is_said_to_have_none(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(state, "_ELECTED_S", 0.1)
+    monkeypatch.setattr(state, "_ELECTION_TIMEOUT_S", 0.1)
     one = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", "no leader")), params=Params(), ready=lambda: ["sw1"])
     with pytest.raises(WorldError, match="the swarm has no leader"):
-        listed(cast(Any, one), "sw1")
+        list_nodes(cast(Any, one), "sw1")
 
 
 def test_a_node_that_consul_has_forgotten_needs_no_force_leave():

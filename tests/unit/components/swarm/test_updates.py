@@ -38,5 +38,5 @@ def test_what_is_not_through(state: str | None, before: Mapping[str, Any] | None
 
 def test_one_that_never_begins_is_not_waited_for_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
     asked = Updates()
-    monkeypatch.setattr(updates, "_BEGINS_S", -1)
+    monkeypatch.setattr(updates, "_START_TIMEOUT_S", -1)
     assert asked.late({"sw1": service(None, {"TaskTemplate": OLD})}, ["sw1"]) == {}

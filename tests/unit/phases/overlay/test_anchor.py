@@ -10,10 +10,10 @@ import pytest
 
 from swarmbook.model.change import Action
 from swarmbook.params import Params
-from swarmbook.phases.overlay.anchor import AnchorState, anchor, wanted_anchor
+from swarmbook.phases.overlay.anchor import AnchorState, anchor, desired_anchor
 
 NODES = ["sw1", "sw2"]
-WANTED = wanted_anchor(Params(nodes=NODES, swarm_managers=1), "lab", "swarmbook/consul:1")
+WANTED = desired_anchor(Params(nodes=NODES, swarm_managers=1), "lab", "swarmbook/consul:1")
 THERE = AnchorState(WANTED.spec, frozenset(NODES))
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from swarmbook.phases.overlay import discovery
-from swarmbook.phases.overlay.discovery import introduce, to_start_again
+from swarmbook.phases.overlay.discovery import choose_anchor_to_restart, ensure_discovery
 from swarmbook.phases.overlay.endpoints import OverlayEndpoint
 from swarmbook.phases.overlay.pings import PingResult
 from tests.unit.doubles import Fleet, Host
@@ -26,7 +26,7 @@ SMALL, NOTHING = PingResult(small=True), PingResult()
     ],
 )
 def test_who_is_started_again(silent: Collection[tuple[str, str]], done: tuple[str, ...], chosen: str) -> None:
-    assert to_start_again(silent, done) == chosen
+    assert choose_anchor_to_restart(silent, done) == chosen
 
 
 def test_a_node_that_was_started_again_is_looked_for_anew(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -38,15 +38,17 @@ def test_a_node_that_was_started_again_is_looked_for_anew(monkeypatch: pytest.Mo
     }
     looked: list[list[str]] = []
 
-    def standing(book: Any, network: str, manager: Any, gone: Collection[str] = ()) -> dict[str, OverlayEndpoint]:
+    def wait_for_anchors(
+        book: Any, network: str, manager: Any, gone: Collection[str] = ()
+    ) -> dict[str, OverlayEndpoint]:
         looked.append(list(gone))
         return {name: OverlayEndpoint("10.200.0.9", f"{name}-{len(looked)}", 42) for name in hosts}
 
-    monkeypatch.setattr(discovery, "standing", standing)
-    monkeypatch.setattr(discovery, "_HEARD_S", -1)
+    monkeypatch.setattr(discovery, "wait_for_anchors", wait_for_anchors)
+    monkeypatch.setattr(discovery, "_DISCOVERY_S", -1)
     book: Any = SimpleNamespace(ready=lambda: list(hosts), fleet=Fleet(hosts), params=SimpleNamespace(wait_timeout=60))
     manager: Any = None
-    introduce(book, "backend", manager)
+    ensure_discovery(book, "backend", manager)
     assert [host.ran for host in hosts.values()] == [["docker stop --time 2 sw1-2"], [], []]
     assert looked == [[], [], ["sw1-2"]]
     assert [len(host.asked) for host in hosts.values()] == [2, 2, 2]
@@ -57,16 +59,16 @@ def test_where_nothing_passes_few_are_started_again(monkeypatch: pytest.MonkeyPa
     names = [f"sw{n}" for n in range(1, 8)]
     hosts = {name: Host(name, {other: NOTHING for other in names if other != name}) for name in names}
     places = {name: OverlayEndpoint("10.200.0.9", name, 42) for name in names}
-    monkeypatch.setattr(discovery, "standing", lambda *_: places)
-    monkeypatch.setattr(discovery, "_HEARD_S", -1)
+    monkeypatch.setattr(discovery, "wait_for_anchors", lambda *_: places)
+    monkeypatch.setattr(discovery, "_DISCOVERY_S", -1)
     book: Any = SimpleNamespace(ready=lambda: names, fleet=Fleet(hosts), params=SimpleNamespace(wait_timeout=60))
     manager: Any = None
-    introduce(book, "backend", manager)
+    ensure_discovery(book, "backend", manager)
     assert sum(len(host.ran) for host in hosts.values()) == 3
 
 
 def test_one_node_has_no_one_to_hear_of(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(discovery, "standing", lambda *_: {})
+    monkeypatch.setattr(discovery, "wait_for_anchors", lambda *_: {})
     book: Any = SimpleNamespace(ready=lambda: ["sw1"], fleet=Fleet(), params=SimpleNamespace(wait_timeout=60))
     manager: Any = None
-    introduce(book, "backend", manager)
+    ensure_discovery(book, "backend", manager)

@@ -10,7 +10,7 @@ import pytest
 from swarmbook.docker.api import SwarmNode, Task
 from swarmbook.model.health import Role
 from swarmbook.phases.dns import servers_found
-from swarmbook.phases.overlay.endpoints import OverlayEndpoint, places_of
+from swarmbook.phases.overlay.endpoints import OverlayEndpoint, endpoints_of
 from swarmbook.phases.overlay.pings import PingResult, pings, read_pings
 from swarmbook.phases.overlay.verify import pending
 
@@ -85,6 +85,6 @@ def test_where_the_anchor_stands() -> None:
         task("id3", "rejected", why="No such image: x"),
         task("", "pending"),
     ]
-    there, why = places_of(tasks, NODES, "backend")
+    there, why = endpoints_of(tasks, NODES, "backend")
     assert there == {"sw1": OverlayEndpoint("10.200.0.7", "b", 42)}
     assert why == {"sw3": "No such image: x"}

@@ -17,7 +17,7 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.components.firewall.ports import Port
 from swarmbook.model.node import Node
-from swarmbook.phases.provision.link_results import Answers, Links, LinkTest
+from swarmbook.phases.provision.link_results import Links, LinkTest, RoundResults
 from swarmbook.phases.provision.links import (
     Listening,
     _arrived,
@@ -25,7 +25,7 @@ from swarmbook.phases.provision.links import (
     _groups,
     _listen,
     _try,
-    try_links,
+    check_links,
 )
 from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
@@ -67,7 +67,7 @@ def test_a_port_is_open_or_refused(listening: int, refusing: int) -> None:
 def test_a_way_that_there_is_not_has_no_answer() -> None:
     """No connection goes to a broadcast address, and none is refused."""
     tries = [LinkTest("sw2", "tcp", 3306), LinkTest("sw2", "udp", 4789)]
-    assert asked(_try("sw1", tries, {"sw2": "255.255.255.255"}, 1500)) == Answers()
+    assert asked(_try("sw1", tries, {"sw2": "255.255.255.255"}, 1500)) == RoundResults()
 
 
 def test_many_are_tried_at_once(listening: int) -> None:
@@ -115,13 +115,13 @@ def links(listening: bool = True) -> Links:
     """What sw1 tries at sw2, which has test listeners or holds the ports itself."""
     at = {"sw2": ENDS}
     found = Links(ADDRESSES, at if listening else {}, {} if listening else at)
-    found.take({"sw2": Answers(frozenset({LinkTest("sw1", "full")}))}, {})
+    found.take({"sw2": RoundResults(frozenset({LinkTest("sw1", "full")}))}, {})
     return found
 
 
 def test_what_came_through_is_reached() -> None:
     found = links()
-    found.take({"sw1": Answers(frozenset({TCP, FULL}))}, {"sw2": {("sw1", 4789)}})
+    found.take({"sw1": RoundResults(frozenset({TCP, FULL}))}, {"sw2": {("sw1", 4789)}})
     assert found.over and str(found) == "4 of 4 connection tests succeeded"
     heard = found.heard("sw1", [SQL, VXLAN], 1500)
     assert (heard.closed, heard.full, heard.tried) == ({}, {"sw2": True}, {"sw2": 2})
@@ -129,13 +129,13 @@ def test_what_came_through_is_reached() -> None:
 
 def test_as_long_as_a_round_brings_something_another_one_is_made() -> None:
     found = links()
-    found.take({"sw1": Answers()}, {})
+    found.take({"sw1": RoundResults()}, {})
     assert not found.over, "a single round without an answer proves nothing"
-    found.take({"sw1": Answers(frozenset({FULL}))}, {})
+    found.take({"sw1": RoundResults(frozenset({FULL}))}, {})
     assert not found.over
     for _ in range(2):
         assert not found.over
-        found.take({"sw1": Answers()}, {})
+        found.take({"sw1": RoundResults()}, {})
     assert found.over
     heard = found.heard("sw1", [SQL, VXLAN], 1500)
     assert heard.closed == {"sw2": (SQL, VXLAN)} and heard.tried == {"sw2": 2}
@@ -144,7 +144,7 @@ def test_as_long_as_a_round_brings_something_another_one_is_made() -> None:
 def test_a_port_of_ours_whose_service_is_down_is_no_closed_port() -> None:
     """Seen after a power cut of all machines: the port is published, the member behind it waits, and `run` stopped in 01."""
     found = links(listening=False)
-    found.take({"sw1": Answers(frozenset({FULL}), frozenset({TCP}))}, {})
+    found.take({"sw1": RoundResults(frozenset({FULL}), frozenset({TCP}))}, {})
     assert found.over
     heard = found.heard("sw1", [SQL, VXLAN], 1500)
     assert heard.closed == {} and heard.tried == {"sw2": 0}, "nor is it said to be reached"
@@ -153,29 +153,29 @@ def test_a_port_of_ours_whose_service_is_down_is_no_closed_port() -> None:
 def test_a_port_of_ours_that_is_dropped_is_behind_a_firewall() -> None:
     found = links(listening=False)
     for _ in range(3):
-        found.take({"sw1": Answers(frozenset({FULL}))}, {})
+        found.take({"sw1": RoundResults(frozenset({FULL}))}, {})
     assert found.over and found.heard("sw1", [SQL, VXLAN], 1500).closed == {"sw2": (SQL,)}
 
 
 def test_our_own_listener_that_is_refused_is_behind_a_firewall() -> None:
     found = links()
     for _ in range(3):
-        found.take({"sw1": Answers(frozenset({FULL}), frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
+        found.take({"sw1": RoundResults(frozenset({FULL}), frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
     assert found.over and found.heard("sw1", [SQL, VXLAN], 1500).closed == {"sw2": (SQL,)}
 
 
 def test_a_whole_packet_that_was_too_large_once_may_only_have_been_late() -> None:
     found = links()
-    found.take({"sw1": Answers(frozenset({TCP}), split=frozenset({FULL}))}, {"sw2": {("sw1", 4789)}})
+    found.take({"sw1": RoundResults(frozenset({TCP}), split=frozenset({FULL}))}, {"sw2": {("sw1", 4789)}})
     assert not found.over and found.heard("sw1", [SQL], 1500).full == {"sw2": False}
-    found.take({"sw1": Answers(frozenset({FULL}))}, {})
+    found.take({"sw1": RoundResults(frozenset({FULL}))}, {})
     assert found.over and found.heard("sw1", [SQL], 1500).full == {"sw2": True}
 
 
 def test_a_node_without_ping_says_nothing_of_whole_packets() -> None:
     found = links()
     for _ in range(3):
-        found.take({"sw1": Answers(frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
+        found.take({"sw1": RoundResults(frozenset({TCP}))}, {"sw2": {("sw1", 4789)}})
     assert found.over and found.heard("sw1", [SQL, VXLAN], 1500).full == {}
 
 
@@ -190,8 +190,8 @@ def test_machines_of_their_own_all_send_at_once_and_those_of_one_computer_in_tur
 @pytest.mark.parametrize("used", [(), ("sw2",)])
 def test_the_tries_of_a_fleet(node: MakeNode, used: tuple[str, ...]) -> None:
     folder = "/run/swarmbook-preflight-abcdef"
-    back = Answers(frozenset({LinkTest("sw1", "tcp", 3306), LinkTest("sw1", "full")}))
-    there = Answers(frozenset({TCP, FULL}))
+    back = RoundResults(frozenset({LinkTest("sw1", "tcp", 3306), LinkTest("sw1", "full")}))
+    there = RoundResults(frozenset({TCP, FULL}))
     listener = Listening(folder, frozenset({("tcp", 3306)}))
     hosts = {
         "sw1": Host("sw1", listener, there, frozenset(), None),
@@ -199,7 +199,7 @@ def test_the_tries_of_a_fleet(node: MakeNode, used: tuple[str, ...]) -> None:
     }
     fleet: Any = Fleet(hosts)
     nothing: dict[str, frozenset[Port]] = {name: frozenset() for name in hosts}
-    heard = try_links(
+    heard = check_links(
         fleet,
         [node(name) for name in hosts],
         [SQL],
@@ -218,12 +218,12 @@ def test_the_tries_of_a_fleet(node: MakeNode, used: tuple[str, ...]) -> None:
 def test_tries_that_take_longer_than_the_time_that_was_given(node: MakeNode) -> None:
     """It names how far it got, and what to raise; the listeners are ended all the same."""
     listener = Listening("/run/swarmbook-preflight-abcdef", frozenset({("tcp", 3306)}))
-    hosts = {name: Host(name, listener, Answers(), frozenset(), None) for name in ("sw1", "sw2")}
+    hosts = {name: Host(name, listener, RoundResults(), frozenset(), None) for name in ("sw1", "sw2")}
     fleet: Any = Fleet(hosts)
     nothing: dict[str, frozenset[Port]] = {name: frozenset() for name in hosts}
     with raises(Code.WAIT_TIMEOUT, "sw1", "0 of 4 connection tests succeeded", "wait_timeout"):
         nodes = [node(name) for name in hosts]
-        try_links(fleet, nodes, [SQL], nothing, dict.fromkeys(hosts, 1500), dict.fromkeys(hosts, ""), timeout_s=0)
+        check_links(fleet, nodes, [SQL], nothing, dict.fromkeys(hosts, 1500), dict.fromkeys(hosts, ""), timeout_s=0)
     assert all("rm -rf" in host.asked[-1] for host in hosts.values())
 
 

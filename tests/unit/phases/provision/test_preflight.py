@@ -12,8 +12,8 @@ from swarmbook.components.firewall.ports import Port, Users, wanted_ports
 from swarmbook.model.checks import Check
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
-from swarmbook.phases.provision.link_results import Received
-from swarmbook.phases.provision.preflight_checks import judge
+from swarmbook.phases.provision.link_results import LinkResults
+from swarmbook.phases.provision.preflight_checks import preflight_checks
 from swarmbook.phases.provision.preflight_probe import Facts, Listener, about_node, read_facts
 from swarmbook.ssh.probe import Refused
 from swarmbook.ssh.probe import read_facts as said
@@ -32,7 +32,7 @@ SEEN = {
 PARAMS = Params(nodes=["s1", "s2"], swarm_managers=1)
 ALL = sum(Users.NODES in port.users for port in wanted_ports(PARAMS.view("01")))
 HEARD = {
-    node.name: Received(
+    node.name: LinkResults(
         {},
         {other.name: True for other in NODES if other is not node},
         1500,
@@ -44,7 +44,7 @@ HEARD = {
 
 def rows(heard: Any = HEARD, params: Params = PARAMS, **changes: Any) -> list[Check]:
     """Verdicts where the first node has these changes."""
-    return judge(params.view("01"), NODES, {**SEEN, "s1": replace(SEEN["s1"], **changes)}, heard)
+    return preflight_checks(params.view("01"), NODES, {**SEEN, "s1": replace(SEEN["s1"], **changes)}, heard)
 
 
 def test_all_is_well() -> None:
@@ -146,7 +146,7 @@ def test_forwarding_is_told_for_nodes_that_only_ssh_leads_to() -> None:
     tunnelled = [replace(node, tunnel=True) for node in NODES]
 
     def row(**changes: Any) -> Check:
-        found = judge(PARAMS.view("01"), tunnelled, {**SEEN, "s1": replace(SEEN["s1"], **changes)}, HEARD)
+        found = preflight_checks(PARAMS.view("01"), tunnelled, {**SEEN, "s1": replace(SEEN["s1"], **changes)}, HEARD)
         return next(check for check in found if (check.host, check.name) == ("s1", "SSH forwards connections"))
 
     assert row().ok
@@ -157,7 +157,7 @@ def test_forwarding_is_told_for_nodes_that_only_ssh_leads_to() -> None:
 
 
 def test_what_does_not_arrive() -> None:
-    heard = {**HEARD, "s1": Received({"s2": (Port("udp", 4789, "VXLAN"),)}, {"s2": False}, 9000)}
+    heard = {**HEARD, "s1": LinkResults({"s2": (Port("udp", 4789, "VXLAN"),)}, {"s2": False}, 9000)}
     wrong = {check.name: check.seen for check in rows(heard) if not check.ok}
     assert set(wrong) == {"ports of the others", "MTU to the others"}
     assert (
@@ -171,19 +171,19 @@ def test_what_does_not_arrive() -> None:
 
 
 def test_what_was_not_tried_is_not_said_to_be_reached() -> None:
-    def reported(heard: Received) -> Check:
+    def reported(heard: LinkResults) -> Check:
         return next(
             check for check in rows({**HEARD, "s1": heard}) if (check.host, check.name) == ("s1", "ports of the others")
         )
 
     assert reported(HEARD["s1"]).seen == "11 of 11 reached"
     for tried in (0, 5):
-        row = reported(Received({}, {}, 1500, {"s2": tried}))
+        row = reported(LinkResults({}, {}, 1500, {"s2": tried}))
         assert row.ok and row.seen.startswith(f"{tried} of {ALL} reached; the others not tried")
 
 
 def test_an_mtu_that_was_not_tried_has_a_row_that_says_so() -> None:
-    found = rows({**HEARD, "s1": Received({}, {}, 1500, {"s2": ALL})})
+    found = rows({**HEARD, "s1": LinkResults({}, {}, 1500, {"s2": ALL})})
     assert {check.host: check.seen for check in found if check.name == "MTU to the others"} == {
         "s1": "not tried to 1 of 1 node: ping is missing, or too slow to answer",
         "s2": "1500 bytes, to 1 node",
@@ -192,11 +192,11 @@ def test_an_mtu_that_was_not_tried_has_a_row_that_says_so() -> None:
 
 def test_a_wall_that_does_not_know_a_new_node_yet_is_no_failure() -> None:
     """01 comes before 03, which tells the walls: the ports of the others are tried for nothing until then."""
-    shut = {**HEARD, "s1": Received({"s2": (Port("tcp", 2377, "swarm"),)}, {}, 1500, {"s2": ALL})}
+    shut = {**HEARD, "s1": LinkResults({"s2": (Port("tcp", 2377, "swarm"),)}, {}, 1500, {"s2": ALL})}
 
     def row(admits: set[str]) -> Check:
         seen = {**SEEN, "s2": replace(SEEN["s2"], admits=frozenset(admits))}
-        found = judge(PARAMS.view("01"), NODES, seen, shut)
+        found = preflight_checks(PARAMS.view("01"), NODES, seen, shut)
         return next(check for check in found if (check.host, check.name) == ("s1", "ports of the others"))
 
     assert (
@@ -310,7 +310,9 @@ def test_a_node_that_lies_is_refused() -> None:
 
 def test_all_nodes_need_the_same_architecture():
     seen = {"s1": replace(SEEN["s1"], architecture="amd64"), "s2": replace(SEEN["s2"], architecture="arm64")}
-    wrong = [(check.host, check.name) for check in judge(PARAMS.view("01"), NODES, seen, HEARD) if not check.ok]
+    wrong = [
+        (check.host, check.name) for check in preflight_checks(PARAMS.view("01"), NODES, seen, HEARD) if not check.ok
+    ]
     assert wrong == [("s2", "CPU architecture")]
 
 
@@ -325,7 +327,7 @@ def test_one_node_alone() -> None:
     only = [NODES[0]]
     assert [
         check
-        for check in judge(PARAMS.view("01"), only, {"s1": SEEN["s1"]}, {"s1": Received(mtu=1500)})
+        for check in preflight_checks(PARAMS.view("01"), only, {"s1": SEEN["s1"]}, {"s1": LinkResults(mtu=1500)})
         if not check.ok
     ] == []
 
@@ -333,6 +335,6 @@ def test_one_node_alone() -> None:
 def test_nodes_that_agree_with_each_other_may_all_be_wrong() -> None:
     """Certificates are made here, and begin five minutes ago: on nodes that are 15 minutes behind, none would be valid."""
     all_behind = {name: replace(facts, clock=(-900.0, 0.1)) for name, facts in SEEN.items()}
-    wrong = [check for check in judge(PARAMS.view("01"), NODES, all_behind, HEARD) if not check.ok]
+    wrong = [check for check in preflight_checks(PARAMS.view("01"), NODES, all_behind, HEARD) if not check.ok]
     assert {(check.host, check.name) for check in wrong} == {("s1", "clock, from here"), ("s2", "clock, from here")}
     assert "900 s behind this computer" in wrong[0].seen and wrong[0].code is Code.CLOCKS_DIFFER
