@@ -8,26 +8,26 @@ from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.params import Params
 from swarmbook.providers.base import Provider
-from swarmbook.providers.softlayer.api import CLOSED_OFF
+from swarmbook.providers.softlayer.api import LOOPBACK_HOSTS
 
 __all__ = ["Provider", "costs_money", "provider_for", "rehearsed"]
 
 
 def costs_money(params: Params) -> bool:
-    """Tell whether these machines cost money, so that ORDER must be typed; needs no request to the provider."""
+    """Tell whether these machines cost money, so that the user must type ORDER. Makes no API call."""
     return bool(params.provider in ("softlayer", "ec2") or (params.provider == "lab" and params.lab_hourly_cost > 0))
 
 
 def rehearsed(params: Params) -> bool:
-    """Tell whether machines of these parameters only look rented."""
+    """Tell whether the parameters point at the local SoftLayer simulator instead of the real cloud."""
     return bool(
         params.provider == "softlayer"
-        and (params.sl_endpoint == "rehearsal" or urlsplit(params.sl_endpoint).hostname in CLOSED_OFF)
+        and (params.sl_endpoint == "rehearsal" or urlsplit(params.sl_endpoint).hostname in LOOPBACK_HOSTS)
     )
 
 
 def provider_for(book: Book) -> Provider:
-    """Return the provider that the parameters name."""
+    """Return the provider that the parameters select."""
     if book.params.provider == "lab":
         from swarmbook.providers.lab.provider import LabProvider
 

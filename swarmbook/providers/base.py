@@ -16,7 +16,7 @@ __all__ = ["Found", "Offer", "Provider"]
 
 @dataclass(frozen=True)
 class Found:
-    """A machine as its provider knows it; ``note`` says more of its state, for people."""
+    """A machine as reported by its provider. ``note`` adds human-readable detail about its state."""
 
     name: str
     id: str
@@ -27,7 +27,7 @@ class Found:
 
     @property
     def word(self) -> str:
-        """Its state, for people."""
+        """The state and the note, formatted for display."""
         return f"{self.state}: {self.note}" if self.note else str(self.state)
 
 
@@ -46,21 +46,21 @@ class Offer:
 
     @property
     def price(self) -> str:
-        """For a person."""
+        """The price, formatted for display."""
         if not self.priced:
             return "price not known"
         return f"{self.monthly_cost:.2f} a month" if self.monthly_cost else f"{self.hourly_cost:.3f} an hour"
 
 
 class Provider(Protocol):
-    """Machines of one cluster. Every method may be called again at any time and goes on from what is there."""
+    """Manages the machines of one cluster. Every method is idempotent and resumes from the current state."""
 
     name: str
-    #: Whether :meth:`wait` has logged in to the machines that it returns.
+    #: Whether :meth:`wait` has already tested an SSH login to the machines that it returns.
     logs_in: bool
 
     def prerequisites(self) -> list[Check]:
-        """Check what it needs of this computer; nothing is installed, started or sent."""
+        """Check the provider's requirements on this computer. Nothing is installed, started or sent."""
 
     def architecture(self) -> str:
         """Return Docker's name for the CPU architecture of new machines (``amd64``, ``arm64``).
@@ -74,31 +74,34 @@ class Provider(Protocol):
         return ""
 
     def offers(self, names: Sequence[str]) -> list[Offer]:
-        """Describe what the machines would be and cost; nothing is ordered."""
+        """Describe the specification and price of each machine. Nothing is ordered."""
 
     def machines(self) -> list[Found]:
         """List the cluster's existing machines, in whatever state."""
 
     def states(self) -> dict[str, str]:
-        """Return the state of each machine by name; under ``""``, why it is not known without starting anything."""
+        """Return a description of each machine's state, by name.
+
+        If the states cannot be read without starting something, the key ``""`` holds the reason.
+        """
 
     def plan(self, names: Sequence[str], found: Sequence[Found]) -> list[Change]:
-        """Plan what makes every named machine run; pure."""
+        """Return the changes needed to get every named machine running. This method has no side effects."""
 
     def provision(self, changes: Sequence[Change]) -> None:
-        """Apply the plan, for all machines at once."""
+        """Apply the planned changes to all machines in parallel."""
 
     def wait(self, names: Sequence[str]) -> list[Node]:
-        """Wait until the machines run and have addresses; return what the phases need to know about them."""
+        """Wait until the machines are running and have addresses, and return them as nodes."""
 
     def doomed(self) -> list[str]:
-        """Name everything that :meth:`destroy` would remove."""
+        """List the resources that :meth:`destroy` would remove."""
 
     def parts(self, names: Sequence[str]) -> list[tuple[str, str]]:
-        """Name everything that :meth:`remove` would remove of these machines, each with its machine's name."""
+        """List the resources that :meth:`remove` would remove, as (machine name, description) pairs."""
 
     def remove(self, names: Sequence[str]) -> None:
-        """Remove these machines with their disks; those that are gone already are no error."""
+        """Remove these machines and their disks. Machines that no longer exist are ignored."""
 
     def destroy(self) -> list[str]:
         """Remove machines, disks, keys and networks; return their names."""

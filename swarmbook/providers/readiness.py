@@ -12,79 +12,66 @@ from swarmbook.model.node import Endpoint
 from swarmbook.render.progress import Progress
 
 
-def until_all_run(
+def wait_until_running(
     wait_for: Callable[..., Any],
-    lacks: Callable[[], Mapping[str, str]],
+    pending_reasons: Callable[[], Mapping[str, str]],
     progress: Progress,
     *,
     timeout_s: float,
     where: str,
     next: str,
 ) -> None:
-    """Wait until no machine lacks anything.
+    """Wait until all instances are running and have their addresses.
 
     Args:
-        wait_for: Polls: :func:`swarmbook.base.wait.wait_for`, at the service's pace.
-        lacks: Looks; returns what each machine still lacks, by name: nothing for one that runs and has its address.
-        progress: Where it shows how far they are.
-        timeout_s: Seconds that they may take.
-        where: The service's address.
-        next: What to type when they do not come.
-
-    Raises:
-        WaitTimeout: They did not come in time.
+        wait_for: :func:`swarmbook.base.wait.wait_for`, with the provider's polling intervals.
+        pending_reasons: Returns why each instance is not ready, by name. The reason is empty for a ready instance.
+        where: The API endpoint, for the timeout error.
+        next: The suggested next action, for the timeout error.
     """
     started = time.monotonic()
 
-    def look() -> tuple[bool, str]:
-        seen = lacks()
-        late = [f"{name}: {lacking}" for name, lacking in seen.items() if lacking]
-        if late:
-            took = time.monotonic() - started
-            progress.show(f"{len(seen) - len(late)} of {len(seen)} running after {took:.0f} s; {'; '.join(late)}")
-        return not late, "\n".join(late)
+    def poll() -> tuple[bool, str]:
+        reasons = pending_reasons()
+        pending = [f"{name}: {reason}" for name, reason in reasons.items() if reason]
+        if pending:
+            elapsed_s = time.monotonic() - started
+            progress.show(
+                f"{len(reasons) - len(pending)} of {len(reasons)} running after {elapsed_s:.0f} s; {'; '.join(pending)}"
+            )
+        return not pending, "\n".join(pending)
 
-    wait_for("all instances are running and have their addresses", look, timeout_s=timeout_s, where=where, next=next)
+    wait_for("all instances are running and have their addresses", poll, timeout_s=timeout_s, where=where, next=next)
 
 
-def host_key(
+def wait_for_host_key(
     wait_for: Callable[..., Any],
     scan: Callable[[Endpoint], str],
     name: str,
-    end: Endpoint,
+    endpoint: Endpoint,
     progress: Progress,
     *,
     timeout_s: float,
     next: str,
 ) -> str:
-    """Wait until a machine answers over SSH, and return the host key that it shows.
+    """Wait until a machine responds over SSH, and return its host key.
 
-    Args:
-        wait_for: Polls, as above.
-        scan: Asks for a host key.
-        name: The machine's.
-        end: Where its SSH server listens.
-        progress: Where it shows what it waits for.
-        timeout_s: Seconds that it may take.
-        next: What to look at when it stays silent.
-
-    Raises:
-        WaitTimeout: It did not answer in time.
+    ``next`` is the suggested next action for the timeout error.
     """
 
-    def look() -> tuple[bool, str]:
+    def poll() -> tuple[bool, str]:
         try:
-            return True, scan(end)
+            return True, scan(endpoint)
         except HostUnreachable as error:
-            progress.show(f"{name}: waiting for SSH at {end}")
+            progress.show(f"{name}: waiting for SSH at {endpoint}")
             return False, error.seen or error.what
 
     return str(
         wait_for(
             f"{name} responds over SSH",
-            look,
+            poll,
             timeout_s=timeout_s,
-            where=str(end),
+            where=str(endpoint),
             next=next,
             code=Code.INSTANCE_SILENT,
         )

@@ -1,7 +1,7 @@
-"""The adapter for the EC2 API, through libcloud.
+"""Adapter for the EC2 API, through libcloud.
 
-All but an order may be said twice, and is, when the network, the rate limit or the service fails. An order may have
-been taken although its answer was lost, which is what :class:`OrderUncertain` says.
+Calls are retried after network errors, rate limiting and server errors. An order is retried only after rate limiting.
+If the response to an order is lost, EC2 may still have accepted it, so :class:`OrderUncertain` is raised.
 """
 
 from __future__ import annotations
@@ -22,21 +22,21 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.translate import foreign
 from swarmbook.net.http import bound
 from swarmbook.providers.ec2.credentials import credentials
-from swarmbook.providers.ec2.types import CLUSTER, Image, Instance, Kind, Spec, Subnet
+from swarmbook.providers.ec2.types import CLUSTER, Image, Instance, InstanceType, Spec, Subnet
 from swarmbook.ssh.probe import device, line, name, number, understood
 
 T = TypeVar("T")
 _PAUSES_S = (0.5, 1.0, 2.0, 4.0, 8.0)
-_HERE = "127.0.0.1", "localhost", "::1"
-#: EC2's own word for what went wrong, as libcloud passes it on: before the first colon.
+_LOOPBACK = "127.0.0.1", "localhost", "::1"
+#: Matches the EC2 error code, which libcloud puts before the first colon of the message.
 _CODE = re.compile(r"\b([A-Z][A-Za-z]+(?:\.[A-Za-z]+)*): ")
 _NAMESPACE = re.compile(r' xmlns="[^"]*"')
-_CREDENTIALS = ("AuthFailure", "InvalidClientTokenId", "SignatureDoesNotMatch", "RequestExpired", "ExpiredToken")
-_LIMITED = ("RequestLimitExceeded", "Throttling")
-#: For instances before Nitro, and for services without consoles.
-_NOT_TOLD = ("UnsupportedOperation", "InvalidAction", "UnknownOperation")
-#: What to do about a refusal, by how its code begins.
-_NEXT = {
+_CREDENTIAL_ERRORS = ("AuthFailure", "InvalidClientTokenId", "SignatureDoesNotMatch", "RequestExpired", "ExpiredToken")
+_RATE_LIMIT_ERRORS = ("RequestLimitExceeded", "Throttling")
+#: Returned for instance types before Nitro, and by compatible services that have no console.
+_UNSUPPORTED_ERRORS = ("UnsupportedOperation", "InvalidAction", "UnknownOperation")
+#: The suggested next action for each error code prefix.
+_HINTS = {
     "InvalidAMIID": "correct ec2_image in the parameters; image IDs differ between regions",
     "InvalidInstanceType": "correct ec2_type in the parameters; some instance types are not available in every region",
     "InvalidSubnet": "correct ec2_subnet or ec2_subnets in the parameters; the subnets must be in ec2_region",
@@ -53,11 +53,7 @@ _NEXT = {
 
 
 def installed() -> str:
-    """Return the version of libcloud.
-
-    Raises:
-        UsageError: It is not installed.
-    """
+    """Return the version of libcloud, or raise UsageError if it is not installed."""
     try:
         import libcloud
     except ImportError as error:
@@ -71,16 +67,15 @@ def installed() -> str:
 
 
 class Ec2Api:
-    """The calls that the provider makes.
+    """The EC2 calls that the provider uses.
 
     Args:
-        region: Such as ``eu-central-1``.
-        endpoint: URL of the service; empty: Amazon's in that region.
-        timeout_s: Seconds that a single call may take.
-        sleep: Pauses between tries.
+        region: Region name, such as ``eu-central-1``.
+        endpoint: URL of the service. Defaults to Amazon's endpoint in the region.
+        timeout_s: Timeout for one call, in seconds.
 
     Raises:
-        UsageError: libcloud is not installed, there are no credentials, or the endpoint must not get them.
+        UsageError: libcloud or the credentials are missing, or a remote endpoint does not use HTTPS.
     """
 
     def __init__(
@@ -88,10 +83,10 @@ class Ec2Api:
     ) -> None:
         installed()
         self.region = region
-        # libcloud knows the regions of some years ago; their names follow from a rule.
+        # libcloud's list of regions is years out of date, so build the URL from the region name.
         self.endpoint = endpoint or f"https://ec2.{region}.amazonaws.com{'.cn' if region.startswith('cn-') else ''}"
         self._address = urlsplit(self.endpoint)
-        if self._address.scheme != "https" and self._address.hostname not in _HERE:
+        if self._address.scheme != "https" and self._address.hostname not in _LOOPBACK:
             raise UsageError(
                 "the endpoint does not use HTTPS, so its responses could be read or modified in transit",
                 where=f"ec2_endpoint {self.endpoint}",
@@ -99,7 +94,7 @@ class Ec2Api:
                 next="correct ec2_endpoint",
                 code=Code.CLEARTEXT_REFUSED,
             )
-        self._who = credentials()
+        self._credentials = credentials()
         self._timeout_s = timeout_s
         self._sleep = sleep
 
@@ -113,56 +108,48 @@ class Ec2Api:
 
         host = self._address.hostname or ""
         driver = EC2NodeDriver(
-            self._who.key,
-            self._who.secret,
+            self._credentials.key,
+            self._credentials.secret,
             secure=self._address.scheme == "https",
             host=f"[{host}]" if ":" in host else host,
             port=self._address.port,
-            token=self._who.token or None,
+            token=self._credentials.token or None,
             signature_version="4",
             timeout=self._timeout_s,
         )
-        driver.connection.responseCls = _answers()
+        driver.connection.responseCls = _response_class()
         driver.region_name = self.region
         driver.path = self._address.path or "/"
         session = driver.connection.connection.session
         bound(session)
-        session.trust_env = host not in _HERE  # no proxy for what is on this computer
+        session.trust_env = host not in _LOOPBACK  # bypass proxies for loopback addresses
         try:
             yield driver
         finally:
             session.close()
 
-    # -- looking -----------------------------------------------------------------------------------------------
+    # -- reads -------------------------------------------------------------------------------------------------
 
     def image(self, id: str) -> Image:
-        """Look an image up.
-
-        Raises:
-            ProviderError: The region has none of that id.
-        """
-        found = self._described(f"the image {id}", "DescribeImages", {"ImageId.1": id}, "imagesSet/item")
-        with self._understood():
+        """Look up an image, or raise ProviderError if the region does not have it."""
+        field = self._describe_one(f"the image {id}", "DescribeImages", {"ImageId.1": id}, "imagesSet/item")
+        with self._parsing():
             return Image(
-                name(found("imageId")),
-                line(found("name")),
-                device(found("rootDeviceName")),
-                line(found("architecture")),
+                name(field("imageId")),
+                line(field("name")),
+                device(field("rootDeviceName")),
+                line(field("architecture")),
             )
 
-    def kind(self, type: str) -> Kind:
-        """Look a type of instance up.
-
-        Raises:
-            ProviderError: The region has none of that name.
-        """
-        asked = {"InstanceType.1": type}
-        found = self._described(f"the type {type}", "DescribeInstanceTypes", asked, "instanceTypeSet/item")
-        with self._understood():
-            cpus, memory = number(found("vCpuInfo/defaultVCpus")), number(found("memoryInfo/sizeInMiB"))
-            nvme = found("ebsInfo/nvmeSupport") == "required"
-            architectures = line(found("processorInfo/supportedArchitectures/item")).split()
-            return Kind(name(found("instanceType")), cpus, memory, nvme, tuple(architectures))
+    def kind(self, type: str) -> InstanceType:
+        """Look up an instance type, or raise ProviderError if the region does not have it."""
+        params = {"InstanceType.1": type}
+        field = self._describe_one(f"the type {type}", "DescribeInstanceTypes", params, "instanceTypeSet/item")
+        with self._parsing():
+            cpus, memory = number(field("vCpuInfo/defaultVCpus")), number(field("memoryInfo/sizeInMiB"))
+            nvme = field("ebsInfo/nvmeSupport") == "required"
+            architectures = line(field("processorInfo/supportedArchitectures/item")).split()
+            return InstanceType(name(field("instanceType")), cpus, memory, nvme, tuple(architectures))
 
     def subnets(self, ids: Sequence[str]) -> list[Subnet]:
         """Look up subnets by ID; without IDs, list the default subnets of the region.
@@ -172,9 +159,9 @@ class Ec2Api:
         Raises:
             ProviderError: The region lacks one of the IDs.
         """
-        asked = {f"SubnetId.{place}": id for place, id in enumerate(ids, 1)} or _filter("default-for-az", "true")
-        found = self._items("the subnets", "DescribeSubnets", asked, "subnetSet/item", optional=not ids)
-        with self._understood():
+        params = {f"SubnetId.{place}": id for place, id in enumerate(ids, 1)} or _filter("default-for-az", "true")
+        found = self._items("the subnets", "DescribeSubnets", params, "subnetSet/item", optional=not ids)
+        with self._parsing():
             return [
                 Subnet(*(name(_text(each, key)) for key in ("subnetId", "availabilityZone", "vpcId"))) for each in found
             ]
@@ -184,47 +171,49 @@ class Ec2Api:
 
         The result is empty if the credentials or the service do not allow the call.
         """
-        asked = {"LocationType": "availability-zone", **_filter("instance-type", type)}
+        params = {"LocationType": "availability-zone", **_filter("instance-type", type)}
         action, path = "DescribeInstanceTypeOfferings", "instanceTypeOfferingSet/item"
         return {
-            _text(each, "location") for each in self._items(f"the zones of {type}", action, asked, path, optional=True)
+            _text(each, "location") for each in self._items(f"the zones of {type}", action, params, path, optional=True)
         }
 
     def instances(self, cluster: str) -> list[Instance]:
-        """List the instances that carry a cluster's tag, also those that ended lately, in the order of their ids."""
-        found = self._ask("the account's instances", lambda ec2: ec2.list_nodes(ex_filters={f"tag:{CLUSTER}": cluster}))
-        with self._understood():
+        """List the instances with a cluster's tag, sorted by ID. Recently terminated instances are included."""
+        found = self._call(
+            "the account's instances", lambda ec2: ec2.list_nodes(ex_filters={f"tag:{CLUSTER}": cluster})
+        )
+        with self._parsing():
             return sorted((Instance.from_libcloud(each) for each in found), key=lambda instance: instance.id)
 
     def console(self, id: str) -> str:
-        """Return what an instance has written on its console so far; empty where EC2 does not tell it at any time."""
-        asked = {"Action": "GetConsoleOutput", "InstanceId": id, "Latest": "true"}
+        """Return an instance's latest console output, or an empty string if the service does not support that."""
+        params = {"Action": "GetConsoleOutput", "InstanceId": id, "Latest": "true"}
 
         def read(ec2: Any) -> str:
             try:
-                return _text(ec2.connection.request(ec2.path, params=asked).object, "output")
+                return _text(ec2.connection.request(ec2.path, params=params).object, "output")
             except Exception as error:
-                if _code(error) in _NOT_TOLD:
+                if _code(error) in _UNSUPPORTED_ERRORS:
                     return ""
                 raise
 
-        written = self._ask(f"the console of {id}", read)
-        with self._understood():
-            return base64.b64decode(written).decode("utf-8", "replace")
+        output = self._call(f"the console of {id}", read)
+        with self._parsing():
+            return base64.b64decode(output).decode("utf-8", "replace")
 
     def has_key(self, label: str) -> bool:
         """Tell whether a key pair of this name is registered."""
-        return label in [key.name for key in self._ask("the account's SSH keys", lambda ec2: ec2.list_key_pairs())]
+        return label in [key.name for key in self._call("the account's SSH keys", lambda ec2: ec2.list_key_pairs())]
 
-    def _described(self, what: str, action: str, asked: dict[str, str], path: str) -> Callable[[str], str]:
-        """Ask for one thing that libcloud has no call for; return what reads its fields."""
-        found = self._items(what, action, asked, path)
-        with self._understood():
+    def _describe_one(self, what: str, action: str, params: dict[str, str], path: str) -> Callable[[str], str]:
+        """Describe one resource for which libcloud has no method, and return a function that reads its fields."""
+        found = self._items(what, action, params, path)
+        with self._parsing():
             if not found:
                 raise ValueError(f"{what}: missing from the response")
             return lambda field: _text(found[0], field)
 
-    def _items(self, what: str, action: str, asked: dict[str, str], path: str, *, optional: bool = False) -> list[Any]:
+    def _items(self, what: str, action: str, params: dict[str, str], path: str, *, optional: bool = False) -> list[Any]:
         """Call an action and return the XML elements at a path.
 
         An ``optional`` call that is not allowed returns no elements.
@@ -232,50 +221,48 @@ class Ec2Api:
 
         def read(ec2: Any) -> list[Any]:
             try:
-                answer = ec2.connection.request(ec2.path, params={"Action": action, **asked}).object
+                response = ec2.connection.request(ec2.path, params={"Action": action, **params}).object
             except Exception as error:
-                if optional and _code(error) in ("UnauthorizedOperation", *_NOT_TOLD):
+                if optional and _code(error) in ("UnauthorizedOperation", *_UNSUPPORTED_ERRORS):
                     return []
                 raise
-            return list(answer.findall(_path(path)))
+            return list(response.findall(_path(path)))
 
-        return self._ask(what, read)
+        return self._call(what, read)
 
-    def _understood(self) -> contextlib.AbstractContextManager[None]:
+    def _parsing(self) -> contextlib.AbstractContextManager[None]:
         return understood("EC2", f"check that {self.endpoint} is the correct API endpoint, then run again")
 
-    # -- writing -----------------------------------------------------------------------------------------------
+    # -- writes ------------------------------------------------------------------------------------------------
 
     def register_key(self, public: str, label: str) -> None:
         """Register a public SSH key."""
-        self._ask(f"registering the SSH key {label}", lambda ec2: ec2.import_key_pair_from_string(label, public))
+        self._call(f"registering the SSH key {label}", lambda ec2: ec2.import_key_pair_from_string(label, public))
 
     def remove_key(self, label: str) -> None:
-        """Take a registered key away."""
+        """Delete a registered key pair."""
         key = SimpleNamespace(name=label)
-        self._ask(f"removing the SSH key {label}", lambda ec2: ec2.delete_key_pair(key))
+        self._call(f"removing the SSH key {label}", lambda ec2: ec2.delete_key_pair(key))
 
     def start(self, id: str) -> None:
         """Start a stopped instance."""
-        self._ask(f"starting instance {id}", lambda ec2: ec2.start_node(SimpleNamespace(id=id)))
+        self._call(f"starting instance {id}", lambda ec2: ec2.start_node(SimpleNamespace(id=id)))
 
     def terminate(self, id: str) -> None:
-        """End an instance, with its disks."""
-        self._ask(f"terminating instance {id}", lambda ec2: ec2.destroy_node(SimpleNamespace(id=id)))
+        """Terminate an instance, which also deletes its disks."""
+        self._call(f"terminating instance {id}", lambda ec2: ec2.destroy_node(SimpleNamespace(id=id)))
 
     def order(self, spec: Spec, token: str) -> None:
         """Order one instance. This costs money.
 
-        Args:
-            spec: What it is to be.
-            token: EC2 takes an order with it once, however often it comes.
+        EC2 accepts only one order for each ``token``, so repeating an order with the same token is safe.
 
         Raises:
-            OrderUncertain: It was sent, and whether it was accepted is unknown: check before you order again.
-            ProviderError: It was refused; nothing was ordered.
+            OrderUncertain: The order was sent, but its outcome is unknown. Check before you order again.
+            ProviderError: EC2 rejected the order.
         """
         what = f"ordering {spec.node}"
-        self._ask(
+        self._call(
             what,
             lambda ec2: ec2.create_node(
                 spec.tags["Name"],
@@ -294,8 +281,8 @@ class Ec2Api:
 
     # -- errors ------------------------------------------------------------------------------------------------
 
-    def _ask(self, what: str, call: Callable[[Any], T], *, once: bool = False) -> T:
-        """Ask until there is an answer; what may be said once only, again only after a no that means later."""
+    def _call(self, what: str, call: Callable[[Any], T], *, once: bool = False) -> T:
+        """Make an API call with retries. With ``once``, retry only after rate limiting."""
         for pause in (*_PAUSES_S, None):
             try:
                 with self._driver() as driver:
@@ -303,31 +290,31 @@ class Ec2Api:
             except Exception as error:
                 if not foreign(error) and not isinstance(error, (ValueError, KeyError, TypeError, AttributeError)):
                     raise
-                unanswered, limited = _unanswered(error), _limited(error)
-                if once and (unanswered or not _no(error)):
-                    raise self._uncertain(what, error) from None
+                unanswered, limited = _outcome_unknown(error), _is_rate_limited(error)
+                if once and (unanswered or not _is_api_error(error)):
+                    raise self._uncertain_error(what, error) from None
                 if pause is None or not (unanswered or limited):
-                    raise self._translated(what, error, unanswered=unanswered, limited=limited) from None
+                    raise self._provider_error(what, error, unanswered=unanswered, limited=limited) from None
             self._sleep(pause)
         raise AssertionError("not reached")
 
-    def _uncertain(self, what: str, error: Exception) -> OrderUncertain:
+    def _uncertain_error(self, what: str, error: Exception) -> OrderUncertain:
         return OrderUncertain(
             f"{what}: the request was sent but no response arrived, so its outcome is unknown",
             where=self.endpoint,
             wanted=f"a response within {self._timeout_s:g} s",
-            seen=_words(error),
+            seen=_error_text(error),
             next="check the current state before you retry: swarmbook plan PARAMS",
         )
 
-    def _translated(self, what: str, error: Exception, *, unanswered: bool, limited: bool) -> ProviderError:
-        code, words = _code(error), _words(error)
-        if code.startswith(_CREDENTIALS):
+    def _provider_error(self, what: str, error: Exception, *, unanswered: bool, limited: bool) -> ProviderError:
+        code, detail = _code(error), _error_text(error)
+        if code.startswith(_CREDENTIAL_ERRORS):
             return ProviderError(
                 "EC2 rejected the credentials",
                 where=self.endpoint,
-                wanted=f"credentials that are valid for this endpoint and have not expired; these came from {self._who.place}",
-                seen=words,
+                wanted=f"credentials that are valid for this endpoint and have not expired; these came from {self._credentials.source}",
+                seen=detail,
                 next="check this computer's clock, and test the credentials: aws sts get-caller-identity",
                 code=Code.CREDENTIALS_REFUSED,
             )
@@ -336,7 +323,7 @@ class Ec2Api:
                 f"{what}: the API rate limit was exceeded",
                 where=self.endpoint,
                 wanted="a lower request rate across the account",
-                seen=words,
+                seen=detail,
                 next="wait a few seconds and run again",
                 code=Code.RATE_LIMITED,
             )
@@ -345,15 +332,15 @@ class Ec2Api:
                 f"{what}: EC2 does not respond",
                 where=self.endpoint,
                 wanted=f"a response within {self._timeout_s:g} s, in {len(_PAUSES_S) + 1} attempts",
-                seen=words,
+                seen=detail,
                 next=f"check ec2_region ({self.region}) and ec2_endpoint, then run again",
             )
         return ProviderError(
             f"{what}: EC2 refused",
             where=f"{self.endpoint}, region {self.region}",
-            seen=words,
+            seen=detail,
             next=next(
-                (then for begins, then in _NEXT.items() if code.startswith(begins)),
+                (hint for prefix, hint in _HINTS.items() if code.startswith(prefix)),
                 "fix the error shown above, then run again",
             ),
             code=Code.PROVIDER_SAYS_NO,
@@ -361,14 +348,14 @@ class Ec2Api:
 
 
 @cache
-def _answers() -> type:
+def _response_class() -> type:
     """Return a libcloud response class that supports EC2-compatible services.
 
     These services use a different XML namespace than Amazon, or declare it in different places.
     """
     from libcloud.compute.drivers.ec2 import NAMESPACE, EC2Response
 
-    class Answer(EC2Response):  # type: ignore[misc]
+    class Response(EC2Response):  # type: ignore[misc]
         body: Any
 
         def parse_body(self) -> Any:
@@ -379,11 +366,11 @@ def _answers() -> type:
             self.body = _NAMESPACE.sub("", self.body, count=1)
             return super().parse_error()
 
-    return Answer
+    return Response
 
 
 def _path(path: str) -> str:
-    """Return a path within an answer as ElementTree wants it: in the service's namespace, whatever it is called."""
+    """Return an ElementTree path that matches in any XML namespace."""
     return "/".join(f"{{*}}{part}" for part in path.split("/"))
 
 
@@ -391,9 +378,9 @@ def _filter(key: str, value: str) -> dict[str, str]:
     return {"Filter.1.Name": key, "Filter.1.Value.1": value}
 
 
-def _text(found: Any, field: str) -> str:
+def _text(element: Any, field: str) -> str:
     """Return a field's text; the items of a list are separated by spaces."""
-    return " ".join(str(each.text or "").strip() for each in found.findall(_path(field)))
+    return " ".join(str(each.text or "").strip() for each in element.findall(_path(field)))
 
 
 def _code(error: Exception) -> str:
@@ -406,33 +393,33 @@ def _status(error: Exception) -> int:
     return status if isinstance(status, int) else 0
 
 
-def _limited(error: Exception) -> bool:
-    return _status(error) == 429 or _code(error).startswith(_LIMITED)
+def _is_rate_limited(error: Exception) -> bool:
+    return _status(error) == 429 or _code(error).startswith(_RATE_LIMIT_ERRORS)
 
 
-def _no(error: Exception) -> bool:
-    """Tell whether it is an answer; what else goes wrong may go wrong behind one."""
+def _is_api_error(error: Exception) -> bool:
+    """Tell whether the error is an API response. Other errors may occur after EC2 has accepted the call."""
     from libcloud.common.exceptions import BaseHTTPError
     from libcloud.common.types import LibcloudError
 
     return isinstance(error, (BaseHTTPError, LibcloudError))
 
 
-def _unanswered(error: Exception) -> bool:
-    """Tell whether the service has not said what became of the call."""
+def _outcome_unknown(error: Exception) -> bool:
+    """Tell whether the error leaves the outcome of the call unknown."""
     from libcloud.common.exceptions import BaseHTTPError
     from libcloud.common.types import LibcloudError, MalformedResponseError
     from libcloud.compute.drivers.ec2 import IdempotentParamError
 
     if isinstance(error, BaseHTTPError):
-        # EC2 answers with 500 also where it has no room for an instance.
-        return _status(error) >= 500 and not _code(error).startswith(("Insufficient", *_LIMITED))
+        # EC2 also returns 500 when it has no capacity for an instance.
+        return _status(error) >= 500 and not _code(error).startswith(("Insufficient", *_RATE_LIMIT_ERRORS))
     if isinstance(error, LibcloudError):
-        # The order with this token was taken, and was another one.
+        # IdempotentParamError means that EC2 accepted a different order with this token.
         return isinstance(error, (MalformedResponseError, IdempotentParamError))
     return not isinstance(error, (ValueError, KeyError, TypeError, AttributeError)) or isinstance(error, UnicodeError)
 
 
-def _words(error: Exception) -> str:
-    """Return what the service or the network said, shortened, without secrets."""
+def _error_text(error: Exception) -> str:
+    """Return the error message, truncated and with secrets masked."""
     return mask(f"{type(error).__name__}: {error}" if not _code(error) else str(error))[:500]

@@ -16,30 +16,30 @@ _NAMES = ("aws_access_key_id", "aws_secret_access_key", "aws_session_token")
 
 @dataclass(frozen=True)
 class Credentials:
-    """Who asks; ``place`` says where that stood."""
+    """AWS credentials. ``source`` describes where they were found."""
 
-    place: str
+    source: str
     key: str
     secret: str = field(repr=False)
     token: str = field(default="", repr=False)
 
 
 def credentials() -> Credentials:
-    """Find them.
+    """Read the credentials from the environment, or else from the shared credentials file.
 
     Raises:
-        UsageError: There are none, or only half of them.
+        UsageError: The access key or the secret key is missing.
     """
-    place, found = "the environment", {name: os.environ.get(name.upper(), "") for name in _NAMES}
-    if not any(found.values()):
+    source, values = "the environment", {name: os.environ.get(name.upper(), "") for name in _NAMES}
+    if not any(values.values()):
         file = Path(os.environ.get("AWS_SHARED_CREDENTIALS_FILE") or "~/.aws/credentials").expanduser()
         profile = os.environ.get("AWS_PROFILE") or "default"
-        place, found = f"{file}, profile {profile}", _profile(file, profile)
-    key, secret, token = (found.get(name, "") for name in _NAMES)
+        source, values = f"{file}, profile {profile}", _read_profile(file, profile)
+    key, secret, token = (values.get(name, "") for name in _NAMES)
     if not key or not secret:
         raise UsageError(
             "no credentials for EC2",
-            where=place,
+            where=source,
             wanted="AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a profile with both in ~/.aws/credentials",
             seen="the secret key is missing" if key else "the access key is missing",
             next='aws configure; or, if you use SSO or a role: eval "$(aws configure export-credentials --format env)"',
@@ -47,14 +47,14 @@ def credentials() -> Credentials:
         )
     for each in filter(None, (secret, token)):
         register(each)
-    return Credentials(place, key, secret, token)
+    return Credentials(source, key, secret, token)
 
 
-def _profile(file: Path, profile: str) -> dict[str, str]:
+def _read_profile(file: Path, profile: str) -> dict[str, str]:
     parser = configparser.RawConfigParser()
     try:
         parser.read(file, encoding="utf-8")
-    except (OSError, UnicodeError, configparser.Error) as error:  # its words quote the file
+    except (OSError, UnicodeError, configparser.Error) as error:  # the parser's message may quote secrets
         raise UsageError(
             "the AWS credentials file cannot be read",
             where=str(file),

@@ -16,33 +16,32 @@ from swarmbook.providers.ec2.api import Ec2Api
 from swarmbook.providers.ec2.types import Instance, Spec
 from swarmbook.render.progress import Progress
 
-#: Seconds after which an instance that was ordered shows itself for certain, or was never made.
-_SHOWN_S = 900
+#: Seconds after which an accepted order is certain to appear in the instance list.
+_TOKEN_LIFETIME_S = 900
 
 
 class Orders:
-    """Orders instances, starts them and ends them.
+    """Orders, starts and terminates instances.
 
     Args:
-        api: The service.
-        listed: Gives the cluster's instances, also those that end.
-        folder: Where the token of an order is kept from before it is sent: a run that is killed then may send it again.
-        transcript: Gets each order as a person would type it.
-        wait_for: :func:`swarmbook.base.wait.wait_for`, with its pauses set.
-        settle_s: Seconds that an order may take to show itself when its answer was lost.
+        list_instances: Lists the cluster's instances, including terminated ones.
+        folder: Stores each order's client token before the order is sent, so that a killed run can repeat it safely.
+        transcript: Records each order as the equivalent AWS CLI command.
+        wait_for: :func:`swarmbook.base.wait.wait_for`, with its polling intervals set.
+        settle_s: Seconds to wait for an instance to appear after the response to its order was lost.
     """
 
     def __init__(
         self,
         api: Ec2Api,
-        listed: Callable[[], Sequence[Instance]],
+        list_instances: Callable[[], Sequence[Instance]],
         folder: Path,
         transcript: Transcript,
         wait_for: Callable[..., Any],
         settle_s: float,
     ) -> None:
         self._api = api
-        self._listed = listed
+        self._list_instances = list_instances
         self._folder = folder
         self._transcript = transcript
         self._wait_for = wait_for
@@ -55,70 +54,65 @@ class Orders:
         """
         file = self._folder / node
         with contextlib.suppress(OSError):
-            if time.time() - file.stat().st_mtime < _SHOWN_S:
+            if time.time() - file.stat().st_mtime < _TOKEN_LIFETIME_S:
                 token = file.read_text(encoding="utf-8").strip()
-                if token and token not in [instance.token for instance in self._listed()]:
+                if token and token not in [instance.token for instance in self._list_instances()]:
                     return token
         token = uuid.uuid4().hex
         write_private(file, token + "\n")
         return token
 
     def place(self, spec: Spec) -> None:
-        """Order one instance, once.
+        """Order one instance, at most once.
 
         Raises:
-            OrderUncertain: The answer was lost, and no such instance has shown itself.
-            ProviderError: The order was refused.
+            OrderUncertain: The response was lost, and the instance has not appeared.
+            ProviderError: EC2 rejected the order.
         """
         token = self._token(spec.node)
         started, exit_code, outcome = time.monotonic(), 0, ""
         try:
             self._api.order(spec, token)
         except OrderUncertain as error:
-            self._find(spec, token, error)
+            self._wait_for_instance(spec, token, error)
         except ProviderError as error:
             exit_code, outcome = 1, error.seen or error.what
             (self._folder / spec.node).unlink(missing_ok=True)
             raise
         finally:
             seconds = time.monotonic() - started
-            self._transcript.record("here", spec.by_hand(self._api.region, token), exit_code, seconds, outcome)
+            self._transcript.record("here", spec.cli_command(self._api.region, token), exit_code, seconds, outcome)
 
-    def _find(self, spec: Spec, token: str, error: OrderUncertain) -> None:
-        """Wait for the instance of an order whose answer was lost."""
+    def _wait_for_instance(self, spec: Spec, token: str, error: OrderUncertain) -> None:
+        """Wait for an instance to appear after the response to its order was lost."""
 
-        def look() -> tuple[bool, str]:
-            return any(instance.token == token for instance in self._listed()), "not found"
+        def poll() -> tuple[bool, str]:
+            return any(instance.token == token for instance in self._list_instances()), "not found"
 
         try:
-            self._wait_for(f"{spec.node} appears in the account", look, timeout_s=self._settle_s)
+            self._wait_for(f"{spec.node} appears in the account", poll, timeout_s=self._settle_s)
         except WaitTimeout:
             error.wanted = f"a response, or the instance in the account within {self._settle_s:g} s"
             error.next = "the instance may still appear and be billed; it is safe to run again, because EC2 ignores a repeated order"
             raise error from None
 
     def start(self, instance: Instance, timeout_s: float) -> None:
-        """Start an instance; one that is stopping has to stop first."""
+        """Start an instance. If it is still stopping, wait until it has stopped."""
 
-        def look() -> tuple[bool, str]:
-            state = next((each.state for each in self._listed() if each.id == instance.id), "gone")
+        def poll() -> tuple[bool, str]:
+            state = next((each.state for each in self._list_instances() if each.id == instance.id), "gone")
             return state != "stopping", state
 
         self._wait_for(
-            f"{instance.node} ({instance.id}) has stopped, so that it can be started", look, timeout_s=timeout_s
+            f"{instance.node} ({instance.id}) has stopped, so that it can be started", poll, timeout_s=timeout_s
         )
         self._api.start(instance.id)
 
-    def end(self, instance: Instance, timeout_s: float, progress: Progress) -> None:
-        """End an instance, and wait until it is gone, with its disks.
+    def terminate(self, instance: Instance, timeout_s: float, progress: Progress) -> None:
+        """Terminate an instance with its disks, and wait until EC2 reports it as terminated."""
 
-        Raises:
-            ProviderError: It was refused.
-            WaitTimeout: It is still there.
-        """
-
-        def look() -> tuple[bool, str]:
-            state = next((each.state for each in self._listed() if each.id == instance.id), "terminated")
+        def poll() -> tuple[bool, str]:
+            state = next((each.state for each in self._list_instances() if each.id == instance.id), "terminated")
             progress.show(f"{instance.node} ({instance.id}): {state}")
             return state == "terminated", state
 
@@ -126,7 +120,7 @@ class Orders:
         (self._folder / instance.node).unlink(missing_ok=True)
         self._wait_for(
             f"{instance.node} ({instance.id}) is terminated",
-            look,
+            poll,
             timeout_s=timeout_s,
             where=self._api.endpoint,
             next=f"the instance may still be billed; check it: aws ec2 describe-instances --instance-ids {instance.id}; then run again",

@@ -1,8 +1,8 @@
 """The ec2 provider, for Amazon EC2 and compatible services.
 
 An instance belongs to the cluster if it has the cluster's tag and swarmbook ordered it with the cluster's SSH key. The
-order includes the tags, so they are never missing. Security groups, networks and their rules are the account's: none is
-made or changed.
+order includes the tags, so they are never missing. The provider never creates or changes security groups, networks or
+their rules.
 """
 
 from __future__ import annotations
@@ -35,14 +35,14 @@ from swarmbook.providers.base import Found, Offer
 from swarmbook.providers.ec2.api import Ec2Api, installed
 from swarmbook.providers.ec2.credentials import credentials
 from swarmbook.providers.ec2.orders import Orders
-from swarmbook.providers.ec2.types import CLUSTER, Image, Instance, Kind, Spec, Subnet
-from swarmbook.providers.readiness import host_key, until_all_run
+from swarmbook.providers.ec2.types import CLUSTER, Image, Instance, InstanceType, Spec, Subnet
+from swarmbook.providers.readiness import wait_for_host_key, wait_until_running
 from swarmbook.render.progress import Progress
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.keys import scan_host_key
 
 _STATES = {"pending": MachineState.COMING_UP, "stopping": MachineState.HALTED, "stopped": MachineState.HALTED}
-#: What cloud-init writes on the console when an instance has started for the first time.
+#: Matches the host keys that cloud-init prints on the console at first boot.
 _HOST_KEYS = re.compile(r"-----BEGIN SSH HOST KEY KEYS-----(.*?)-----END SSH HOST KEY KEYS-----", re.DOTALL)
 #: The client token of swarmbook's orders, or none on a service that does not report tokens. Other tools use other
 #: formats.
@@ -52,15 +52,14 @@ _ARCHITECTURES = {"x86_64": "amd64", "arm64": "arm64"}
 
 
 class Ec2Provider:
-    """See :class:`swarmbook.providers.base.Provider`.
+    """EC2 implementation of :class:`swarmbook.providers.base.Provider`.
 
     Args:
-        book: The open book.
-        scan: Asks for a host key.
-        console_s: Seconds that an instance may take, once it answers over SSH, to write its host keys on its console.
-        settle_s: Seconds that an order may take to show itself when its answer was lost.
-        first_s: First pause between looks at what is waited for, seconds.
-        slowest_s: Longest pause, seconds.
+        scan: Fetches the host key from an SSH server.
+        console_s: Seconds to wait for the host keys on the console after SSH responds.
+        settle_s: Seconds to wait for an instance to appear after the response to its order was lost.
+        first_s: Initial polling interval, in seconds.
+        slowest_s: Maximum polling interval, in seconds.
     """
 
     name = "ec2"
@@ -80,7 +79,7 @@ class Ec2Provider:
         self._scan = scan
         self._console_s, self._settle_s = console_s, settle_s
         self._wait_for: Callable[..., Any] = partial(wait_for, first_s=first_s, slowest_s=slowest_s)
-        self._kind: Callable[[str], Kind] = cache(lambda name: self._api.kind(name))
+        self._kind: Callable[[str], InstanceType] = cache(lambda name: self._api.kind(name))
         self._image: Callable[[str], Image] = cache(lambda id: self._api.image(id))
 
     @cached_property
@@ -92,11 +91,11 @@ class Ec2Provider:
         folder = self._book.cluster.folder / "orders"
         return Orders(self._api, self._instances, folder, self._book.transcript, self._wait_for, self._settle_s)
 
-    # -- what is ours ------------------------------------------------------------------------------------------
+    # -- ownership ---------------------------------------------------------------------------------------------
 
     @property
     def _public_key(self) -> str:
-        """The cluster's; empty while it has none."""
+        """The cluster's public key, or an empty string if it has not been generated yet."""
         path = self._book.cluster.key_file.with_suffix(".pub")
         return path.read_text(encoding="utf-8").strip() if path.exists() else ""
 
@@ -110,7 +109,7 @@ class Ec2Provider:
         return f"swarmbook-{self._book.cluster.name}-{digest[:16]}"
 
     def _instances(self) -> list[Instance]:
-        """List what carries the cluster's tag, also what ends or has ended."""
+        """List all instances with the cluster's tag, including terminated ones."""
         return self._api.instances(self._book.cluster.name)
 
     def _is_ours(self, instance: Instance) -> bool:
@@ -122,18 +121,14 @@ class Ec2Provider:
             bool(_TOKEN.fullmatch(instance.token)) or instance.id in [node.id for node in self._book.cluster.nodes]
         )
 
-    def _living(self) -> list[Instance]:
-        """List this cluster's instances that are there to stay."""
-        return [each for each in self._instances() if self._is_ours(each) and not each.ending]
+    def _active_instances(self) -> list[Instance]:
+        """List this cluster's instances, except those that are terminating or terminated."""
+        return [each for each in self._instances() if self._is_ours(each) and not each.terminating]
 
-    def _ours(self) -> dict[str, Instance]:
-        """Return this cluster's instances by name.
-
-        Raises:
-            WorldError: Two have the same name.
-        """
+    def _instances_by_name(self) -> dict[str, Instance]:
+        """Return this cluster's instances by node name, or raise WorldError if a name is duplicated."""
         found: dict[str, Instance] = {}
-        for instance in self._living():
+        for instance in self._active_instances():
             if instance.node in found:
                 raise WorldError(
                     f"two instances are named {instance.node}",
@@ -146,13 +141,12 @@ class Ec2Provider:
             found[instance.node] = instance
         return found
 
-    def _refuse_others(self) -> None:
-        """Refuse to go on beside instances of another cluster of this name.
+    def _refuse_foreign_instances(self) -> None:
+        """Raise ForeignData if another cluster with the same name has instances.
 
-        Raises:
-            ForeignData: There are some; or they are this one's, and its key is lost.
+        This also happens if the instances belong to this cluster but its SSH key is lost.
         """
-        others = [each for each in self._instances() if not each.ending and not self._is_ours(each)]
+        others = [each for each in self._instances() if not each.terminating and not self._is_ours(each)]
         if others:
             ids = " ".join(each.id for each in others)
             raise ForeignData(
@@ -168,18 +162,18 @@ class Ec2Provider:
                 ),
             )
 
-    # -- what it would be, and the plan ------------------------------------------------------------------------
+    # -- offers and plan ---------------------------------------------------------------------------------------
 
     def prerequisites(self) -> list[Check]:
         rows = []
-        for what, wanted, ask in (
+        for what, expected, probe in (
             ("apache-libcloud", "installed", installed),
-            ("credentials", "of an account", lambda: f"from {credentials().place}"),
+            ("credentials", "of an account", lambda: f"from {credentials().source}"),
         ):
             try:
-                rows.append(Check("here", what, wanted, ask(), True))
+                rows.append(Check("here", what, expected, probe(), True))
             except UsageError as error:
-                rows.append(Check("here", what, wanted, f"{error.what}; {error.next}", False))
+                rows.append(Check("here", what, expected, f"{error.what}; {error.next}", False))
         return rows
 
     def architecture(self) -> str:
@@ -188,8 +182,8 @@ class Ec2Provider:
         Raises:
             UsageError: The instance type cannot run the image.
         """
-        p = self._book.params
-        kind, image = self._kind(p.ec2_type), self._image(p.ec2_image)
+        params = self._book.params
+        kind, image = self._kind(params.ec2_type), self._image(params.ec2_image)
         if kind.architectures and image.architecture and image.architecture not in kind.architectures:
             raise UsageError(
                 f"the instance type {kind.name} cannot run the image {image.id}; nothing was ordered",
@@ -212,16 +206,16 @@ class Ec2Provider:
         Raises:
             UsageError: ``ec2_subnets`` spans several VPCs, or includes a zone without the instance type.
         """
-        p = self._book.params
-        if p.ec2_subnet:
+        params = self._book.params
+        if params.ec2_subnet:
             return []
-        subnets, zones = self._api.subnets(p.ec2_subnets), self._api.zones(p.ec2_type)
+        subnets, zones = self._api.subnets(params.ec2_subnets), self._api.zones(params.ec2_type)
         usable = [subnet for subnet in subnets if not zones or subnet.zone in zones]
-        if p.ec2_subnets and (usable != subnets or len({subnet.vpc for subnet in subnets}) > 1):
+        if params.ec2_subnets and (usable != subnets or len({subnet.vpc for subnet in subnets}) > 1):
             raise UsageError(
-                f"ec2_subnets must be in one VPC, in zones that offer {p.ec2_type}; nothing was ordered",
+                f"ec2_subnets must be in one VPC, in zones that offer {params.ec2_type}; nothing was ordered",
                 where="ec2_subnets",
-                wanted=f"subnets of one VPC in {', '.join(sorted(zones)) or p.ec2_region}",
+                wanted=f"subnets of one VPC in {', '.join(sorted(zones)) or params.ec2_region}",
                 seen="; ".join(f"{subnet.id}: {subnet.vpc}, {subnet.zone}" for subnet in subnets),
                 next="correct ec2_subnets or ec2_type, then: swarmbook plan PARAMS --only 01",
             )
@@ -229,27 +223,27 @@ class Ec2Provider:
 
     def offers(self, names: Sequence[str]) -> list[Offer]:
         self.architecture()
-        p = self._book.params
+        params = self._book.params
         zones = (
             many(len({subnet.zone for subnet in self._subnets}), "zone") if self._subnets else "not spread over zones"
         )
-        kind, image = self._kind(p.ec2_type), self._image(p.ec2_image)
+        kind, image = self._kind(params.ec2_type), self._image(params.ec2_image)
         what = (
-            f"{kind.name}: {kind.cpus} cores, {kind.memory_mb} MB, {p.ec2_os_disk} + {p.ec2_docker_disk} GB {p.ec2_disk_type}, "
-            f"{image.name or image.id}, {p.ec2_region} ({zones})"
+            f"{kind.name}: {kind.cpus} cores, {kind.memory_mb} MB, {params.ec2_os_disk} + {params.ec2_docker_disk} GB {params.ec2_disk_type}, "
+            f"{image.name or image.id}, {params.ec2_region} ({zones})"
         )
-        # EC2 does not say what it costs; libcloud's own list is old, and has zeros for what is not free.
+        # The EC2 API returns no prices. libcloud's price list is outdated and has zeros for paid types.
         return [Offer(name, what, 0.0, priced=False) for name in names]
 
     def machines(self) -> list[Found]:
-        self._refuse_others()
+        self._refuse_foreign_instances()
         return [
             Found(name, each.id, self._state(each), each.private_address, each.public_address)
-            for name, each in self._ours().items()
+            for name, each in self._instances_by_name().items()
         ]
 
     def states(self) -> dict[str, str]:
-        return {each.node: f"instance {each.id} is {each.state}" for each in self._living()}
+        return {each.node: f"instance {each.id} is {each.state}" for each in self._active_instances()}
 
     def _state(self, instance: Instance) -> MachineState:
         if instance.state == "running":
@@ -257,7 +251,7 @@ class Ec2Provider:
         return _STATES.get(instance.state, MachineState.UNKNOWN)
 
     def _address(self, instance: Instance) -> str:
-        """Return where an instance is reached from here; empty while it has no such address."""
+        """Return the address to use for SSH, or an empty string if it has not been assigned yet."""
         private = self._book.params.ec2_ssh_interface == "private"
         return instance.private_address if private else instance.public_address
 
@@ -287,19 +281,19 @@ class Ec2Provider:
         return specs
 
     def _spec(self, name: str, subnet: str) -> Spec:
-        p = self._book.params
+        params = self._book.params
         return Spec(
             cluster=self._book.cluster.name,
             node=name,
-            image=self._image(p.ec2_image),
-            kind=p.ec2_type,
+            image=self._image(params.ec2_image),
+            kind=params.ec2_type,
             key=self._key_name,
             subnet=subnet,
-            groups=tuple(p.ec2_security_groups),
-            public=bool(subnet) and p.ec2_ssh_interface == "public",
-            disks_gb=(p.ec2_os_disk, p.ec2_docker_disk),
-            disk_type=p.ec2_disk_type,
-            encrypted=p.ec2_encrypted,
+            groups=tuple(params.ec2_security_groups),
+            public=bool(subnet) and params.ec2_ssh_interface == "public",
+            disks_gb=(params.ec2_os_disk, params.ec2_docker_disk),
+            disk_type=params.ec2_disk_type,
+            encrypted=params.ec2_encrypted,
         )
 
     def _register_key(self) -> None:
@@ -308,24 +302,24 @@ class Ec2Provider:
         try:
             self._api.register_key(self._public_key, self._key_name)
         except ProviderError:
-            if not self._api.has_key(self._key_name):  # only the answer to a first try may have been lost
+            if not self._api.has_key(self._key_name):  # an earlier attempt may have succeeded with its response lost
                 raise
 
     def provision(self, changes: Sequence[Change]) -> None:
-        have = self._ours() if changes else {}
-        new = [change.host for change in changes if change.action is Action.ORDER and change.host not in have]
-        specs = self._specs(new, have.values())
+        existing = self._instances_by_name() if changes else {}
+        new = [change.host for change in changes if change.action is Action.ORDER and change.host not in existing]
+        specs = self._specs(new, existing.values())
         if specs:
             self.architecture()
             self._register_key()
 
-        def one(change: Change) -> None:
+        def apply(change: Change) -> None:
             if change.host in specs:
                 self._orders.place(specs[change.host])
             elif change.action is Action.START_MACHINE:
-                self._orders.start(have[change.host], self._book.params.wait_timeout)
+                self._orders.start(existing[change.host], self._book.params.wait_timeout)
 
-        fan_out(one, {change.host: change for change in changes})
+        fan_out(apply, {change.host: change for change in changes})
 
     # -- waiting -----------------------------------------------------------------------------------------------
 
@@ -342,15 +336,19 @@ class Ec2Provider:
     def _wait_until_up(self, names: Sequence[str], progress: Progress) -> dict[str, Instance]:
         found: dict[str, Instance] = {}
 
-        def lacks() -> dict[str, str]:
+        def pending_reasons() -> dict[str, str]:
             found.clear()
-            found.update(self._ours())
-            ended = {each.node: each.id for each in self._instances() if each.ending} if len(found) < len(names) else {}
-            return {name: self._lacks(found.get(name), ended.get(name, "")) for name in names}
+            found.update(self._instances_by_name())
+            terminated = (
+                {each.node: each.id for each in self._instances() if each.terminating}
+                if len(found) < len(names)
+                else {}
+            )
+            return {name: self._pending_reason(found.get(name), terminated.get(name, "")) for name in names}
 
-        until_all_run(
+        wait_until_running(
             self._wait_for,
-            lacks,
+            pending_reasons,
             progress,
             timeout_s=self._book.params.wait_timeout,
             where=self._api.endpoint,
@@ -361,16 +359,14 @@ class Ec2Provider:
         )
         return found
 
-    def _lacks(self, instance: Instance | None, ended: str) -> str:
-        """Say, for a person, what an instance still lacks; empty for nothing.
+    def _pending_reason(self, instance: Instance | None, terminated_id: str) -> str:
+        """Describe why an instance is not ready, or return an empty string if it is ready.
 
-        Args:
-            instance: As it is.
-            ended: Id of one of its name that has ended: EC2 takes some orders and ends them at once, for want of a
-                disk, say.
+        ``terminated_id`` identifies a terminated instance of the same name. EC2 accepts some orders and then terminates
+        the instance at once, for example when it cannot create a disk.
         """
         if instance is None:
-            return f"{ended} was terminated" if ended else "not found"
+            return f"{terminated_id} was terminated" if terminated_id else "not found"
         if instance.state != "running":
             return f"{instance.id} is {instance.state}"
         if self._address(instance):
@@ -383,29 +379,37 @@ class Ec2Provider:
         The host key is pinned once. The public address can change at every start.
         """
         address = self._address(instance)
-        end = Endpoint(address, 22)
-        same = known is not None and known.id == instance.id and self._book.cluster.pins(known)
-        key = known.host_key if known is not None and same else self._first_contact(instance, end, progress)
+        endpoint = Endpoint(address, 22)
+        pinned = known is not None and known.id == instance.id and self._book.cluster.pins(known)
+        key = known.host_key if known is not None and pinned else self._verify_host_key(instance, endpoint, progress)
         disk = instance.second_disk(self._kind(instance.kind))
         user = self._book.params.ec2_user
-        # Engine and Consul are reached through SSH: no security group has to let anything else in from here.
+        # Docker and Consul are reached through SSH tunnels, so the security groups only need to allow SSH.
         return Node(
-            instance.node, instance.id, instance.private_address, address, end, key, user=user, disk=disk, tunnel=True
+            instance.node,
+            instance.id,
+            instance.private_address,
+            address,
+            endpoint,
+            key,
+            user=user,
+            disk=disk,
+            tunnel=True,
         )
 
-    def _first_contact(self, instance: Instance, end: Endpoint, progress: Progress) -> str:
-        """Return the host key that an instance shows, which has to be the one on its console where that has any."""
+    def _verify_host_key(self, instance: Instance, endpoint: Endpoint, progress: Progress) -> str:
+        """Fetch an instance's host key, and compare it with the keys on its console if there are any."""
 
-        def writes() -> tuple[bool, str]:
+        def read_console() -> tuple[bool, str]:
             progress.show(f"{instance.node}: waiting for the host keys on its console")
             match = _HOST_KEYS.search(self._api.console(instance.id))
             return match is not None, match[1] if match else "no host keys"
 
-        key = host_key(
+        key = wait_for_host_key(
             self._wait_for,
             self._scan,
             instance.node,
-            end,
+            endpoint,
             progress,
             timeout_s=self._book.params.wait_timeout,
             next=(
@@ -413,58 +417,58 @@ class Ec2Provider:
                 "and that the address selected by ec2_ssh_interface is reachable; then run again"
             ),
         )
-        started, found = (
+        started, outcome = (
             time.monotonic(),
             "the console shows no host keys, so the key from the first connection is trusted",
         )
         try:
-            written: str = self._wait_for(
-                f"the console of {instance.node} shows its host keys", writes, timeout_s=self._console_s
+            console_keys: str = self._wait_for(
+                f"the console of {instance.node} shows its host keys", read_console, timeout_s=self._console_s
             )
-            if key.split()[1] not in "".join(written.split()):
+            if key.split()[1] not in "".join(console_keys.split()):
                 raise HostKeyMismatch(
                     f"the SSH server at the address of {instance.node} presented a host key that is not on the "
                     "instance's console; nothing was sent to it",
-                    where=str(end),
-                    wanted=f"one of the keys on the console of {instance.id}: {' '.join(written.split())}",
+                    where=str(endpoint),
+                    wanted=f"one of the keys on the console of {instance.id}: {' '.join(console_keys.split())}",
                     seen=key,
                     next=(
                         "verify which machine is at this address; to read the console: "
                         f"aws ec2 get-console-output --region {self._api.region} --latest --instance-id {instance.id}"
                     ),
                 )
-            found = "the console confirms the host key"
+            outcome = "the console confirms the host key"
         except WaitTimeout:
             pass
         command = (
-            f"aws ec2 get-console-output --region {self._api.region} --latest --instance-id {instance.id}  # {found}"
+            f"aws ec2 get-console-output --region {self._api.region} --latest --instance-id {instance.id}  # {outcome}"
         )
         self._book.transcript.record("here", command, 0, time.monotonic() - started)
         return key
 
-    # -- the end -----------------------------------------------------------------------------------------------
+    # -- removal -----------------------------------------------------------------------------------------------
 
     def doomed(self) -> list[str]:
-        self._refuse_others()
-        found = [thing for _, thing in self.parts([each.node for each in self._living()])]
+        self._refuse_foreign_instances()
+        found = [description for _, description in self.parts([each.node for each in self._active_instances()])]
         return found + ([f"SSH key {self._key_name} in the account"] if self._api.has_key(self._key_name) else [])
 
     def parts(self, names: Sequence[str]) -> list[tuple[str, str]]:
         return sorted(
             (each.node, f"instance {each.node} ({each.id}) with its disks and all their data")
-            for each in self._living()
+            for each in self._active_instances()
             if each.node in names
         )
 
     def remove(self, names: Sequence[str]) -> None:
         timeout_s = self._book.params.wait_timeout
         with Progress() as progress:
-            leaving = {f"{each.node} ({each.id})": each for each in self._living() if each.node in names}
-            fan_out(lambda instance: self._orders.end(instance, timeout_s, progress), leaving)
+            leaving = {f"{each.node} ({each.id})": each for each in self._active_instances() if each.node in names}
+            fan_out(lambda instance: self._orders.terminate(instance, timeout_s, progress), leaving)
 
     def destroy(self) -> list[str]:
-        things = self.doomed()
-        self.remove([each.node for each in self._living()])
+        removed = self.doomed()
+        self.remove([each.node for each in self._active_instances()])
         if self._api.has_key(self._key_name):
             self._api.remove_key(self._key_name)
-        return things
+        return removed

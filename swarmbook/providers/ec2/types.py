@@ -9,22 +9,19 @@ from typing import Any
 
 from swarmbook.ssh.probe import address, line, name, word
 
-#: Tags by which the book knows its instances; ``Name`` is for people, who may change it.
+#: Tags that identify a cluster's instances. ``Name`` is only for display, because users may change it.
 CLUSTER, NODE = "swarmbook-cluster", "swarmbook-node"
-#: What the second disk is called in an order. The instance calls it otherwise: see :meth:`Instance.second_disk`.
+#: Device name of the second disk in an order. For its path inside the instance, see :meth:`Instance.second_disk`.
 SECOND_DISK = "/dev/sdf"
 
 
 @dataclass(frozen=True)
-class Kind:
-    """A type of instance.
+class InstanceType:
+    """An EC2 instance type, such as ``t3.medium``.
 
     Args:
-        name: Such as ``t3.medium``.
-        cpus: Virtual cores.
-        memory_mb: Memory, MB.
-        nvme: Whether its disks are NVMe's (Nitro).
-        architectures: The CPU architectures that it runs, in EC2's names.
+        nvme: Whether its disks appear as NVMe devices, as on Nitro.
+        architectures: The supported CPU architectures, in EC2's names.
     """
 
     name: str
@@ -58,19 +55,15 @@ class Subnet:
 
 @dataclass(frozen=True)
 class Spec:
-    """What one instance is to be.
+    """The specification of an instance to order.
 
     Args:
-        cluster: Whose it is.
-        node: Its name in the parameters.
-        image: What its first disk begins with.
-        kind: Its type.
-        key: Name of the key pair that may log in.
-        subnet: Id; empty: one of the account's default network.
-        groups: Ids of its security groups; none: the network's default one.
-        public: Whether it gets a public address in a subnet that gives none by itself.
-        disks_gb: Sizes, the system's first.
-        disk_type: Of both.
+        kind: Instance type.
+        key: Name of the SSH key pair.
+        subnet: Subnet ID. If empty, EC2 chooses a subnet of the default VPC.
+        groups: Security group IDs. If empty, the VPC's default group applies.
+        public: Whether to request a public address even if the subnet does not assign one by default.
+        disks_gb: Sizes of the system disk and the second disk.
         encrypted: Whether to encrypt both disks. If false, the image and the account's default decide.
     """
 
@@ -88,11 +81,11 @@ class Spec:
 
     @property
     def tags(self) -> dict[str, str]:
-        """What it carries from its first moment on."""
+        """The tags that the instance is created with."""
         return {"Name": f"{self.cluster}-{self.node}", CLUSTER: self.cluster, NODE: self.node}
 
     def disks(self) -> list[dict[str, Any]]:
-        """Return its disks as an order names them; they go with the instance."""
+        """Return the block device mappings. Both disks are deleted when the instance is terminated."""
         options = {"VolumeType": self.disk_type, "DeleteOnTermination": "true"}
         if self.encrypted:  # EC2 rejects Encrypted=false for an encrypted image
             options["Encrypted"] = "true"
@@ -101,14 +94,14 @@ class Spec:
             for device, size in zip((self.image.root, SECOND_DISK), self.disks_gb)
         ]
 
-    def by_hand(self, region: str, token: str) -> str:
-        """Render the order as a person would type it."""
+    def cli_command(self, region: str, token: str) -> str:
+        """Return the equivalent AWS CLI command for this order."""
         disks = [
             f"DeviceName={disk['DeviceName']},Ebs={{{','.join(f'{key}={value}' for key, value in disk['Ebs'].items())}}}"
             for disk in self.disks()
         ]
         tags = ",".join(f"{{Key={key},Value={value}}}" for key, value in self.tags.items())
-        words = [
+        command = [
             "aws",
             "ec2",
             "run-instances",
@@ -119,29 +112,25 @@ class Spec:
             "--image-id",
             self.image.id,
         ]
-        words += ["--instance-type", self.kind, "--key-name", self.key]
-        words += ["--subnet-id", self.subnet] if self.subnet else []
-        words += ["--security-group-ids", *self.groups] if self.groups else []
-        words += ["--associate-public-ip-address"] if self.public else []
-        words += ["--block-device-mappings", *disks, "--tag-specifications", f"ResourceType=instance,Tags=[{tags}]"]
-        return shlex.join(words)
+        command += ["--instance-type", self.kind, "--key-name", self.key]
+        command += ["--subnet-id", self.subnet] if self.subnet else []
+        command += ["--security-group-ids", *self.groups] if self.groups else []
+        command += ["--associate-public-ip-address"] if self.public else []
+        command += ["--block-device-mappings", *disks, "--tag-specifications", f"ResourceType=instance,Tags=[{tags}]"]
+        return shlex.join(command)
 
 
 @dataclass(frozen=True)
 class Instance:
-    """What the account has.
+    """An existing EC2 instance. Addresses are empty until they are assigned.
 
     Args:
-        id: Such as ``i-0123456789abcdef0``.
-        state: EC2's word: ``pending``, ``running``, ``stopping``, ``stopped``, ``shutting-down`` or ``terminated``.
-        kind: Its type.
-        key: Name of the key pair that it was ordered with.
-        token: By which its order can be repeated and is taken once.
-        node: Its name in the parameters, by its tag.
-        public_address: Empty while it has none.
-        private_address: Likewise.
-        volume: Id of its second disk; empty while it has none.
-        zone: Its availability zone.
+        state: ``pending``, ``running``, ``stopping``, ``stopped``, ``shutting-down`` or ``terminated``.
+        kind: Instance type.
+        key: Name of the SSH key pair that it was ordered with.
+        token: Client token of its order.
+        node: Node name, from its tag.
+        volume: Volume ID of the second disk, or empty if none is attached yet.
     """
 
     id: str
@@ -156,37 +145,33 @@ class Instance:
     zone: str
 
     @classmethod
-    def from_libcloud(cls, found: Any) -> Instance:
-        """Read what libcloud says of an instance.
-
-        Raises:
-            ValueError, KeyError, TypeError, AttributeError: It is not what it should be.
-        """
-        more: Mapping[str, Any] = found.extra
-        volumes = {disk["device_name"]: disk["ebs"]["volume_id"] for disk in more["block_device_mapping"]}
+    def from_libcloud(cls, libcloud_node: Any) -> Instance:
+        """Convert a libcloud node. Malformed data raises ValueError, KeyError, TypeError or AttributeError."""
+        extra: Mapping[str, Any] = libcloud_node.extra
+        volumes = {disk["device_name"]: disk["ebs"]["volume_id"] for disk in extra["block_device_mapping"]}
         return cls(
-            id=name(found.id),
-            state=word(more["status"]),
-            kind=name(more["instance_type"]),
-            key=line(more["key_name"] or ""),
-            token=line(more["client_token"] or ""),
-            node=line(more["tags"].get(NODE) or ""),
-            public_address=next((address(each) for each in found.public_ips), ""),
-            private_address=next((address(each) for each in found.private_ips), ""),
+            id=name(libcloud_node.id),
+            state=word(extra["status"]),
+            kind=name(extra["instance_type"]),
+            key=line(extra["key_name"] or ""),
+            token=line(extra["client_token"] or ""),
+            node=line(extra["tags"].get(NODE) or ""),
+            public_address=next((address(each) for each in libcloud_node.public_ips), ""),
+            private_address=next((address(each) for each in libcloud_node.private_ips), ""),
             volume=name(volumes[SECOND_DISK]) if volumes.get(SECOND_DISK) else "",
-            zone=line(more["availability"] or ""),
+            zone=line(extra["availability"] or ""),
         )
 
     @property
-    def ending(self) -> bool:
-        """Whether it is gone, or goes and does not come back."""
+    def terminating(self) -> bool:
+        """Whether the instance is shutting down or already terminated."""
         return self.state in ("shutting-down", "terminated")
 
-    def second_disk(self, kind: Kind) -> str:
-        """Return the path that the second disk has within the instance.
+    def second_disk(self, kind: InstanceType) -> str:
+        """Return the device path of the second disk inside the instance.
 
-        On Nitro its number follows the order in which disks answer: only the volume's id, which it has for a serial
-        number, is sure. Elsewhere the kernel has its own letters for the order's.
+        On Nitro, NVMe devices are numbered in the order in which they respond, so only the serial number (the volume
+        ID) is reliable. On other instances, the kernel renames ``/dev/sd*`` to ``/dev/xvd*``.
         """
         if not self.volume:
             return ""

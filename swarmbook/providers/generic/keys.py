@@ -12,45 +12,41 @@ from swarmbook.ssh.keys import fingerprint, public_part
 from swarmbook.ssh.routes import Route, RouteSettings, identities_of
 
 
-def ways_of(book: Book) -> dict[str, Route]:
-    """Find the way to each host of the parameters.
-
-    Raises:
-        UsageError: The SSH configuration does not say it.
-    """
+def host_routes(book: Book) -> dict[str, Route]:
+    """Resolve the SSH route to each host in the parameters, or raise UsageError if the configuration is invalid."""
     p = book.params
-    asked = RouteSettings(book.cluster.root, p.ssh_config, p.ssh_key_file, p.ssh_agent, p.ssh_jump)
-    return asked.ways(p.hosts)
+    settings = RouteSettings(book.cluster.root, p.ssh_config, p.ssh_key_file, p.ssh_agent, p.ssh_jump)
+    return settings.ways(p.hosts)
 
 
-def _steps(name: str, way: Route) -> Iterator[tuple[str, Route]]:
-    yield name, way
-    if way.jump is not None:
-        yield from _steps("the jump host", way.jump)
+def _hops(name: str, route: Route) -> Iterator[tuple[str, Route]]:
+    yield name, route
+    if route.jump is not None:
+        yield from _hops("the jump host", route.jump)
 
 
 def key_checks(book: Book) -> list[Check]:
-    """Say which keys would be tried at which hosts.
+    """Report which SSH keys would be tried on each host.
 
     Raises:
-        UsageError: There is none for one of them.
-        WorldError: An agent is not there, or holds none of them.
+        UsageError: A host has no usable key.
+        WorldError: The SSH agent is unavailable or has no matching key.
     """
     hosts: dict[str, list[str]] = {}
-    for name, way in ways_of(book).items():
-        for whom, step in _steps(name, way):
+    for name, route in host_routes(book).items():
+        for hop_name, hop in _hops(name, route):
             keys = [
-                f"{step.files[0].value}, {fingerprint(public_part(Path(step.files[0].value)))}"
+                f"{hop.files[0].value}, {fingerprint(public_part(Path(hop.files[0].value)))}"
                 if each.own
                 else in_words(each)
-                for each in identities_of(step, whom)
+                for each in identities_of(hop, hop_name)
             ]
-            whose = hosts.setdefault("; or ".join(keys), [])
-            if whom not in whose:
-                whose.append(whom)
-    wanted = "a private key without a passphrase, or a key in an SSH agent"
-    one = len(hosts) == 1
+            names = hosts.setdefault("; or ".join(keys), [])
+            if hop_name not in names:
+                names.append(hop_name)
+    expected = "a private key without a passphrase, or a key in an SSH agent"
+    same_keys = len(hosts) == 1
     return [
-        Check("here", "SSH key" if one else f"SSH key for {', '.join(whose)}", wanted, seen, True)
-        for seen, whose in hosts.items()
+        Check("here", "SSH key" if same_keys else f"SSH key for {', '.join(names)}", expected, actual, True)
+        for actual, names in hosts.items()
     ]

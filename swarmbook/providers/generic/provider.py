@@ -23,7 +23,7 @@ from swarmbook.model.checks import Check
 from swarmbook.model.health import MachineState
 from swarmbook.model.node import Identity, Jump, Node
 from swarmbook.providers.base import Found, Offer, Provider
-from swarmbook.providers.generic.keys import key_checks, ways_of
+from swarmbook.providers.generic.keys import host_routes, key_checks
 from swarmbook.render.progress import Progress
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
@@ -34,7 +34,7 @@ from swarmbook.ssh.logins import Login
 from swarmbook.ssh.probe import Facts, Probe, address
 from swarmbook.ssh.routes import Route, identities_of
 
-_ASK = sh(
+_HOST_INFO_SCRIPT = sh(
     """cat /etc/machine-id 2>/dev/null | as id
 ip -o -4 address show scope global | sed 's/.* inet \\([0-9.]*\\).*/\\1/' | as has
 ip -4 route get 192.0.2.1 2>/dev/null | sed -n 's/.* src \\([0-9.]*\\).*/\\1/p' | as source"""
@@ -43,12 +43,12 @@ ip -4 route get 192.0.2.1 2>/dev/null | sed -n 's/.* src \\([0-9.]*\\).*/\\1/p' 
 
 @dataclass(frozen=True)
 class HostInfo:
-    """What a host says about itself.
+    """A host's identity and addresses.
 
     Args:
-        id: Its machine id; empty where it has none.
-        has: Its IPv4 addresses.
-        source: The address that it sends from.
+        id: The machine ID, or empty if there is none.
+        has: The host's IPv4 addresses.
+        source: The source address of its default route.
     """
 
     id: str = ""
@@ -56,25 +56,22 @@ class HostInfo:
     source: tuple[str, ...] = ()
 
 
-def _about(said: Facts) -> HostInfo:
-    id = "".join(said["id"]).strip()
+def _parse_host_info(facts: Facts) -> HostInfo:
+    id = "".join(facts["id"]).strip()
     if id and not re.fullmatch(r"[0-9a-f]{32}", id):
         raise ValueError(f"invalid machine ID: {id[:80]!r}")
-    return HostInfo(id, tuple(address(line) for line in said["has"]), tuple(address(line) for line in said["source"]))
+    return HostInfo(id, tuple(address(line) for line in facts["has"]), tuple(address(line) for line in facts["source"]))
 
 
-ABOUT: Probe[HostInfo] = Probe(_ASK, _about)
-#: What the book puts on every node, the first from 03 on and the second in 02; 90 takes them away.
-_OURS = ("/etc/swarmbook", "/etc/swarmbook-wall")
+HOST_INFO: Probe[HostInfo] = Probe(_HOST_INFO_SCRIPT, _parse_host_info)
+#: Directories created on every node (the first from notebook 03, the second by 02). Notebook 90 removes them.
+_INSTALLED_DIRS = ("/etc/swarmbook", "/etc/swarmbook-wall")
 
 
 class GenericProvider(Provider):
-    """See :class:`swarmbook.providers.base.Provider`.
+    """Implementation of :class:`swarmbook.providers.base.Provider` for existing hosts.
 
-    Args:
-        book: The open book.
-        first_s: First pause between looks at a host that does not answer, seconds.
-        slowest_s: Longest pause, seconds.
+    ``first_s`` and ``slowest_s`` are the initial and maximum polling intervals for an unresponsive host, in seconds.
     """
 
     name = "generic"
@@ -83,47 +80,49 @@ class GenericProvider(Provider):
     def __init__(self, book: Book, *, first_s: float = 0.5, slowest_s: float = 5) -> None:
         self._book = book
         self._first_s, self._slowest_s = first_s, slowest_s
-        self._met: dict[str, Node] = {}
+        self._reachable: dict[str, Node] = {}
 
-    # -- what the parameters and the inventory say -------------------------------------------------------------
+    # -- parameters and inventory ------------------------------------------------------------------------------
 
     @functools.cached_property
-    def _ways(self) -> dict[str, Route]:
-        return ways_of(self._book)
+    def _ssh_routes(self) -> dict[str, Route]:
+        return host_routes(self._book)
 
-    def _known(self) -> dict[str, Node]:
+    def _inventory(self) -> dict[str, Node]:
         return {node.name: node for node in self._book.cluster.nodes}
 
     def prerequisites(self) -> list[Check]:
         try:
             return key_checks(self._book)
         except (UsageError, WorldError) as error:
-            wanted = error.wanted or "a private key without a passphrase, or a key in an SSH agent"
-            return [Check("here", "SSH key", wanted, f"{error.where}: {error.what}", False)]
+            expected = error.wanted or "a private key without a passphrase, or a key in an SSH agent"
+            return [Check("here", "SSH key", expected, f"{error.where}: {error.what}", False)]
 
     def offers(self, names: Sequence[str]) -> list[Offer]:
-        ways = self._ways
-        return [Offer(name, f"your host {ways[name]}", 0.0) for name in names]
+        routes = self._ssh_routes
+        return [Offer(name, f"your host {routes[name]}", 0.0) for name in names]
 
     def machines(self) -> list[Found]:
-        def one(node: Node) -> Found:
+        def check_host(node: Node) -> Found:
             try:
-                self._met[node.name] = self._meet(node.name, node)
+                self._reachable[node.name] = self._inspect_host(node.name, node)
                 state, note = MachineState.RUNNING, ""
             except LoginRefused:
                 raise
             except HostUnreachable as error:
-                self._met.pop(node.name, None)
+                self._reachable.pop(node.name, None)
                 state, note = MachineState.SILENT, error.seen or error.what
             return Found(node.name, node.id, state, node.private_address, node.public_address, note)
 
-        ways = self._ways
+        routes = self._ssh_routes
         return list(
-            fan_out(one, {name: node for name, node in self._known().items() if name in ways}, HOSTS_AT_ONCE).values()
+            fan_out(
+                check_host, {name: node for name, node in self._inventory().items() if name in routes}, HOSTS_AT_ONCE
+            ).values()
         )
 
     def states(self) -> dict[str, str]:
-        def one(node: Node) -> str:
+        def describe(node: Node) -> str:
             if node.jump is not None:
                 return f"your own host, behind the jump host {node.jump.ssh}"
             try:
@@ -132,72 +131,72 @@ class GenericProvider(Provider):
             except OSError as error:
                 return f"your own host; {node.ssh} does not accept connections ({error.strerror or error})"
 
-        return fan_out(one, self._known(), HOSTS_AT_ONCE)
+        return fan_out(describe, self._inventory(), HOSTS_AT_ONCE)
 
     def plan(self, names: Sequence[str], found: Sequence[Found]) -> list[Change]:
-        there = {machine.name: machine for machine in found}
-        ways = self._ways
+        machines = {machine.name: machine for machine in found}
+        routes = self._ssh_routes
         changes = []
         for name in names:
-            if name not in there:
-                changes.append(Change(name, Action.ADOPT, because=str(ways[name])))
-            elif there[name].state is not MachineState.RUNNING:
-                changes.append(Change(name, Action.AWAIT_MACHINE, because=there[name].word))
+            if name not in machines:
+                changes.append(Change(name, Action.ADOPT, because=str(routes[name])))
+            elif machines[name].state is not MachineState.RUNNING:
+                changes.append(Change(name, Action.AWAIT_MACHINE, because=machines[name].word))
         return changes
 
     def provision(self, changes: Sequence[Change]) -> None:
-        """Do nothing: the machines are yours. :meth:`wait` logs in to the new ones."""
+        """Do nothing, because the hosts already exist. :meth:`wait` logs in to new hosts."""
 
-    # -- meeting them ------------------------------------------------------------------------------------------
+    # -- logging in --------------------------------------------------------------------------------------------
 
     def wait(self, names: Sequence[str]) -> list[Node]:
-        """Wait for the hosts that were met before, and log in to the new ones.
+        """Wait for the hosts in the inventory, and log in to new hosts.
 
-        A new one has to be there: a wrong address would be waited for in vain.
+        An unreachable new host fails at once, because its address may be wrong.
         """
-        known = self._known()
+        known = self._inventory()
         with Progress() as progress:
 
-            def one(name: str) -> Node:
-                if name in self._met:
-                    return self._met.pop(name)
+            def wait_for_host(name: str) -> Node:
+                if name in self._reachable:
+                    return self._reachable.pop(name)
                 if name in known:
-                    return self._wait_for(name, known[name], progress)
+                    return self._wait_for_host(name, known[name], progress)
                 try:
-                    return self._meet(name, None)
+                    return self._inspect_host(name, None)
                 except HostUnreachable as error:
                     if error.code is not Code.LOGIN_NOT_YET:
                         raise
-                return self._wait_for(name, None, progress)  # it starts: that passes
+                return self._wait_for_host(name, None, progress)  # the host is still booting
 
-            return list(fan_out(one, {name: name for name in names}, HOSTS_AT_ONCE).values())
+            return list(fan_out(wait_for_host, {name: name for name in names}, HOSTS_AT_ONCE).values())
 
-    def _wait_for(self, name: str, known: Node | None, progress: Progress) -> Node:
+    def _wait_for_host(self, name: str, known: Node | None, progress: Progress) -> Node:
         started = time.monotonic()
-        met: list[Node] = []
-        starting: list[str] = []
+        nodes: list[Node] = []
+        boot_errors: list[str] = []
 
-        def look() -> tuple[bool, str]:
+        def poll() -> tuple[bool, str]:
             try:
-                met.append(self._meet(name, known))
+                nodes.append(self._inspect_host(name, known))
                 return True, ""
             except LoginRefused:
                 raise
             except HostUnreachable as error:
-                seen = error.seen or error.what
-                # An sshd that has refused several logins of ours may answer nothing for a while (PerSourcePenalties).
-                if error.code is Code.LOGIN_NOT_YET and not (starting and NO_GREETING in seen):
-                    starting[:] = [seen]
-                elif starting:
-                    seen = f"{starting[0]}; now: {seen}"
-                progress.show(f"{name}: no response for {time.monotonic() - started:.0f} s ({seen})")
-                return False, seen
+                detail = error.seen or error.what
+                # After several refused logins, sshd may drop connections for a while (PerSourcePenalties).
+                if error.code is Code.LOGIN_NOT_YET and not (boot_errors and NO_GREETING in detail):
+                    boot_errors[:] = [detail]
+                elif boot_errors:
+                    detail = f"{boot_errors[0]}; now: {detail}"
+                progress.show(f"{name}: no response for {time.monotonic() - started:.0f} s ({detail})")
+                return False, detail
 
-        login = self._ways[name].login
+        login = self._ssh_routes[name].login
         try:
             wait_for(
                 f"{name} responds over SSH",
-                look,
+                poll,
                 timeout_s=self._book.params.wait_timeout,
                 where=f"{name} ({login})",
                 next="start the host yourself, then run again",
@@ -206,49 +205,45 @@ class GenericProvider(Provider):
                 code=Code.HOST_OFF,
             )
         except WaitTimeout as error:
-            if starting:
+            if boot_errors:
                 error.code = Code.LOGIN_NOT_YET
                 error.next = (
                     "the host is slow to boot: run systemctl list-jobs on its console, or increase wait_timeout"
                 )
             raise
-        return met[0]
+        return nodes[0]
 
-    def _meet(self, name: str, known: Node | None) -> Node:
-        """Log in to a host, once, and ask for what the phases need to know.
-
-        Args:
-            name: Its name.
-            known: What the inventory has of it.
+    def _inspect_host(self, name: str, known: Node | None) -> Node:
+        """Log in to a host once and return it as a node. ``known`` is its inventory entry, if any.
 
         Raises:
-            HostUnreachable: It does not answer.
-            LoginRefused: It does not take the key.
-            WorldError: Its user may not become root, or its address among the nodes is unknown.
+            HostUnreachable: The host does not respond.
+            LoginRefused: The host rejects the key.
+            WorldError: The user cannot become root, or the private address cannot be determined.
         """
-        way = self._ways[name]
-        login = way.login
-        same = (
+        route = self._ssh_routes[name]
+        login = route.login
+        pinned = (
             known is not None and (known.ssh, known.user) == (login.end, login.user) and self._book.cluster.pins(known)
         )
-        with self._gateway(way.jump, known.jump if known is not None else None) as (jump, by):
-            key = known.host_key if known is not None and same else self._first_contact(name, login, by)
+        with self._connect_jump_host(route.jump, known.jump if known is not None else None) as (jump, via):
+            key = known.host_key if known is not None and pinned else self._scan_host_key(name, login, via)
             node = Node(name, "", "", login.end.host, login.end, key, user=login.user, jump=jump, tunnel=True)
-            with self._logged_in(node, self._identities(way, name, known)) as host:
-                about = self._ask(host, login)
+            with self._connect(node, self._identities(route, name, known)) as host:
+                info = self._ask(host, login)
                 node = replace(node, identity=host.identity)
-        private = self._private_address(name, login, about, known)
-        return replace(node, id=about.id[:12], private_address=private)
+        private = self._private_address(name, login, info, known)
+        return replace(node, id=info.id[:12], private_address=private)
 
     @staticmethod
-    def _identities(way: Route, name: str, known: Node | Jump | None) -> list[Identity]:
-        """Return the keys to try; first the one that was accepted before."""
-        found = identities_of(way, name)
+    def _identities(route: Route, name: str, known: Node | Jump | None) -> list[Identity]:
+        """Return the keys to try, starting with the key that was accepted last time."""
+        found = identities_of(route, name)
         return sorted(found, key=lambda each: known is None or each != known.identity)
 
     @contextlib.contextmanager
-    def _logged_in(self, node: Node, identities: Sequence[Identity] = ()) -> Iterator[Host]:
-        """Yield a host that is known by the node's own pins: the inventory has none of it yet."""
+    def _connect(self, node: Node, identities: Sequence[Identity] = ()) -> Iterator[Host]:
+        """Yield a connection that uses a temporary known_hosts file, because the node may not be in the inventory."""
         with tempfile.TemporaryDirectory(prefix="swarmbook-") as folder:
             pins = Path(folder, "known_hosts")
             write_private(pins, self._book.cluster.pins_of(node))
@@ -258,9 +253,9 @@ class GenericProvider(Provider):
             except LoginRefused as error:
                 if error.code is not Code.LOGIN_REFUSED or not all(each.own for each in identities or [node.identity]):
                     raise
-                by = f"-o ProxyJump={node.jump.user}@{node.jump.ssh} " if node.jump is not None else ""
+                proxy_option = f"-o ProxyJump={node.jump.user}@{node.jump.ssh} " if node.jump is not None else ""
                 error.next = (
-                    f"ssh-copy-id {by}-i {self._book.cluster.key_file}.pub -p {node.ssh.port} "
+                    f"ssh-copy-id {proxy_option}-i {self._book.cluster.key_file}.pub -p {node.ssh.port} "
                     f"{node.user}@{node.ssh.host}; or set ssh_key_file to another key"
                 )
                 raise
@@ -268,18 +263,13 @@ class GenericProvider(Provider):
                 host.close()
 
     @contextlib.contextmanager
-    def _gateway(self, way: Route | None, known: Jump | None) -> Iterator[tuple[Jump | None, Any]]:
-        """Yield a jump host, and its open transport; twice None where there is none.
-
-        Args:
-            way: The way to it.
-            known: What the inventory has of it.
-        """
-        if way is None:
+    def _connect_jump_host(self, route: Route | None, known: Jump | None) -> Iterator[tuple[Jump | None, Any]]:
+        """Yield the jump host and its open transport, or ``(None, None)`` for a direct connection."""
+        if route is None:
             yield None, None
             return
-        login = way.login
-        with self._gateway(way.jump, known.jump if known is not None else None) as (further, by):
+        login = route.login
+        with self._connect_jump_host(route.jump, known.jump if known is not None else None) as (previous_jump, via):
             if (
                 known is not None
                 and (known.ssh, known.user) == (login.end, login.user)
@@ -287,15 +277,15 @@ class GenericProvider(Provider):
             ):
                 key = known.host_key
             else:
-                key = self._first_contact("the jump host", login, by)
-            node = Node("the jump host", "", "", login.end.host, login.end, key, user=login.user, jump=further)
-            with self._logged_in(node, self._identities(way, "the jump host", known)) as host:
+                key = self._scan_host_key("the jump host", login, via)
+            node = Node("the jump host", "", "", login.end.host, login.end, key, user=login.user, jump=previous_jump)
+            with self._connect(node, self._identities(route, "the jump host", known)) as host:
                 transport = host.connection().transport
-                yield Jump(login.end, key, login.user, host.identity, further), transport
+                yield Jump(login.end, key, login.user, host.identity, previous_jump), transport
 
-    def _first_contact(self, name: str, login: Login, by: Any) -> str:
+    def _scan_host_key(self, name: str, login: Login, via: Any) -> str:
         try:
-            return scan_host_key(login.end, by=by)
+            return scan_host_key(login.end, by=via)
         except LoginRefused:
             raise
         except HostUnreachable as error:
@@ -311,8 +301,8 @@ class GenericProvider(Provider):
             raise
 
     def _ask(self, host: Host, login: Login) -> HostInfo:
-        about = host.ask(ABOUT)
-        if not about.id:
+        info = host.ask(HOST_INFO)
+        if not info.id:
             raise WorldError(
                 f"{host.name} has no machine ID",
                 where=f"{host.name}: /etc/machine-id",
@@ -321,61 +311,66 @@ class GenericProvider(Provider):
                 next="on that host, as root: systemd-machine-id-setup",
                 code=Code.MACHINE_ID_MISSING,
             )
-        return about
+        return info
 
-    def _private_address(self, name: str, login: Login, about: HostInfo, known: Node | None) -> str:
+    def _private_address(self, name: str, login: Login, info: HostInfo, known: Node | None) -> str:
         """Return the address at which the other nodes reach a host.
 
-        It is what the parameters say, else what it was, else the address it is known by, else what it sends from.
+        In order of preference: the configured address, the previous address, the SSH address, and the source address of
+        the default route.
         """
-        asked = dict(entry.split("=") for entry in self._book.params.private_addresses)
-        has = about.has
-        if name in asked:
-            return str(asked[name])  # the preflight tells when the host does not have it
-        candidates = [known.private_address if known is not None else "", *_addresses(login.end.host), *about.source]
-        found = next((candidate for candidate in candidates if candidate in has), None)
+        configured = dict(entry.split("=") for entry in self._book.params.private_addresses)
+        addresses = info.has
+        if name in configured:
+            return str(configured[name])  # the preflight check reports an address that the host lacks
+        candidates = [known.private_address if known is not None else "", *_resolve(login.end.host), *info.source]
+        found = next((candidate for candidate in candidates if candidate in addresses), None)
         if found is None:
             raise WorldError(
                 f"cannot determine the address that the other nodes should use to reach {name}",
                 where=f"{name} ({login})",
                 wanted="an IPv4 address of the host that is either given in the parameters or used as its source address",
-                seen=", ".join(has) or "no IPv4 address",
+                seen=", ".join(addresses) or "no IPv4 address",
                 next=f"set private_addresses: [{name}=ADDRESS] in the parameters",
                 code=Code.ADDRESS_UNKNOWN,
             )
         return found
 
-    # -- the end -----------------------------------------------------------------------------------------------
+    # -- removal -----------------------------------------------------------------------------------------------
 
     def parts(self, names: Sequence[str]) -> list[tuple[str, str]]:
-        """Return nothing: the hosts are yours."""
+        """Return no resources, because this provider never removes hosts."""
         return []
 
     def remove(self, names: Sequence[str]) -> None:
-        """Do nothing: the hosts are yours."""
+        """Do nothing, because this provider never removes hosts."""
 
     def doomed(self) -> list[str]:
-        """Return nothing: the hosts stay. But they are not forgotten while the cluster runs on them.
+        """Return no resources, because this provider never removes hosts.
 
         Raises:
-            OutOfOrder: 90 has not taken the book off them.
+            OutOfOrder: The cluster is still installed on a host, so the local state must not be deleted yet.
         """
 
-        def one(node: Node) -> bool:
-            with self._logged_in(node) as host:
-                return host.run(sh("ls -d @{ours} 2>/dev/null | grep -q .", ours=_OURS), check=False).ok
+        def has_cluster_files(node: Node) -> bool:
+            with self._connect(node) as host:
+                return host.run(sh("ls -d @{ours} 2>/dev/null | grep -q .", ours=_INSTALLED_DIRS), check=False).ok
 
         try:
-            carrying = [name for name, carries in fan_out(one, self._known(), HOSTS_AT_ONCE).items() if carries]
+            installed = [
+                name
+                for name, is_installed in fan_out(has_cluster_files, self._inventory(), HOSTS_AT_ONCE).items()
+                if is_installed
+            ]
         except (HostUnreachable, WaitTimeout) as error:
             error.next = f"start the host; if it is permanently lost: rm -r {self._book.cluster.folder}"
             raise
-        if carrying:
+        if installed:
             raise OutOfOrder(
-                f"the cluster is still installed on {', '.join(carrying)}; run notebook 90 first",
-                where=", ".join(carrying),
+                f"the cluster is still installed on {', '.join(installed)}; run notebook 90 first",
+                where=", ".join(installed),
                 wanted="hosts from which the cluster has been removed, because notebook 91 only deletes the local files needed to reach them",
-                seen=f"{' or '.join(_OURS)} exists",
+                seen=f"{' or '.join(_INSTALLED_DIRS)} exists",
                 next="swarmbook destroy PARAMS",
                 code=Code.CLUSTER_STILL_THERE,
             )
@@ -386,8 +381,8 @@ class GenericProvider(Provider):
         return []
 
 
-def _addresses(host: str) -> list[str]:
-    """Return the IPv4 addresses to which a name leads from here."""
+def _resolve(host: str) -> list[str]:
+    """Resolve a hostname to its IPv4 addresses."""
     with contextlib.suppress(OSError):
         return list(dict.fromkeys(str(info[4][0]) for info in socket.getaddrinfo(host, None, socket.AF_INET)))
     return []

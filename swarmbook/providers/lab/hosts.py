@@ -19,13 +19,12 @@ from swarmbook.ssh.keys import generate_key, public_part
 from swarmbook.ssh.logins import Login, logins_of
 
 _SSH = 22
-#: Comment of a key that was made for them.
-_MADE = "swarmbook-lab-hosts"
+#: Identifies an SSH key that was generated for the lab hosts.
+_KEY_COMMENT = "swarmbook-lab-hosts"
 
 
 def _machines(params: Params, root: Path) -> Machines:
-    # Another name than the cluster's: its folder and its labels are the generic provider's business, and the machines
-    # are not.
+    # Use a separate name and directory, because the generic provider manages the cluster's but not these machines.
     return Machines(ensure_engine(), f"{params.cluster}-hosts", root / "hosts" / params.cluster)
 
 
@@ -49,78 +48,71 @@ def _logins(params: Params) -> Mapping[str, Login]:
 
 
 def stand_up(params: Params, root: Path) -> list[str]:
-    """Create the hosts that the parameters name; existing ones stay.
+    """Create the missing hosts of a generic-provider configuration, and return a description of each new host.
 
     Args:
-        params: Of the generic provider; every host at 127.0.0.1, on a port of its own.
-        root: The book's folder.
-
-    Returns:
-        What was made.
+        params: Every host must be at 127.0.0.1, on its own port.
+        root: The project directory.
 
     Raises:
-        UsageError: The parameters name other hosts.
+        UsageError: The parameters use another provider or a remote host.
     """
     logins = _logins(params)
     key = root / Path(params.ssh_key_file).expanduser()
-    generate_key(key, _MADE)
-    public = f"{public_part(key)} {_MADE}\n"
+    generate_key(key, _KEY_COMMENT)
+    public = f"{public_part(key)} {_KEY_COMMENT}\n"
     machines = _machines(params, root)
     require_lab_host(machines.engine)
     image, _ = ensure_image(machines.engine, Recipe("node", params.lab_base_image))
     machines.ensure_network()
-    there = {machine.name for machine in machines.all()}
-    new = [name for name in logins if name not in there]
+    existing = {machine.name for machine in machines.all()}
+    new = [name for name in logins if name not in existing]
     addresses = machines.addresses(new)
 
-    def one(name: str) -> None:
+    def start_host(name: str) -> None:
         login = logins[name]
         if name in new:
             machines.create(name, addresses[name], image, params.lab_disk_gb, public, {_SSH: login.end.port})
         else:
             machines.start(name, public)
-        _give_user(machines, name, login.user, params.wait_timeout)
+        _create_sudo_user(machines, name, login.user, params.wait_timeout)
 
-    fan_out(one, {name: name for name in logins})
+    fan_out(start_host, {name: name for name in logins})
     return [f"{name} at {logins[name]}, private address {addresses[name]}" for name in new]
 
 
-def _give_user(machines: Machines, name: str, user: str, timeout_s: float) -> None:
-    """Let only that user in with the key: root cannot log in with it."""
+def _create_sudo_user(machines: Machines, name: str, user: str, timeout_s: float) -> None:
+    """Create a sudo user and move root's authorized key to that user."""
     machines.node(name, timeout_s=timeout_s)  # waits until it has booted
     if user == "root":
         return
-    who, home = shlex.quote(user), f"/home/{shlex.quote(user)}"
+    quoted_user, home = shlex.quote(user), f"/home/{shlex.quote(user)}"
     script = (
-        f"id -u {who} >/dev/null 2>&1 || useradd --create-home --shell /bin/bash {who}; "
-        f"install -d -m 700 -o {who} -g {who} {home}/.ssh && install -m 600 -o {who} -g {who} /root/.ssh/authorized_keys {home}/.ssh/ && rm -r /root/.ssh && "
-        f"printf '%s ALL=(ALL) NOPASSWD: ALL\\n' {who} > /etc/sudoers.d/50-host && chmod 440 /etc/sudoers.d/50-host && echo done"
+        f"id -u {quoted_user} >/dev/null 2>&1 || useradd --create-home --shell /bin/bash {quoted_user}; "
+        f"install -d -m 700 -o {quoted_user} -g {quoted_user} {home}/.ssh && install -m 600 -o {quoted_user} -g {quoted_user} /root/.ssh/authorized_keys {home}/.ssh/ && rm -r /root/.ssh && "
+        f"printf '%s ALL=(ALL) NOPASSWD: ALL\\n' {quoted_user} > /etc/sudoers.d/50-host && chmod 440 /etc/sudoers.d/50-host && echo done"
     )
 
-    def given() -> tuple[bool, str]:
-        done = machines.run(
-            name, ["sh", "-c", f"[ ! -d /root/.ssh ] && id {who} >/dev/null && echo done || {{ {script}; }}"]
+    def try_create() -> tuple[bool, str]:
+        result = machines.run(
+            name, ["sh", "-c", f"[ ! -d /root/.ssh ] && id {quoted_user} >/dev/null && echo done || {{ {script}; }}"]
         )
-        return done.output.strip().endswith("done"), done.output
+        return result.output.strip().endswith("done"), result.output
 
-    wait_for(f"the user {user} exists on {name}", given, timeout_s=timeout_s, where=machines.container(name))
+    wait_for(f"the user {user} exists on {name}", try_create, timeout_s=timeout_s, where=machines.container(name))
 
 
 def take_down(params: Params, root: Path) -> list[str]:
-    """Remove the hosts; return what was removed.
-
-    Raises:
-        UsageError: The parameters name other hosts.
-    """
+    """Remove the lab hosts, and return the names of the removed resources."""
     _logins(params)
     machines = _machines(params, root)
     removed = machines.destroy(node_image(machines.engine))
     key = root / Path(params.ssh_key_file).expanduser()
     public = key.with_suffix(".pub")
-    if public.exists() and public.read_text().split()[2:] == [_MADE]:  # ours, made for them; any other is the user's
+    if public.exists() and public.read_text().split()[2:] == [_KEY_COMMENT]:  # never delete the user's own key
         key.unlink(missing_ok=True)
         public.unlink()
         removed.append(f"key {params.ssh_key_file}")
-        with contextlib.suppress(OSError):  # the user keeps something there
+        with contextlib.suppress(OSError):  # the directory holds other files
             key.parent.rmdir()
     return removed

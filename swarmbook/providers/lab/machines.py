@@ -23,16 +23,16 @@ CLUSTER_LABEL = "swarmbook.cluster"
 _NODE_LABEL = "swarmbook.node"
 _FOLDER_LABEL = "swarmbook.folder"
 _ADDRESS_LABEL = "swarmbook.address"
-#: Below those that systems give to outgoing connections, so that few programs are found there.
+#: Below the ephemeral port range, so that few of these ports are in use.
 _PORTS = range(20_000, 32_768)
-#: Seconds for finding free ones among them.
-_PORTS_S = 60
+#: Timeout for finding free ports, in seconds.
+_PORT_TIMEOUT_S = 60
 _DISK = "/dev/disk/by-id/lab-second-disk"
 
 
 @dataclass(frozen=True)
 class Machine:
-    """A machine as the engine knows it."""
+    """A lab machine as reported by Docker."""
 
     name: str
     id: str
@@ -42,12 +42,9 @@ class Machine:
 
 
 class Machines:
-    """The machines of one lab; everything they are made of carries the cluster's label.
+    """The machines of one lab. All their Docker resources carry the cluster's label.
 
-    Args:
-        engine: The engine they run on.
-        cluster: The cluster's name.
-        folder: The cluster's folder: whose lab it is.
+    ``folder`` is the cluster's directory, which identifies the lab's owner.
     """
 
     def __init__(self, engine: Engine, cluster: str, folder: Path) -> None:
@@ -56,7 +53,7 @@ class Machines:
         self.folder = folder
         self._containers = Containers(engine)
         self.labels = {CLUSTER_LABEL: cluster, _FOLDER_LABEL: str(folder)}
-        self._ours = f"{CLUSTER_LABEL}={cluster}"
+        self._selector = f"{CLUSTER_LABEL}={cluster}"
 
     @property
     def network(self) -> str:
@@ -67,16 +64,13 @@ class Machines:
         return f"swarmbook-{self.cluster}-{name}"
 
     def all(self, name: str = "") -> list[Machine]:
-        """List the machines that are there, in whatever state.
-
-        Args:
-            name: Only this one: the engine is asked about each that is listed.
+        """List the existing machines in any state. Filtering by ``name`` avoids inspecting every container.
 
         Raises:
-            ForeignData: A lab of the same name belongs to another folder.
+            ForeignData: A lab of the same name belongs to another directory.
         """
         found = []
-        for container in self._containers.all(self._ours, f"{_NODE_LABEL}={name}" if name else _NODE_LABEL):
+        for container in self._containers.all(self._selector, f"{_NODE_LABEL}={name}" if name else _NODE_LABEL):
             self._refuse_foreign(container.labels)
             state = MachineState.read(str(container.state))
             address = container.addresses.get(self.network, "")
@@ -85,7 +79,7 @@ class Machines:
 
     def _refuse_foreign(self, labels: Mapping[str, str]) -> None:
         other = labels.get(_FOLDER_LABEL, "")
-        # A folder that is gone cannot claim its lab; otherwise a deleted clone would leave machines that cannot be
+        # Ignore an owner directory that no longer exists. Otherwise, the machines of a deleted clone could never be
         # removed.
         if other != str(self.folder) and Path(other).is_dir():
             raise ForeignData(
@@ -98,10 +92,11 @@ class Machines:
             )
 
     def ensure_network(self) -> bool:
-        """Make sure that the lab has its bridge; the engine picks the subnet. Tell whether it was created.
+        """Create the lab's bridge network if it is missing, and return whether it was created.
 
-        Addresses can be fixed only where the subnet was asked for, and a swarm's managers must keep theirs over a
-        restart: so the subnet that the engine picked is asked for again, by name.
+        Swarm managers must keep their addresses across restarts, and Docker allows static addresses only in an
+        explicitly requested subnet. So Docker first picks a subnet for a temporary network, and that subnet is then
+        requested.
         """
         if self._containers.networks(name=self.network):
             return False
@@ -113,7 +108,7 @@ class Machines:
             except WorldError as error:
                 if error.code is not Code.SUBNET_TAKEN:
                     raise
-                continue  # another lab took it in between
+                continue  # another lab took the subnet in the meantime
             return True
         raise WorldError(
             "Docker did not assign a subnet to the lab's network",
@@ -122,9 +117,9 @@ class Machines:
         )
 
     def addresses(self, names: list[str]) -> dict[str, str]:
-        """Choose addresses for machines that are about to be made: the lowest free ones from the tenth on."""
+        """Assign the lowest free addresses to new machines, starting at the subnet's tenth address."""
         subnet = ipaddress.ip_network(self._containers.networks(name=self.network)[0].subnet)
-        taken = {container.labels.get(_ADDRESS_LABEL) for container in self._containers.all(self._ours)}
+        taken = {container.labels.get(_ADDRESS_LABEL) for container in self._containers.all(self._selector)}
         free = (
             str(address)
             for number, address in enumerate(subnet.hosts(), 1)
@@ -147,14 +142,11 @@ class Machines:
         """Create and start a machine.
 
         Args:
-            name: Its name.
-            address: Its address on the lab's bridge.
-            image: The machine image.
-            disk_gb: Size of its second disk, GiB (sparse).
-            authorized_key: The public key that may log in as root.
-            ports: Ports to publish on 127.0.0.1, and where; None: on a free port, which it keeps over a restart.
-            hostname: What it calls itself; by default its name.
-            disk: What it calls its second disk, besides the usual name.
+            disk_gb: Size of the sparse second disk, in GiB.
+            authorized_key: The public key for root logins.
+            ports: Maps container ports to ports on 127.0.0.1. None selects a free port, which is kept across restarts.
+            hostname: Defaults to ``name``.
+            disk: An additional device path for the second disk.
         """
         volume = f"{self.container(name)}-disk"
         self._containers.create_volume(volume, {**self.labels, _NODE_LABEL: name})
@@ -183,43 +175,49 @@ class Machines:
             self._create_on_free_ports(replace(spec, privileges=without_all()), authorized_key)
 
     def _create_on_free_ports(self, spec: ContainerSpec, authorized_key: str) -> None:
-        """Choose the ports that were left open: those that an engine picks are others after each start."""
+        """Create a container with explicit host ports, because ports that Docker picks change on every start."""
 
-        def made() -> tuple[bool, str]:
-            drawn = iter(_drawn(len(spec.publish)))
-            given = {inner: outer or next(drawn) for inner, outer in spec.publish.items()}
+        def try_create() -> tuple[bool, str]:
+            candidates = iter(_random_ports(len(spec.publish)))
+            ports = {
+                container_port: host_port or next(candidates) for container_port, host_port in spec.publish.items()
+            }
             try:
-                self._create(replace(spec, publish=given), authorized_key)
+                self._create(replace(spec, publish=ports), authorized_key)
             except WorldError as error:
-                if error.code is not Code.LAB_PORT_TAKEN or given == spec.publish:
+                if error.code is not Code.LAB_PORT_TAKEN or ports == spec.publish:
                     raise
                 return False, error.seen or ""
             return True, ""
 
         wait_for(
-            f"free ports are found for {spec.name}", made, timeout_s=_PORTS_S, where=spec.name, code=Code.LAB_PORT_TAKEN
+            f"free ports are found for {spec.name}",
+            try_create,
+            timeout_s=_PORT_TIMEOUT_S,
+            where=spec.name,
+            code=Code.LAB_PORT_TAKEN,
         )
 
     def _create(self, spec: ContainerSpec, authorized_key: str) -> None:
-        made = self._containers.create(spec)
-        self._containers.put(made, "/root", _ssh_folder(authorized_key))
+        container_id = self._containers.create(spec)
+        self._containers.put(container_id, "/root", _ssh_folder(authorized_key))
         try:
-            self._containers.start(made)
-        except WorldError:  # one that did not start would be taken for a machine that was stopped
-            self._containers.remove(made)
+            self._containers.start(container_id)
+        except WorldError:  # otherwise it would later be mistaken for a stopped machine
+            self._containers.remove(container_id)
             raise
 
     def start(self, name: str, authorized_key: str) -> None:
-        """Start a machine that was stopped, or created and never started (its key may not have been put in yet)."""
+        """Start an existing machine. The key is installed first, in case its creation was interrupted."""
         self._containers.put(self.container(name), "/root", _ssh_folder(authorized_key))
         self._containers.start(self.container(name))
 
     def power_off(self, name: str) -> None:
-        """Cut a machine's power: what it had not written is lost to it."""
+        """Simulate a power failure by killing the machine's container."""
         self._containers.kill(self.container(name))
 
     def power_on(self, name: str) -> None:
-        """Give a machine its power back; it is as it was, and boots."""
+        """Boot a machine that was powered off."""
         self._containers.start(self.container(name))
 
     def run(self, name: str, command: Sequence[str]) -> ExecResult:
@@ -227,14 +225,14 @@ class Machines:
         return self._containers.run(self.container(name), command)
 
     def lets_in(self, name: str, authorized_key: str) -> bool:
-        """Tell whether a running machine has this key among those that may log in."""
+        """Tell whether a running machine has this key in root's ``authorized_keys``."""
         return self.run(name, ["grep", "-qxF", authorized_key.strip(), "/root/.ssh/authorized_keys"]).ok
 
     def parts(self) -> list[str]:
-        """List the names of all that :meth:`destroy` would remove: what a broken-off one has left counts, too."""
+        """List the resources that :meth:`destroy` would remove, including leftovers of an interrupted run."""
         machines = [machine.name for machine in self.all()]
-        volumes = self._containers.volumes(self._ours)
-        networks = [network.name for network in self._containers.networks(label=self._ours)]
+        volumes = self._containers.volumes(self._selector)
+        networks = [network.name for network in self._containers.networks(label=self._selector)]
         return (
             [f"machine {name}" for name in machines]
             + [f"disk {name}" for name in sorted(volumes)]
@@ -242,25 +240,16 @@ class Machines:
         )
 
     def parts_of(self, name: str) -> list[str]:
-        """List the names of all that :meth:`remove` would remove.
-
-        Args:
-            name: The machine's.
-        """
+        """List the resources that :meth:`remove` would remove for one machine."""
         machines = [f"machine {machine.name}" for machine in self.all() if machine.name == name]
         return machines + [
-            f"disk {disk}" for disk in sorted(self._containers.volumes(self._ours, f"{_NODE_LABEL}={name}"))
+            f"disk {disk}" for disk in sorted(self._containers.volumes(self._selector, f"{_NODE_LABEL}={name}"))
         ]
 
     def node(self, name: str, timeout_s: float) -> Node:
-        """Wait until a machine has booted; return what the phases need to know about it.
-
-        Raises:
-            WaitTimeout: It has not booted in time.
-        """
-        # The host key comes from inside, not from the first answer on the network: nothing is trusted unseen.
-        # It waits over there, for a while: starting a command in a machine takes a tenth of a second of a core, which
-        # its boot would lack.
+        """Wait until a machine has booted, and return it as a node."""
+        # Read the host key from inside the container instead of trusting the first SSH connection. The script polls
+        # inside the container, because each exec costs 0.1 s of CPU time and would slow the boot.
         script = """tries=20
 until { systemctl is-active -q lab-machine && systemctl is-active -q ssh; } 2>/dev/null; do  # of several units it asks for any
   tries=$((tries - 1)); [ $tries -gt 0 ] || { systemctl is-active lab-machine ssh; exit 1; }
@@ -269,13 +258,13 @@ done
 cat /etc/ssh/ssh_host_ed25519_key.pub"""
 
         def booted() -> tuple[bool, str]:
-            done = self.run(name, ["sh", "-c", script])
-            key = done.output.strip()
-            # An engine may lose the output of an exec that ends at once, with exit code 0 (seen with 20.10 under load):
-            # then it is asked again.
-            return done.ok and len(key.split()) >= 2, key
+            result = self.run(name, ["sh", "-c", script])
+            key = result.output.strip()
+            # Retry on empty output: Docker may lose the output of an exec that exits at once with code 0 (seen with
+            # 20.10 under load).
+            return result.ok and len(key.split()) >= 2, key
 
-        seen = wait_for(
+        host_key = wait_for(
             f"{name} has booted",
             booted,
             timeout_s=timeout_s,
@@ -283,55 +272,49 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
             next=f"docker exec {self.container(name)} journalctl -b -n 50",
         )
         (machine,) = self.all(name)
-        ends = {port: Endpoint("127.0.0.1", outer) for port, outer in machine.ports.items()}
-        key_type, key = seen.split()[:2]
+        endpoints = {port: Endpoint("127.0.0.1", host_port) for port, host_port in machine.ports.items()}
+        key_type, key = host_key.split()[:2]
         return Node(
             name,
             machine.id,
             machine.private_address,
             machine.private_address,
-            ends.pop(22),
+            endpoints.pop(22),
             f"{key_type} {key}",
             disk=_DISK,
-            ports=ends,
-            # What is published here is handed on from the bridge's own address, the first of its subnet.
+            ports=endpoints,
+            # Connections to published ports arrive from the bridge's address, the first of its subnet.
             near=str(next(ipaddress.ip_network(self._containers.networks(name=self.network)[0].subnet).hosts())),
         )
 
     def destroy(self, image: str | None) -> list[str]:
-        """Remove machines, disks and network; return what was removed.
+        """Remove the machines, disks and network, and return their names.
 
-        Args:
-            image: The machine image, for letting go of the loop devices of machines that are dead already.
+        ``image`` is the machine image. It is used to detach the loop devices of machines that are not running.
         """
         removed = []
         for machine in self.all():
             self._remove(machine)
             removed.append(f"machine {machine.name}")
-        for container in self._containers.all(self._ours):  # helpers of a destroy that was killed
+        for container in self._containers.all(self._selector):  # helper containers left by a killed run
             self._containers.remove(container.id)
-        removed += self._remove_disks(image, self._ours)
-        for network in self._containers.networks(label=self._ours):
+        removed += self._remove_disks(image, self._selector)
+        for network in self._containers.networks(label=self._selector):
             self._containers.remove_network(network)
             removed.append(f"network {network.name}")
         return removed
 
     def remove(self, name: str, image: str | None) -> None:
-        """Remove one machine with its disk; if there is none, the disk alone.
-
-        Args:
-            name: Which.
-            image: See :meth:`destroy`.
-        """
+        """Remove one machine and its disk, whichever of them exists. For ``image``, see :meth:`destroy`."""
         for machine in self.all():
             if machine.name == name:
                 self._remove(machine)
-        self._remove_disks(image, self._ours, f"{_NODE_LABEL}={name}")
+        self._remove_disks(image, self._selector, f"{_NODE_LABEL}={name}")
 
     def _remove(self, machine: Machine) -> None:
         if machine.state is MachineState.RUNNING:
-            # Marks the loop device; the kernel lets go of it when the machine's last mount goes with the machine. Where
-            # that fails, or a boot attaches it once more, :meth:`_detach` follows.
+            # Mark the loop device for autoclear, so that the kernel detaches it after the last unmount. If that fails,
+            # or a boot attaches the device again, _detach() cleans up.
             self._containers.run(machine.id, ["lab-machine", "detach"])
         self._containers.remove(machine.id, volumes=True)
 
@@ -345,26 +328,26 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
         return removed
 
     def _detach(self, volume: str, image: str) -> None:
-        """Detach the loop device that a killed machine has left attached: a helper finds it by the file's inode."""
-        made = self._containers.create(
+        """Detach the loop device of a killed machine. A helper container finds it by the backing file's inode."""
+        container_id = self._containers.create(
             ContainerSpec(
                 image,
                 command=[
                     "sh",
                     "-c",
                     "[ ! -e /lab/disk.img ] || lab-machine detach",
-                ],  # it has none before its first boot
+                ],  # the file does not exist before the first boot
                 labels=self.labels,
                 volumes={volume: "/lab"},
                 privileges=wanted_privileges(),
             )
         )
         try:
-            self._containers.start(made)
-            code = self._containers.wait(made, timeout_s=60)
+            self._containers.start(container_id)
+            code = self._containers.wait(container_id, timeout_s=60)
         finally:
-            self._containers.remove(made)
-        if code != 0:  # without its file, nothing could find the loop device again
+            self._containers.remove(container_id)
+        if code != 0:  # the loop device can only be found through its backing file
             raise WorldError(
                 f"the loop device of {volume} cannot be detached, so the volume was not removed",
                 where=volume,
@@ -374,7 +357,7 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
             )
 
 
-def _drawn(count: int) -> list[int]:
+def _random_ports(count: int) -> list[int]:
     """Pick random ports from a range that operating systems do not assign automatically.
 
     Only the Docker host can tell which of these ports are free.

@@ -14,37 +14,36 @@ from swarmbook.images.labels import LABEL, PREFIX, RECIPE
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.providers.lab.privileges import wanted_privileges
 
-#: Seconds for packing the images; it takes some ten.
-_PACK_S = 300
-#: Of the helper: on a volume, since an engine's data do not lie on a container's own file system.
+#: Timeout for packing the images, which usually takes about ten seconds.
+_PACK_TIMEOUT_S = 300
+#: Working directory of the helper container. It is a volume, because Docker cannot store its data on a container's root
+#: file system.
 _FOLDER = "/srv"
-#: Label of the helper and its volume, by which the next run finds what a killed one has left.
-_HELPER = "swarmbook.packs"
+#: Labels the helper container and its volume, so that the next run can clean up after a killed run.
+_HELPER_LABEL = "swarmbook.packs"
 
 
 def with_images(machines: Machines, machine: str, images: Sequence[str]) -> str:
-    """Return a machine image that has other images on board; it is made once for each set of them.
+    """Return the tag of a machine image with other images preloaded. It is built once for each set of images.
 
-    What an engine has made of the images is packed (``lab-machine pack``), and a machine's engine takes it over before
-    its first start (``lab-machine unpack``). That takes a machine a third of the work of loading them. minikube's
-    "preload" is the same.
+    ``lab-machine pack`` archives Docker's image store, and ``lab-machine unpack`` restores it before a machine's engine
+    first starts. That takes a third of the work of loading the images. minikube's "preload" works the same way.
 
     Args:
-        machines: Of the lab that needs it.
-        machine: Tag of the machine image.
-        images: Tags of the images to take on board. The lab's engine has them all.
+        machine: Tag of the base machine image.
+        images: Tags of the images to preload. All must exist in the lab's engine.
 
     Raises:
-        WorldError: The images cannot be packed here.
+        WorldError: The images cannot be packed on this engine.
     """
     engine, containers = machines.engine, Containers(machines.engine)
     recipe = hashlib.sha256("\0".join([machine, *sorted(images)]).encode()).hexdigest()[:12]
     tag = f"{PREFIX}node-with-images:{recipe}"
-    volume, labels = f"{machines.network}-images", {**machines.labels, _HELPER: machines.cluster}
-    mine = f"{_HELPER}={machines.cluster}"
-    for left in containers.all(mine):
-        containers.remove(left.id)
-    for name in containers.volumes(mine):
+    volume, labels = f"{machines.network}-images", {**machines.labels, _HELPER_LABEL: machines.cluster}
+    selector = f"{_HELPER_LABEL}={machines.cluster}"
+    for leftover in containers.all(selector):
+        containers.remove(leftover.id)
+    for name in containers.volumes(selector):
         containers.remove_volume(name)
     if engine.has_image(tag):
         return tag
@@ -62,14 +61,14 @@ def with_images(machines: Machines, machine: str, images: Sequence[str]) -> str:
             with archive_of(engine, images) as archive:
                 containers.put(helper, _FOLDER, archive)
             containers.start(helper)
-            if containers.wait(helper, _PACK_S) != 0:
+            if containers.wait(helper, _PACK_TIMEOUT_S) != 0:
                 raise WorldError(
                     "the images cannot be preloaded into the lab's machine image", where=engine.name,
                     seen=containers.said(helper),
                 )  # fmt: skip
-            # The helper's own labels name the lab that needed it first.
-            own = {**dict.fromkeys(labels, ""), LABEL: "node-with-images", RECIPE: recipe}
-            commit_image(engine, helper, tag, like=machine, labels=own)
+            # Clear the helper's labels, because other labs share the image.
+            image_labels = {**dict.fromkeys(labels, ""), LABEL: "node-with-images", RECIPE: recipe}
+            commit_image(engine, helper, tag, like=machine, labels=image_labels)
         finally:
             containers.remove(helper)
             containers.remove_volume(volume)

@@ -6,10 +6,9 @@ from pathlib import Path
 
 from swarmbook.docker.containers import Privileges
 
-#: Everything.
 ALL = Privileges(all=True)
 
-# In the order of their bits (capability.h), as far as engines from 20.10 on know them.
+# In bit order (capability.h), limited to the capabilities that Docker 20.10 and later know.
 _CAPABILITIES = [
     "CHOWN",
     "DAC_OVERRIDE",
@@ -63,21 +62,21 @@ def _bounding_set() -> int:
 
 
 def _lacks_capabilities() -> bool:
-    """Tell whether this computer's own bounding set lacks capabilities: then an engine here cannot give all of them."""
-    every = (1 << len(_CAPABILITIES)) - 1
-    return _bounding_set() & every != every
+    """Tell whether the bounding set lacks capabilities, in which case Docker cannot run privileged containers."""
+    all_bits = (1 << len(_CAPABILITIES)) - 1
+    return _bounding_set() & all_bits != all_bits
 
 
 def without_all() -> Privileges:
-    """Return the privileges that can be given where not all can."""
-    held = _bounding_set()
+    """Return the closest substitute for privileged mode that the bounding set allows."""
+    bounding_set = _bounding_set()
     return Privileges(
-        capabilities=tuple(name for bit, name in enumerate(_CAPABILITIES) if held >> bit & 1),
+        capabilities=tuple(name for bit, name in enumerate(_CAPABILITIES) if bounding_set >> bit & 1),
         security=("seccomp=unconfined", "apparmor=unconfined"),
         devices=("a *:* rwm",),
     )
 
 
 def wanted_privileges() -> Privileges:
-    """Return all privileges where they can be given, else those that can."""
+    """Return privileged mode if it is available, or else the closest substitute."""
     return without_all() if _lacks_capabilities() else ALL

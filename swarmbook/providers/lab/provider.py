@@ -27,14 +27,14 @@ from swarmbook.providers.lab.preload import with_images
 from swarmbook.providers.lab.requirements import require_lab_host
 from swarmbook.ssh.fleet import fan_out
 
-#: What a lab machine shows on 127.0.0.1: SSH, the engine's API, Consul's HTTPS API, MariaDB.
-#: Published even where no member is: it may be later, and a machine's ports are chosen when it is made.
+#: A lab machine publishes SSH, the Docker API, Consul's HTTPS API and MariaDB on 127.0.0.1. MariaDB is published on
+#: every machine, because ports are fixed at creation and any machine may run a member later.
 _MARIADB = 3306
 _SSH = 22
-#: Machines from which on it is quicker to pack the images once than to send them to each.
-_WORTH_PACKING = 6
+#: From this number of machines, preloading the images once is faster than sending them to each machine.
+_MIN_MACHINES_TO_PRELOAD = 6
 
-#: What 03 says of an engine; see :mod:`swarmbook.components.engine.settings`.
+#: Engine labels that notebook 03 sets on cluster nodes. See :mod:`swarmbook.components.engine.settings`.
 _NODE_LABELS = frozenset({"dc", "instance_type"})
 
 
@@ -49,33 +49,33 @@ class LabProvider(Provider):
 
     @cached_property
     def _machines(self) -> Machines:
-        return self._on(ensure_engine())
+        return self._machines_on(ensure_engine())
 
-    def _on(self, engine: Engine) -> Machines:
-        """Return the machines on an engine.
+    def _machines_on(self, engine: Engine) -> Machines:
+        """Return the lab on an engine.
 
         Raises:
-            WorldError: It is not the one on which they were made, or a node of a cluster.
+            WorldError: The machines were created on another engine, or this engine is a cluster node.
         """
-        about, kept = engine.about(), self._engine_file.read_text().strip() if self._engine_file.exists() else ""
+        info, recorded_id = engine.about(), self._engine_file.read_text().strip() if self._engine_file.exists() else ""
         where = own_environment().get("DOCKER_HOST") or "the local Docker socket"
-        if kept and about.id != kept:
+        if recorded_id and info.id != recorded_id:
             raise WorldError(
                 "the lab's machines were created on a different Docker Engine; nothing was changed",
                 where=where,
-                wanted=f"engine {kept}",
-                seen=f"engine {about.id}",
+                wanted=f"engine {recorded_id}",
+                seen=f"engine {info.id}",
                 next=(
                     "unset DOCKER_HOST, or set it to the original engine; "
                     f"if that engine and its machines are permanently lost: rm {typed(self._engine_file)}"
                 ),
             )
-        if not kept and {label.partition("=")[0] for label in about.labels} >= _NODE_LABELS:
+        if not recorded_id and {label.partition("=")[0] for label in info.labels} >= _NODE_LABELS:
             raise WorldError(
                 "this Docker Engine is a node of a swarmbook cluster, so a lab cannot be created on it",
                 where=where,
                 wanted="a Docker Engine that is not a cluster node",
-                seen=", ".join(about.labels),
+                seen=", ".join(info.labels),
                 next="unset DOCKER_HOST DOCKER_TLS_VERIFY DOCKER_CERT_PATH",
             )
         return Machines(engine, self._book.cluster.name, self._book.cluster.folder)
@@ -84,10 +84,10 @@ class LabProvider(Provider):
     def _engine_file(self) -> Path:
         return self._book.cluster.folder / "engine"
 
-    def _there(self) -> Machines | None:
-        """Return the machines, or None when no engine runs that could hold any: none is started to find that out."""
+    def _machines_if_engine_runs(self) -> Machines | None:
+        """Return the lab, or None if no engine is running. Never starts an engine."""
         engine = engine_there()
-        return None if engine is None else self._on(engine)
+        return None if engine is None else self._machines_on(engine)
 
     def prerequisites(self) -> list[Check]:
         return [engine_outlook()]
@@ -98,9 +98,9 @@ class LabProvider(Provider):
         return [Offer(name, f"container with systemd, second disk {disk} GiB (sparse)", cost) for name in names]
 
     def machines(self) -> list[Found]:
-        there = self._there()
-        if there is None:
-            # Without an engine there is no way to look: the machines of the inventory may still exist.
+        lab = self._machines_if_engine_runs()
+        if lab is None:
+            # The machines in the inventory may still exist, but cannot be checked without an engine.
             note = "no local Docker Engine is running"
             return [
                 Found(node.name, node.id, MachineState.UNKNOWN, node.private_address, node.public_address, note)
@@ -108,9 +108,9 @@ class LabProvider(Provider):
             ]
         public = self._book.cluster.key_file.with_suffix(".pub")
         key = public.read_text() if public.exists() else ""
-        machines = {m.name: m for m in there.all()}
+        machines = {m.name: m for m in lab.all()}
         keyless = fan_out(
-            lambda m: m.state is MachineState.RUNNING and bool(key) and not there.lets_in(m.name, key),
+            lambda m: m.state is MachineState.RUNNING and bool(key) and not lab.lets_in(m.name, key),
             machines,
         )
         return [
@@ -132,31 +132,33 @@ class LabProvider(Provider):
         return {machine.name: f"container {machine.id} is {machine.state}" for machine in machines}
 
     def plan(self, names: Sequence[str], found: Sequence[Found]) -> list[Change]:
-        there = {machine.name: machine for machine in found}
+        machines = {machine.name: machine for machine in found}
         changes = []
         for name in names:
-            if name not in there:
+            if name not in machines:
                 changes.append(Change(name, Action.CREATE))
-            elif there[name].state is MachineState.KEYLESS:
+            elif machines[name].state is MachineState.KEYLESS:
                 changes.append(Change(name, Action.PUT_KEY))
-            elif there[name].state is not MachineState.RUNNING:
-                changes.append(Change(name, Action.START_MACHINE, because=f"was {there[name].word}"))
+            elif machines[name].state is not MachineState.RUNNING:
+                changes.append(Change(name, Action.START_MACHINE, because=f"was {machines[name].word}"))
         return changes
 
     def provision(self, changes: Sequence[Change]) -> None:
         params = self._book.params
-        blind = self._there() is None and any(change.action is Action.START_MACHINE for change in changes)
+        planned_without_engine = self._machines_if_engine_runs() is None and any(
+            change.action is Action.START_MACHINE for change in changes
+        )
         if any(change.action is Action.CREATE for change in changes):
             require_lab_host(self._machines.engine)
         image = self._image(changes)
-        if blind:  # with the engine up, it can be seen which of them are there
-            there = {machine.name for machine in self._machines.all()}
-            if gone := sorted(change.host for change in changes if change.host not in there):
+        if planned_without_engine:  # the engine is running now, so check that the machines exist
+            existing = {machine.name for machine in self._machines.all()}
+            if missing := sorted(change.host for change in changes if change.host not in existing):
                 raise WorldError(
-                    f"the local Docker Engine has no machine for {', '.join(gone)}; nothing was created",
+                    f"the local Docker Engine has no machine for {', '.join(missing)}; nothing was created",
                     where="this computer",
                     wanted=f"containers of the cluster {self._book.cluster.name}",
-                    seen=", ".join(sorted(there)) or "none",
+                    seen=", ".join(sorted(existing)) or "none",
                     next="to see what a run would do now: swarmbook plan PARAMS",
                 )
         write_atomic(self._engine_file, self._machines.engine.about().id + "\n")
@@ -164,7 +166,7 @@ class LabProvider(Provider):
         self._machines.ensure_network()
         addresses = self._machines.addresses([c.host for c in changes if c.action is Action.CREATE])
 
-        def one(change: Change) -> None:
+        def apply(change: Change) -> None:
             if change.action is Action.CREATE:
                 self._machines.create(
                     change.host,
@@ -180,43 +182,43 @@ class LabProvider(Provider):
                     ),
                 )
             else:
-                self._machines.start(change.host, key)  # a machine that runs takes the key and goes on running
+                self._machines.start(change.host, key)  # a running machine only receives the key
 
-        fan_out(one, {change.host: change for change in changes})
+        fan_out(apply, {change.host: change for change in changes})
 
     def _image(self, changes: Sequence[Change]) -> str:
-        """Return the image for machines that are to be created, with Consul's and MariaDB's images on board.
+        """Return the image for new machines, if possible with the Consul and MariaDB images preloaded.
 
-        03 sends them to a machine that does not get them this way.
+        Notebook 03 sends those images to machines that do not have them.
         """
         engine, params, folder = self._machines.engine, self._book.params, self._book.cluster.folder
         machine = Recipe("node", params.lab_base_image)
         if all(change.action is not Action.CREATE for change in changes):
             return ensure_image(engine, machine)[0]
 
-        def one(recipe: Recipe) -> tuple[str, bool]:
+        def prepare(recipe: Recipe) -> tuple[str, bool]:
             tag = pinned(folder, recipe)
             if tag == recipe.tag:
                 return ensure_image(engine, keeping_version(folder, recipe, [engine]))
-            # One that the cluster runs and that is not here must not become another one: the nodes pass it on.
+            # Never rebuild a pinned image that is missing here. The existing nodes supply it instead.
             return tag if carries(engine, tag) else "", False
 
         recipes = {"node": machine, **{name: recipe_of(params, name) for name in ALWAYS}}
-        found = fan_out(one, recipes)
-        tags = {name: tag for name, (tag, _) in found.items()}
+        images = fan_out(prepare, recipes)
+        tags = {name: tag for name, (tag, _) in images.items()}
         image = tags.pop("node")
         if not all(tags.values()):
             return image
         pin(folder, tags)
-        # The first lab of new images may stay the only one.
-        if any(built for _, built in found.values()) and len(changes) < _WORTH_PACKING:
+        # Skip preloading for a small lab with newly built images, which may never be reused.
+        if any(built for _, built in images.values()) and len(changes) < _MIN_MACHINES_TO_PRELOAD:
             return image
-        began = time.monotonic()
+        started = time.monotonic()
         try:
             return with_images(self._machines, image, list(tags.values()))
-        except WorldError as error:  # an engine whose data lie on a file system without overlays, say
-            said = f"{error.seen or ''}\n{error.what}; notebook 03 will send the images instead"
-            self._book.transcript.record("here", "lab-machine pack", 1, time.monotonic() - began, said)
+        except WorldError as error:  # for example, the engine's file system does not support overlays
+            output = f"{error.seen or ''}\n{error.what}; notebook 03 will send the images instead"
+            self._book.transcript.record("here", "lab-machine pack", 1, time.monotonic() - started, output)
             return image
 
     def wait(self, names: Sequence[str]) -> list[Node]:
@@ -227,13 +229,13 @@ class LabProvider(Provider):
         return machines.parts() if (machines := self.existing()) is not None else []
 
     def existing(self) -> Machines | None:
-        """Return the machines that were made, or None where there can be none.
+        """Return the existing lab, or None if no machines can exist.
 
         Raises:
-            EngineUnavailable: There are some, by the inventory, and no engine says what is left of them.
+            EngineUnavailable: Machines were created, but no engine responds.
         """
         engine = local_engine()
-        machines = None if engine is None else self._on(engine)
+        machines = None if engine is None else self._machines_on(engine)
         if machines is None and (self._book.cluster.nodes or self._engine_file.exists()):
             raise EngineUnavailable(
                 "the lab's machines cannot be listed, because no Docker Engine responds; nothing was changed",

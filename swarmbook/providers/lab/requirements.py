@@ -13,7 +13,7 @@ from swarmbook.docker.api import Engine, Info
 
 #: Kernel modules for the second disk of a lab machine, and the file that names each one once it is loaded.
 _MODULES = {"loop": "/proc/devices", "btrfs": "/proc/filesystems"}
-_ELSEWHERE = "run the lab in a Linux virtual machine, or use provider: generic"
+_ALTERNATIVES = "run the lab in a Linux virtual machine, or use provider: generic"
 
 
 def lab_host_problem(engine: Info, system: str, missing: Collection[str]) -> tuple[str, str] | None:
@@ -25,7 +25,7 @@ def lab_host_problem(engine: Info, system: str, missing: Collection[str]) -> tup
         missing: Modules that the engine's kernel lacks.
     """
     if system != "Linux" or engine.system == "windows":
-        return f"a lab requires Linux, and this is {system if system != 'Linux' else 'a Windows engine'}", _ELSEWHERE
+        return f"a lab requires Linux, and this is {system if system != 'Linux' else 'a Windows engine'}", _ALTERNATIVES
     if "rootless" in engine.security:
         return (
             "the engine is rootless, so its containers cannot attach loop devices",
@@ -38,11 +38,11 @@ def lab_host_problem(engine: Info, system: str, missing: Collection[str]) -> tup
         )
     if missing:
         names = " ".join(missing)
-        return f"the kernel has no module {names}", f"install the module, then: modprobe -a {names}; or {_ELSEWHERE}"
+        return f"the kernel has no module {names}", f"install the module, then: modprobe -a {names}; or {_ALTERNATIVES}"
     return None
 
 
-def _available(module: str) -> bool:
+def _module_available(module: str) -> bool:
     if module in Path(_MODULES[module]).read_text().split():
         return True
     modprobe = shutil.which("modprobe") or shutil.which("modprobe", path="/usr/sbin:/sbin")
@@ -52,15 +52,11 @@ def _available(module: str) -> bool:
 
 
 def require_lab_host(engine: Engine) -> None:
-    """Refuse an engine on which lab machines would never boot.
-
-    Raises:
-        WorldError: It cannot run a lab.
-    """
-    about, system = engine.about(), platform.system()
-    local = system == "Linux" and about.kernel == platform.release()
-    missing = [module for module in _MODULES if local and not _available(module)]
-    if problem := lab_host_problem(about, system, missing):
+    """Raise WorldError if lab machines could not boot on this engine."""
+    info, system = engine.about(), platform.system()
+    local = system == "Linux" and info.kernel == platform.release()
+    missing = [module for module in _MODULES if local and not _module_available(module)]
+    if problem := lab_host_problem(info, system, missing):
         raise WorldError(
             "this computer cannot run a lab; nothing was created",
             where=engine.name,

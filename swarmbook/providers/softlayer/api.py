@@ -1,9 +1,11 @@
-"""The adapter for the SoftLayer client.
+"""Adapter for the SoftLayer client.
 
-Every call has a time limit and a mask of our own (the client's ask for root's passwords). What the client raises
-becomes an error of ours that keeps the service's words. Looking is tried again when the network, the rate limit (50
-calls a second, softlayer-python issue 884) or the service fails; nothing else ever is: an order may have been taken
-although its answer was lost, which is what :class:`OrderUncertain` says.
+Every call has a timeout and an explicit object mask, because the client's default masks request root passwords. Client
+exceptions become swarmbook errors that keep the service's message.
+
+Reads are retried after network errors, server errors and rate limiting (50 calls a second, softlayer-python issue 884).
+Writes are never retried. If the response to an order is lost, SoftLayer may still have accepted it, so
+:class:`OrderUncertain` is raised.
 """
 
 from __future__ import annotations
@@ -20,32 +22,29 @@ from swarmbook.base.secrets import mask, register
 from swarmbook.base.translate import foreign
 from swarmbook.net.http import bound
 from swarmbook.providers.softlayer.simulator.auth import USERNAME
-from swarmbook.providers.softlayer.types import AccountKey, Instance, Offering, Price, Spec, dollars, said
+from swarmbook.providers.softlayer.types import AccountKey, Instance, Offering, Price, Spec, parse_price, parse_text
 from swarmbook.ssh.probe import understood
 
 T = TypeVar("T")
-_INSTANCE = (
+_INSTANCE_MASK = (
     "mask[id,hostname,domain,primaryIpAddress,primaryBackendIpAddress,provisionDate,powerState[keyName],"
     "activeTransaction[id,transactionStatus[name,friendlyName]],tagReferences[tag[name]],userData[value],sshKeys[fingerprint]]"
 )
-_KEY = "mask[id,label,fingerprint,key,notes]"
+_KEY_MASK = "mask[id,label,fingerprint,key,notes]"
 _PAUSES_S = (0.5, 1.0, 2.0, 4.0)
-#: Where nothing leaves this computer.
-CLOSED_OFF = "127.0.0.1", "localhost", "::1"
+LOOPBACK_HOSTS = "127.0.0.1", "localhost", "::1"
 
 
 class SoftLayerApi:
-    """The calls that the provider makes.
+    """The SoftLayer calls that the provider uses.
 
     Args:
-        endpoint: URL of the service; empty: what ``~/.softlayer`` says, else the public one.
-        rehearsal_key: What a rehearsal (an endpoint on this computer) is called with: a real account's key is never
-            sent there.
-        timeout_s: Seconds that a single call may take.
-        sleep: Pauses between tries.
+        endpoint: URL of the service. Defaults to the URL in ``~/.softlayer``, or else the public endpoint.
+        rehearsal_key: API key for a simulator on a loopback address. A real account's key is never sent there.
+        timeout_s: Timeout for one call, in seconds.
 
     Raises:
-        UsageError: No credentials, or an endpoint that they must not be sent to.
+        UsageError: The credentials are missing, or a remote endpoint does not use HTTPS.
     """
 
     def __init__(
@@ -60,12 +59,12 @@ class SoftLayerApi:
         from SoftLayer import auth, config, consts, transports
 
         settings = config.get_client_settings()
-        # Over REST the client drops the names of errors, and what was refused looks like what failed.
+        # Use XML-RPC. Over REST, the client drops error codes, so a rejection looks like a server failure.
         self.endpoint = (endpoint or settings.get("endpoint_url") or consts.API_PUBLIC_ENDPOINT).replace(
             "/rest/", "/xmlrpc/"
         )
         address = urlsplit(self.endpoint)
-        self.rehearsal = address.hostname in CLOSED_OFF
+        self.rehearsal = address.hostname in LOOPBACK_HOSTS
         if not self.rehearsal and address.scheme != "https":
             raise UsageError(
                 "this endpoint would receive the API key unencrypted",
@@ -103,7 +102,7 @@ class SoftLayerApi:
             verify=settings.get("verify", True),
         )
         bound(transport.client)
-        transport.client.trust_env = not self.rehearsal  # no proxy for what is on this computer
+        transport.client.trust_env = not self.rehearsal  # bypass proxies for loopback addresses
         self._transport = transport
         self._client = SoftLayer.BaseClient(auth=auth.BasicAuthentication(username, api_key), transport=transport)
         self._guests = SoftLayer.VSManager(self._client)
@@ -111,66 +110,69 @@ class SoftLayerApi:
         self._timeout_s = timeout_s
 
     def close(self) -> None:
-        """Close its connections."""
+        """Close the HTTP connections."""
         self._transport.client.close()
 
-    # -- looking -----------------------------------------------------------------------------------------------
+    # -- reads -------------------------------------------------------------------------------------------------
 
     def offering(self) -> Offering:
-        """Return what can be ordered."""
-        found = self._read(
+        """Return the available datacenters and operating systems."""
+        response = self._read(
             "the available order options", lambda: self._client.call("Virtual_Guest", "getCreateObjectOptions")
         )
-        with self._understood():
-            places = [entry["template"]["datacenter"]["name"] for entry in found.get("datacenters", ())]
-            systems = [entry["template"]["operatingSystemReferenceCode"] for entry in found.get("operatingSystems", ())]
-            return Offering(tuple(sorted(map(said, places))), tuple(sorted(map(said, systems))))
+        with self._parsing():
+            datacenters = [entry["template"]["datacenter"]["name"] for entry in response.get("datacenters", ())]
+            systems = [
+                entry["template"]["operatingSystemReferenceCode"] for entry in response.get("operatingSystems", ())
+            ]
+            return Offering(tuple(sorted(map(parse_text, datacenters))), tuple(sorted(map(parse_text, systems))))
 
     def price(self, spec: Spec) -> Price:
-        """Return what an instance costs: the service checks the order, and does not place it."""
-        found = self._read(
+        """Return the price of an instance by verifying an order without placing it."""
+        response = self._read(
             f"the price of {spec.hostname}", lambda: self._guests.order_guest(spec.arguments(), test=True)
         )
         fee = "hourlyRecurringFee" if spec.hourly else "recurringFee"
-        with self._understood():
-            total = sum(dollars(price.get(fee) or 0) for price in found["prices"])
+        with self._parsing():
+            total = sum(parse_price(price.get(fee) or 0) for price in response["prices"])
         return Price(total, 0.0) if spec.hourly else Price(0.0, total)
 
     def keys(self, label: str) -> list[AccountKey]:
-        """List the registered SSH keys with exactly this label; without one, all."""
-        only = {"sshKeys": {"label": {"operation": label}}} if label else {}
-        found = self._read(
-            "the account's SSH keys", lambda: self._client.call("Account", "getSshKeys", mask=_KEY, filter=only)
+        """List the registered SSH keys with exactly this label, or all keys if the label is empty."""
+        label_filter = {"sshKeys": {"label": {"operation": label}}} if label else {}
+        response = self._read(
+            "the account's SSH keys",
+            lambda: self._client.call("Account", "getSshKeys", mask=_KEY_MASK, filter=label_filter),
         )
-        with self._understood():
-            # A filter that the service does not understand is ignored in silence.
-            return [AccountKey.from_json(entry) for entry in found if label in ("", entry.get("label"))]
+        with self._parsing():
+            # Filter again here, because the service silently ignores filters that it does not understand.
+            return [AccountKey.from_json(entry) for entry in response if label in ("", entry.get("label"))]
 
     def instances(self, domain: str, tag: str) -> list[Instance]:
-        """List the account's instances in a domain or with a tag, in the order of their ids."""
-        found: dict[int, Instance] = {}
+        """List the instances that are in the domain or have the tag, sorted by ID."""
+        by_id: dict[int, Instance] = {}
         tagged = {
             "tagReferences": {"tag": {"name": {"operation": "in", "options": [{"name": "data", "value": [tag]}]}}}
         }
         order = {"id": {"operation": "orderBy", "options": [{"name": "sort", "value": ["ASC"]}]}}
         for criteria in ({"domain": {"operation": domain}}, tagged):
-            for instance in self._listed({"virtualGuests": {**criteria, **order}}):
+            for instance in self._list_instances({"virtualGuests": {**criteria, **order}}):
                 if instance.domain == domain or tag in instance.tags:
-                    found[instance.id] = instance
-        return [found[id] for id in sorted(found)]
+                    by_id[instance.id] = instance
+        return [by_id[id] for id in sorted(by_id)]
 
-    def _listed(self, criteria: Mapping[str, Any]) -> list[Instance]:
-        found = self._read(
+    def _list_instances(self, criteria: Mapping[str, Any]) -> list[Instance]:
+        response = self._read(
             "the account's instances",
-            lambda: self._client.call("Account", "getVirtualGuests", mask=_INSTANCE, filter=criteria, iter=True),
+            lambda: self._client.call("Account", "getVirtualGuests", mask=_INSTANCE_MASK, filter=criteria, iter=True),
         )
-        with self._understood():
-            return [Instance.from_json(entry) for entry in found]
+        with self._parsing():
+            return [Instance.from_json(entry) for entry in response]
 
-    def _understood(self) -> contextlib.AbstractContextManager[None]:
+    def _parsing(self) -> contextlib.AbstractContextManager[None]:
         return understood("SoftLayer", f"check that {self.endpoint} is the correct API endpoint, then run again")
 
-    # -- writing: never tried twice ----------------------------------------------------------------------------
+    # -- writes (never retried) --------------------------------------------------------------------------------
 
     def register_key(self, public: str, label: str, notes: str) -> int:
         """Register a public SSH key; return its id."""
@@ -184,17 +186,17 @@ class SoftLayerApi:
         )
 
     def remove_key(self, id: int) -> None:
-        """Take a registered key away."""
+        """Delete a registered SSH key."""
         import SoftLayer
 
         self._write(f"removing the SSH key {id}", lambda: SoftLayer.SshKeyManager(self._client).delete_key(id))
 
     def order(self, spec: Spec, key_ids: Iterable[int]) -> int:
-        """Order one instance; return its id. This costs money.
+        """Order one instance and return its ID. This costs money.
 
         Raises:
-            OrderUncertain: It was sent, and whether it was accepted is unknown: check before you order again.
-            ProviderError: It was refused; nothing was ordered.
+            OrderUncertain: The order was sent, but its outcome is unknown. Check before you order again.
+            ProviderError: SoftLayer rejected the order.
         """
         ids = tuple(key_ids)
         return int(
@@ -202,16 +204,16 @@ class SoftLayerApi:
         )
 
     def tag(self, id: int, tags: Iterable[str]) -> None:
-        """Give an instance these tags and no others."""
+        """Replace an instance's tags."""
         names = ",".join(tags)
         self._write(f"tagging instance {id}", lambda: self._client.call("Virtual_Guest", "setTags", names, id=id))
 
     def power_on(self, id: int) -> None:
-        """Switch an instance on."""
+        """Power on an instance."""
         self._write(f"powering on instance {id}", lambda: self._client.call("Virtual_Guest", "powerOn", id=id))
 
     def cancel(self, id: int) -> None:
-        """Cancel an instance, with all that is on it."""
+        """Cancel an instance, which deletes all its data."""
         self._write(f"cancelling instance {id}", lambda: self._guests.cancel_instance(id))
 
     # -- errors ------------------------------------------------------------------------------------------------
@@ -221,10 +223,10 @@ class SoftLayerApi:
             try:
                 return call()
             except Exception as error:
-                if not _fails(error):
+                if not _is_call_error(error):
                     raise
-                if pause is None or not _passing(error):
-                    raise self._translated(what, error) from None
+                if pause is None or not _is_transient(error):
+                    raise self._provider_error(what, error) from None
             self._sleep(pause)
         raise AssertionError("not reached")
 
@@ -232,57 +234,57 @@ class SoftLayerApi:
         try:
             return call()
         except Exception as error:
-            if not _fails(error):
+            if not _is_call_error(error):
                 raise
-            if _unanswered(error):
+            if _outcome_unknown(error):
                 raise OrderUncertain(
                     f"{what}: the request was sent but no response arrived, so its outcome is unknown",
                     where=self.endpoint,
                     wanted=f"a response within {self._timeout_s:g} s",
-                    seen=_words(error),
+                    seen=_error_text(error),
                     next="check the current state before you retry: swarmbook plan PARAMS, or: slcli vs list",
                 ) from None
-            raise self._translated(what, error) from None
+            raise self._provider_error(what, error) from None
 
-    def _translated(self, what: str, error: Exception) -> ProviderError:
-        text, words = str(error), _words(error)
+    def _provider_error(self, what: str, error: Exception) -> ProviderError:
+        text, detail = str(error), _error_text(error)
         if "Invalid API token" in text or str(getattr(error, "faultCode", "")) == "401":
             return ProviderError(
                 "SoftLayer rejected the credentials",
                 where=self.endpoint,
                 wanted="the user name and API key of the account",
-                seen=words,
+                seen=detail,
                 next="check SL_USERNAME and SL_API_KEY, or ~/.softlayer; then: slcli account summary",
                 code=Code.CREDENTIALS_REFUSED,
             )
-        if _rate_limited(error):
+        if _is_rate_limited(error):
             return ProviderError(
                 f"{what}: the API rate limit was exceeded",
                 where=self.endpoint,
                 wanted="at most 50 requests per second across the account",
-                seen=words,
+                seen=detail,
                 next="wait a few seconds and run again",
                 code=Code.RATE_LIMITED,
             )
-        if _unanswered(error):
+        if _outcome_unknown(error):
             tries = f"{len(_PAUSES_S) + 1} attempts"
             return ProviderError(
                 f"{what}: SoftLayer does not respond",
                 where=self.endpoint,
                 wanted=f"a response within {self._timeout_s:g} s, in {tries}",
-                seen=words,
+                seen=detail,
                 next="run it again",
             )
         return ProviderError(
             f"{what}: SoftLayer refused",
             where=self.endpoint,
-            seen=words,
+            seen=detail,
             next="fix the error shown above, then run again",
             code=Code.PROVIDER_SAYS_NO,
         )
 
 
-def _fails(error: Exception) -> bool:
+def _is_call_error(error: Exception) -> bool:
     """Tell whether an exception came from an API call.
 
     This includes exceptions from the client, from its dependencies, and from parsing a response that is not XML-RPC.
@@ -290,16 +292,21 @@ def _fails(error: Exception) -> bool:
     return foreign(error) or isinstance(error, (ValueError, KeyError, TypeError))
 
 
-def _unanswered(error: Exception) -> bool:
+def _outcome_unknown(error: Exception) -> bool:
     """Tell whether the outcome of the call is unknown."""
     from SoftLayer import exceptions
 
-    lost = exceptions.TransportError, exceptions.ServerError, exceptions.ApplicationError, exceptions.RemoteSystemError
+    server_errors = (
+        exceptions.TransportError,
+        exceptions.ServerError,
+        exceptions.ApplicationError,
+        exceptions.RemoteSystemError,
+    )
     if isinstance(error, exceptions.TransportError):
-        # A status from 400 to 499 is the service's, and says that the call was not taken.
+        # A 4xx status means that the service rejected the call.
         return not 400 <= _status(error) < 500
     if isinstance(error, (exceptions.SoftLayerError, ValueError)) and not isinstance(error, UnicodeError):
-        return isinstance(error, lost)
+        return isinstance(error, server_errors)
     return True
 
 
@@ -309,16 +316,15 @@ def _status(error: Exception) -> int:
     return 0
 
 
-def _rate_limited(error: Exception) -> bool:
+def _is_rate_limited(error: Exception) -> bool:
     return "RateLimit" in str(getattr(error, "faultCode", "")) or _status(error) == 429
 
 
-def _passing(error: Exception) -> bool:
-    """Tell whether the same look may succeed in a moment."""
-    return _rate_limited(error) or _unanswered(error)
+def _is_transient(error: Exception) -> bool:
+    return _is_rate_limited(error) or _outcome_unknown(error)
 
 
-def _words(error: Exception) -> str:
-    """Return what the service or the network said, shortened, without secrets."""
+def _error_text(error: Exception) -> str:
+    """Return the error message, truncated and with secrets masked."""
     code = getattr(error, "faultCode", type(error).__name__)
     return mask(f"{code}: {getattr(error, 'faultString', None) or error}")[:500]

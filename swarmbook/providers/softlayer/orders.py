@@ -16,12 +16,12 @@ from swarmbook.render.progress import Progress
 
 T = TypeVar("T")
 
-#: How often in a row an idle instance may refuse to be cancelled.
-_REFUSALS = 3
+#: Number of consecutive rejected cancellations of an idle instance after which the error is raised.
+_MAX_REFUSALS = 3
 
 
 class _WaitFor(Protocol):
-    """:func:`swarmbook.base.wait.wait_for`, with its pauses set."""
+    """:func:`swarmbook.base.wait.wait_for`, with its polling intervals set."""
 
     def __call__(
         self,
@@ -35,76 +35,71 @@ class _WaitFor(Protocol):
 
 
 class Orders:
-    """Orders instances of an account, and cancels them.
+    """Orders, tags and cancels instances.
 
     Args:
-        api: The service.
-        listed: Gives the instances among which an order's is looked for.
-        transcript: Gets each order as a person would type it.
-        wait_for: Waits.
-        settle_s: Seconds that an order may take to show itself when its answer was lost.
+        list_instances: Lists the instances to search after a response was lost.
+        transcript: Records each order as the equivalent ``slcli`` command.
+        settle_s: Seconds to wait for an instance to appear after the response to its order was lost.
     """
 
     def __init__(
         self,
         api: SoftLayerApi,
-        listed: Callable[[], Sequence[Instance]],
+        list_instances: Callable[[], Sequence[Instance]],
         transcript: Transcript,
         wait_for: _WaitFor,
         settle_s: float,
     ) -> None:
         self._api = api
-        self._listed = listed
+        self._list_instances = list_instances
         self._transcript = transcript
         self._wait_for = wait_for
         self._settle_s = settle_s
 
     def place(self, spec: Spec, key: RegisteredKey, key_id: int, tags: Sequence[str], before: Collection[int]) -> int:
-        """Order one instance, once; return its id.
+        """Order one instance, at most once, and return its ID.
 
         Args:
-            spec: What is ordered.
-            key: The SSH key that may log in.
-            key_id: Its id in the account.
-            tags: What it will be tagged with; a person would type them with the order.
-            before: Ids of the instances that were there before any order of this run.
+            tags: Only shown in the transcript's ``slcli`` command. Call :meth:`tag` to set them.
+            before: IDs of the instances that existed before this run placed any order.
 
         Raises:
-            OrderUncertain: The answer was lost, and no such instance has shown itself.
-            ProviderError: The order was refused.
+            OrderUncertain: The response was lost, and the instance has not appeared.
+            ProviderError: SoftLayer rejected the order.
         """
         started, exit_code, outcome = time.monotonic(), 0, ""
         try:
             return self._api.order(spec, [key_id])
         except OrderUncertain as error:
             outcome = f"no response; searched the account for {spec.fqdn}"
-            return self._find(spec, before, error)
+            return self._wait_for_instance(spec, before, error)
         except ProviderError as error:
             exit_code, outcome = 1, error.seen or error.what
             raise
         finally:
             self._transcript.record(
                 "here",
-                _by_hand(spec, key.label, tags, self._api.rehearsal),
+                _cli_command(spec, key.label, tags, self._api.rehearsal),
                 exit_code,
                 time.monotonic() - started,
                 outcome,
             )
 
-    def _find(self, spec: Spec, before: Collection[int], error: OrderUncertain) -> int:
-        """Find the instance of an order whose answer was lost: the one of its name that was not there before."""
+    def _wait_for_instance(self, spec: Spec, before: Collection[int], error: OrderUncertain) -> int:
+        """After a lost response, wait for a new instance with the ordered name and return its ID."""
 
-        def look() -> tuple[bool, Instance | None]:
+        def poll() -> tuple[bool, Instance | None]:
             named = (
                 i
-                for i in self._listed()
+                for i in self._list_instances()
                 if (i.hostname, i.domain) == (spec.hostname, spec.domain) and i.id not in before
             )
             found = next(named, None)
             return found is not None, found
 
         try:
-            found = self._wait_for(f"{spec.fqdn} appears in the account", look, timeout_s=self._settle_s)
+            found = self._wait_for(f"{spec.fqdn} appears in the account", poll, timeout_s=self._settle_s)
         except WaitTimeout:
             error.wanted = f"a response, or the instance in the account within {self._settle_s:g} s"
             error.next = (
@@ -146,48 +141,43 @@ class Orders:
         An instance with an active transaction may refuse cancellation. The next poll detects the outcome of a lost
         response.
 
-        Args:
-            instance: Which.
-            timeout_s: Seconds that it may take to go.
-            progress: Shows that it is waited for.
-
         Raises:
-            ProviderError: It was refused though nothing is at work on the instance.
-            WaitTimeout: It is still there; names it.
+            ProviderError: Cancellation was repeatedly rejected although the instance has no active transaction.
+            WaitTimeout: The instance still exists after ``timeout_s`` seconds.
         """
         accepted, refusals = False, 0
 
-        def look() -> tuple[bool, str]:
+        def poll() -> tuple[bool, str]:
             nonlocal accepted, refusals
-            now = next((i for i in self._listed() if i.id == instance.id), None)
-            if now is None:
+            current = next((i for i in self._list_instances() if i.id == instance.id), None)
+            if current is None:
                 return True, "gone"
-            seen = now.transaction or "there"
+            status = current.transaction or "there"
             if not accepted:
                 try:
                     self._api.cancel(instance.id)
                     accepted = True
                 except OrderUncertain as error:
-                    seen = error.seen or error.what
+                    status = error.seen or error.what
                 except ProviderError as error:
-                    refusals = 0 if now.transaction else refusals + 1
-                    seen = f"{seen}; {error.seen}"
-                    if refusals >= _REFUSALS:
+                    refusals = 0 if current.transaction else refusals + 1
+                    status = f"{status}; {error.seen}"
+                    if refusals >= _MAX_REFUSALS:
                         raise
-            progress.show(f"{instance.fqdn}: {seen}")
-            return False, seen
+            progress.show(f"{instance.fqdn}: {status}")
+            return False, status
 
         self._wait_for(
             f"{instance.fqdn} (id {instance.id}) is cancelled",
-            look,
+            poll,
             timeout_s=timeout_s,
             where=self._api.endpoint,
             next=f"the instance may still be billed; check it: slcli vs detail {instance.id}; then: swarmbook cancel PARAMS",
         )
 
 
-def _by_hand(spec: Spec, label: str, tags: Sequence[str], rehearsal: bool) -> str:
-    """Render the order as a person would type it."""
+def _cli_command(spec: Spec, label: str, tags: Sequence[str], rehearsal: bool) -> str:
+    """Return the equivalent ``slcli`` command for an order."""
     disks = " ".join(f"--disk {size}" for size in spec.disks_gb)
     vlans = "".join(
         f" --vlan-{kind} {id}" for kind, id in (("public", spec.public_vlan), ("private", spec.private_vlan)) if id

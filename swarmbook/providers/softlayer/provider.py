@@ -27,7 +27,7 @@ from swarmbook.model.checks import Check
 from swarmbook.model.health import MachineState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.providers.base import Found, Offer
-from swarmbook.providers.readiness import host_key, until_all_run
+from swarmbook.providers.readiness import wait_for_host_key, wait_until_running
 from swarmbook.providers.softlayer.api import SoftLayerApi
 from swarmbook.providers.softlayer.orders import Orders
 from swarmbook.providers.softlayer.simulator.service import endpoint
@@ -37,22 +37,20 @@ from swarmbook.render.progress import Progress
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.keys import scan_host_key
 
-#: Device "2" of an order, where "1" is for swap, and disks are xvda, xvdb, xvdc: what the 2016 walkthrough found there
-#: too.
+#: The second disk is device "2" of the order, because device "1" is swap. Devices appear as xvda, xvdb and xvdc, as
+#: they also did in the 2016 walkthrough.
 _DOCKER_DISK = "/dev/xvdc"
 
 
 class SoftLayerProvider:
-    """See :class:`swarmbook.providers.base.Provider`.
+    """SoftLayer implementation of :class:`swarmbook.providers.base.Provider`.
 
     Args:
-        book: The open book.
-        api: The service; by default the one that the parameters and the environment name.
-        scan: Asks for a host key.
-        settle_s: Seconds that an order may take to show itself when its answer was lost.
-        first_s: First pause between looks at what is waited for, seconds.
-        slowest_s: Longest pause, seconds.
-        sleep: Pauses.
+        api: The API client. By default, it is built from the parameters and the environment.
+        scan: Fetches the host key from an SSH server.
+        settle_s: Seconds to wait for an instance to appear after the response to its order was lost.
+        first_s: Initial polling interval, in seconds.
+        slowest_s: Maximum polling interval, in seconds.
     """
 
     name = "softlayer"
@@ -70,17 +68,19 @@ class SoftLayerProvider:
         sleep: Callable[[float], None] = time.sleep,
     ) -> None:
         self._book = book
-        self._given = api
+        self._injected_api = api
         self._scan = scan
         self._settle_s = settle_s
         self._wait_for: Callable[..., Any] = partial(wait_for, first_s=first_s, slowest_s=slowest_s, sleep=sleep)
 
     @cached_property
     def _api(self) -> SoftLayerApi:
-        p = self._book.params
-        return self._given or SoftLayerApi(*endpoint(p.sl_endpoint, self._book.cluster.root, p.lab_base_image))
+        params = self._book.params
+        return self._injected_api or SoftLayerApi(
+            *endpoint(params.sl_endpoint, self._book.cluster.root, params.lab_base_image)
+        )
 
-    # -- what is ours ------------------------------------------------------------------------------------------
+    # -- ownership ---------------------------------------------------------------------------------------------
 
     @property
     def _tag(self) -> str:
@@ -104,17 +104,13 @@ class SoftLayerProvider:
         """Tell whether an instance was ordered with this cluster's SSH key, or is in its inventory."""
         key = self._key.fingerprint()
         ordered = bool(key) and (key in instance.keys or self._mark(instance.hostname) in instance.marks)
-        return ordered or self._shown_id(instance) in [node.id for node in self._book.cluster.nodes]
+        return ordered or self._node_id(instance) in [node.id for node in self._book.cluster.nodes]
 
     def _is_ours(self, instance: Instance) -> bool:
         return self._has_our_name(instance) and self._has_our_key(instance)
 
-    def _ours(self) -> dict[str, Instance]:
-        """Return this cluster's instances by name.
-
-        Raises:
-            WorldError: Two have the same name.
-        """
+    def _instances_by_name(self) -> dict[str, Instance]:
+        """Return this cluster's instances by hostname, or raise WorldError if a name is duplicated."""
         found: dict[str, Instance] = {}
         for instance in self._instances():
             if not self._is_ours(instance):
@@ -132,27 +128,27 @@ class SoftLayerProvider:
             found[instance.hostname] = instance
         return found
 
-    def _shown(self, what: str) -> str:
-        """Mark what a rehearsal says: nothing that it does may look like the real thing."""
-        return f"REHEARSAL: {what}" if self._api.rehearsal else what
+    def _mark_if_simulated(self, describe: str) -> str:
+        """Prefix text with REHEARSAL when using the simulator, so that it cannot be mistaken for real output."""
+        return f"REHEARSAL: {describe}" if self._api.rehearsal else describe
 
     # -- price and plan ----------------------------------------------------------------------------------------
 
     def _spec(self, name: str) -> Spec:
-        p = self._book.params
+        params = self._book.params
         return Spec(
             hostname=name,
-            domain=p.sl_domain,
-            datacenter=p.sl_region,
-            os_code=p.sl_os,
-            cpus=p.sl_cpu,
-            memory_mb=p.sl_memory,
-            hourly=p.sl_billing == "hourly",
-            local_disk=p.sl_local_disk,
-            disks_gb=(p.sl_os_disk, p.sl_docker_disk),
-            nic_mbps=p.sl_network_speed,
-            public_vlan=p.sl_public_vlan,
-            private_vlan=p.sl_private_vlan,
+            domain=params.sl_domain,
+            datacenter=params.sl_region,
+            os_code=params.sl_os,
+            cpus=params.sl_cpu,
+            memory_mb=params.sl_memory,
+            hourly=params.sl_billing == "hourly",
+            local_disk=params.sl_local_disk,
+            disks_gb=(params.sl_os_disk, params.sl_docker_disk),
+            nic_mbps=params.sl_network_speed,
+            public_vlan=params.sl_public_vlan,
+            private_vlan=params.sl_private_vlan,
             mark=self._mark(name),
         )
 
@@ -160,11 +156,11 @@ class SoftLayerProvider:
         if self._book.params.sl_endpoint == "rehearsal":
             return [engine_outlook()]
         try:
-            p = self._book.params
-            seen = f"for {SoftLayerApi(*endpoint(p.sl_endpoint, self._book.cluster.root, p.lab_base_image)).endpoint}"
+            params = self._book.params
+            actual = f"for {SoftLayerApi(*endpoint(params.sl_endpoint, self._book.cluster.root, params.lab_base_image)).endpoint}"
         except UsageError as error:
             return [Check("here", "credentials", "of an account", f"{error.what}; {error.next}", False)]
-        return [Check("here", "credentials", "of an account", seen, True)]
+        return [Check("here", "credentials", "of an account", actual, True)]
 
     def architecture(self) -> str:
         return "amd64"
@@ -173,11 +169,11 @@ class SoftLayerProvider:
         return self._book.params.sl_os
 
     def offers(self, names: Sequence[str]) -> list[Offer]:
-        spec, price = self._priced
-        return [Offer(name, self._shown(spec.what()), price.hourly, price.monthly) for name in names]
+        spec, price = self._spec_and_price
+        return [Offer(name, self._mark_if_simulated(spec.describe()), price.hourly, price.monthly) for name in names]
 
     @cached_property
-    def _priced(self) -> tuple[Spec, Price]:
+    def _spec_and_price(self) -> tuple[Spec, Price]:
         """Return the price of a node, which is the same for all nodes.
 
         Options that the account does not offer are reported before anything is ordered.
@@ -201,9 +197,13 @@ class SoftLayerProvider:
         return spec, self._api.price(spec)
 
     def machines(self) -> list[Found]:
-        p = self._book.params
+        params = self._book.params
         for instance in self._instances():
-            if instance.hostname in p.nodes and instance.domain == p.sl_domain and not self._is_ours(instance):
+            if (
+                instance.hostname in params.nodes
+                and instance.domain == params.sl_domain
+                and not self._is_ours(instance)
+            ):
                 raise ForeignData(
                     f"the instance {instance.fqdn} already exists and does not belong to this cluster",
                     where=f"{self._api.endpoint}, id {instance.id}",
@@ -216,14 +216,14 @@ class SoftLayerProvider:
                 )
         return [
             Found(
-                name, self._shown_id(instance), self._state(instance), instance.private_address, instance.public_address
+                name, self._node_id(instance), self._state(instance), instance.private_address, instance.public_address
             )
-            for name, instance in self._ours().items()
+            for name, instance in self._instances_by_name().items()
         ]
 
     def states(self) -> dict[str, str]:
         return {
-            instance.hostname: self._shown(
+            instance.hostname: self._mark_if_simulated(
                 f"instance {instance.id} is "
                 f"{instance.power.lower() or 'in an unknown state'}{instance.transaction and f': {instance.transaction}'}"
             )
@@ -231,17 +231,17 @@ class SoftLayerProvider:
             if self._is_ours(instance)
         }
 
-    def _shown_id(self, instance: Instance) -> str:
+    def _node_id(self, instance: Instance) -> str:
         return f"rehearsal-{instance.id}" if self._api.rehearsal else str(instance.id)
 
     def _state(self, instance: Instance) -> MachineState:
-        if not self._addressed(instance) or not instance.provisioned:
+        if not self._has_addresses(instance) or not instance.provisioned:
             return MachineState.COMING_UP
         if instance.power != "RUNNING":
             return MachineState.COMING_UP if instance.transaction else MachineState.HALTED
         return MachineState.RUNNING if set(self._tags()) <= set(instance.tags) else MachineState.UNTAGGED
 
-    def _addressed(self, instance: Instance) -> bool:
+    def _has_addresses(self, instance: Instance) -> bool:
         public = instance.public_address or self._book.params.sl_ssh_interface == "private"
         return bool(public and instance.private_address)
 
@@ -251,7 +251,7 @@ class SoftLayerProvider:
         for name in names:
             state = states.get(name, MachineState.ABSENT)
             if state is MachineState.ABSENT:
-                changes.append(Change(name, Action.ORDER, (self._shown("instance"),)))
+                changes.append(Change(name, Action.ORDER, (self._mark_if_simulated("instance"),)))
             elif state is MachineState.COMING_UP:
                 changes.append(Change(name, Action.AWAIT_MACHINE, because="ordered before"))
             elif state is MachineState.HALTED:
@@ -262,10 +262,10 @@ class SoftLayerProvider:
 
     @property
     def _orders(self) -> Orders:
-        def listed() -> list[Instance]:
+        def list_instances() -> list[Instance]:
             return [instance for instance in self._instances() if self._has_our_key(instance)]
 
-        return Orders(self._api, listed, self._book.transcript, self._wait_for, self._settle_s)
+        return Orders(self._api, list_instances, self._book.transcript, self._wait_for, self._settle_s)
 
     @cached_property
     def _key(self) -> RegisteredKey:
@@ -279,21 +279,21 @@ class SoftLayerProvider:
         orders = [change.host for change in changes if change.action is Action.ORDER]
         key = self._key.ensure() if orders else 0
         before = {instance.id for instance in self._instances()}
-        have = self._ours()
+        existing = self._instances_by_name()
         timeout_s = self._book.params.sl_wait_timeout
 
-        def one(change: Change) -> None:
-            instance = have.get(change.host)
+        def apply(change: Change) -> None:
+            instance = existing.get(change.host)
             if instance is None:
-                made = self._orders.place(self._spec(change.host), self._key, key, self._tags(), before)
-                self._orders.tag(made, self._tags(), timeout_s)
+                instance_id = self._orders.place(self._spec(change.host), self._key, key, self._tags(), before)
+                self._orders.tag(instance_id, self._tags(), timeout_s)
                 return
             if change.action is Action.START_MACHINE:
                 self._api.power_on(instance.id)
             if not set(self._tags()) <= set(instance.tags):
                 self._orders.tag(instance.id, list(dict.fromkeys([*instance.tags, *self._tags()])), timeout_s)
 
-        fan_out(one, {change.host: change for change in changes})
+        fan_out(apply, {change.host: change for change in changes})
 
     # -- waiting -----------------------------------------------------------------------------------------------
 
@@ -310,14 +310,14 @@ class SoftLayerProvider:
     def _wait_until_up(self, names: Sequence[str], progress: Progress) -> dict[str, Instance]:
         found: dict[str, Instance] = {}
 
-        def lacks() -> dict[str, str]:
+        def pending_reasons() -> dict[str, str]:
             found.clear()
-            found.update(self._ours())
-            return {name: self._lacks(found.get(name)) for name in names}
+            found.update(self._instances_by_name())
+            return {name: self._pending_reason(found.get(name)) for name in names}
 
-        until_all_run(
+        wait_until_running(
             self._wait_for,
-            lacks,
+            pending_reasons,
             progress,
             timeout_s=self._book.params.sl_wait_timeout,
             where=self._api.endpoint,
@@ -325,8 +325,8 @@ class SoftLayerProvider:
         )
         return found
 
-    def _lacks(self, instance: Instance | None) -> str:
-        """Say, for a person, what an instance still lacks; empty for nothing."""
+    def _pending_reason(self, instance: Instance | None) -> str:
+        """Describe why an instance is not ready, or return an empty string if it is ready."""
         if instance is None:
             return "not found"
         state = self._state(instance)
@@ -341,30 +341,33 @@ class SoftLayerProvider:
         )
 
     def _node(self, instance: Instance, known: Node | None, progress: Progress) -> Node:
-        """Return what the phases need to know. The host key is fetched once and pinned; from then on the pin counts."""
+        """Convert an instance to a node. The host key is fetched on first contact and then stays pinned."""
         private = self._book.params.sl_ssh_interface == "private"
         address = instance.private_address if private else instance.public_address
-        end, id = Endpoint(address, 22), self._shown_id(instance)
+        ssh_endpoint, id = Endpoint(address, 22), self._node_id(instance)
         pinned = known.host_key if known is not None and known.id == id and self._book.cluster.pins(known) else ""
-        # Engine and Consul are reached through SSH: nothing of the cluster need be open to the world, nor to the
+        # Docker and Consul are reached through SSH tunnels, so their ports need not be open to the internet or the
         # account's VPN.
-        key = pinned or host_key(
+        key = pinned or wait_for_host_key(
             self._wait_for,
             self._scan,
             instance.hostname,
-            end,
+            ssh_endpoint,
             progress,
             timeout_s=self._book.params.wait_timeout,
             next="check that this computer can reach the address (sl_ssh_interface: private requires the account's VPN), then run again",
         )
-        return Node(instance.hostname, id, instance.private_address, address, end, key, disk=_DOCKER_DISK, tunnel=True)
+        return Node(
+            instance.hostname, id, instance.private_address, address, ssh_endpoint, key, disk=_DOCKER_DISK, tunnel=True
+        )
 
-    # -- the end -----------------------------------------------------------------------------------------------
+    # -- removal -----------------------------------------------------------------------------------------------
 
     def doomed(self) -> list[str]:
         named = [instance for instance in self._instances() if self._has_our_name(instance)]
-        found = [thing for _, thing in self.parts([instance.hostname for instance in named])]
-        if named and not found:  # they may be this cluster's, with its folder lost; never report them as gone
+        found = [description for _, description in self.parts([instance.hostname for instance in named])]
+        # They may belong to this cluster if its directory was lost, so never report them as removed.
+        if named and not found:
             raise ForeignData(
                 f"the instances of cluster {self._book.cluster.name} were ordered with another SSH key; nothing was removed",
                 where=self._api.endpoint,
@@ -376,12 +379,16 @@ class SoftLayerProvider:
                 ),
             )
         return sorted(found) + [
-            self._shown(f"SSH key {key.label} (id {key.id}) in the account") for key in self._key.own()
+            self._mark_if_simulated(f"SSH key {key.label} (id {key.id}) in the account")
+            for key in self._key.registered_by_cluster()
         ]
 
     def parts(self, names: Sequence[str]) -> list[tuple[str, str]]:
         return sorted(
-            (instance.hostname, self._shown(f"instance {instance.fqdn} (id {instance.id}) with all its data"))
+            (
+                instance.hostname,
+                self._mark_if_simulated(f"instance {instance.fqdn} (id {instance.id}) with all its data"),
+            )
             for instance in self._instances()
             if self._is_ours(instance) and instance.hostname in names
         )
@@ -390,7 +397,7 @@ class SoftLayerProvider:
         self._cancel([instance for instance in self._instances() if instance.hostname in names])
 
     def _cancel(self, instances: Sequence[Instance]) -> None:
-        """Cancel those of these instances that are this cluster's, and wait until they are gone."""
+        """Cancel the given instances that belong to this cluster, and wait until they are gone."""
         with Progress() as progress:
             ours = {f"{instance.fqdn} ({instance.id})": instance for instance in instances if self._is_ours(instance)}
             timeout_s = self._book.params.sl_wait_timeout
@@ -399,6 +406,6 @@ class SoftLayerProvider:
     def destroy(self) -> list[str]:
         names = self.doomed()
         self._cancel(self._instances())
-        for key in self._key.own():
+        for key in self._key.registered_by_cluster():
             self._api.remove_key(key.id)
         return names

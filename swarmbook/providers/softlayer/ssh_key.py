@@ -12,13 +12,9 @@ from swarmbook.state.cluster import Cluster
 
 
 class RegisteredKey:
-    """One key under one label.
+    """The cluster's SSH key as registered in the account.
 
-    Args:
-        api: The service.
-        cluster: Whose key it is.
-        label: Under which it is registered.
-        notes: What the account notes with a key that this cluster registered.
+    ``notes`` is stored with the key, and marks it as registered by this cluster.
     """
 
     def __init__(self, api: SoftLayerApi, cluster: Cluster, label: str, notes: str) -> None:
@@ -28,19 +24,19 @@ class RegisteredKey:
         self._notes = notes
 
     def _public(self) -> str:
-        """Return the cluster's public key; empty while it has none."""
+        """Return the cluster's public key, or an empty string if it has not been generated yet."""
         path = self._cluster.key_file.with_suffix(".pub")
         return path.read_text(encoding="utf-8").strip() if path.exists() else ""
 
     def fingerprint(self) -> str:
-        """Return the fingerprint of the cluster's public key; empty while it has none."""
+        """Return the fingerprint of the cluster's public key, or an empty string if there is no key yet."""
         return fingerprint(public) if (public := self._public()) else ""
 
     def find(self) -> AccountKey | None:
-        """Find the key as it is registered; None if it is not.
+        """Return the registered key, or None if it is not registered.
 
         Raises:
-            ForeignData: Another key has that label.
+            ForeignData: A different key has the same label.
         """
         public = self._public()
         for key in self._api.keys(self.label):
@@ -61,34 +57,36 @@ class RegisteredKey:
         return None
 
     def ensure(self) -> int:
-        """Register the key if it is not; return its id."""
+        """Register the key if necessary, and return its ID."""
         found = self.find()
         if found is not None:
             return found.id
         try:
             return self._api.register_key(self._public(), self.label, self._notes)
         except OrderUncertain:
-            found = self.find()  # only the answer may have been lost
+            found = self.find()  # the call may have succeeded with its response lost
             if found is None:
                 raise
             return found.id
         except ProviderError as error:
-            with contextlib.suppress(ProviderError):  # the refusal says more than a look that failed after it
-                ours = fingerprint(self._public())
+            with contextlib.suppress(ProviderError):  # report the original error if this lookup fails too
+                our_fingerprint = fingerprint(self._public())
                 for key in self._api.keys(""):
-                    if key.fingerprint == ours:
+                    if key.fingerprint == our_fingerprint:
                         error.next = (
                             "the key is already registered under another label; "
                             f"set sl_ssh_key_label: {key.label} in the parameters"
                         )
             raise
 
-    def own(self) -> list[AccountKey]:
+    def registered_by_cluster(self) -> list[AccountKey]:
         """List the key that this cluster registered.
 
         Another cluster with the same name has the same label and notes, but a different key.
         """
-        ours = self.fingerprint()
+        our_fingerprint = self.fingerprint()
         return [
-            key for key in self._api.keys(self.label) if ours and (key.fingerprint, key.notes) == (ours, self._notes)
+            key
+            for key in self._api.keys(self.label)
+            if our_fingerprint and (key.fingerprint, key.notes) == (our_fingerprint, self._notes)
         ]

@@ -9,55 +9,50 @@ from typing import Any
 from swarmbook.base.sanitize import plain
 from swarmbook.ssh.probe import address, number
 
-#: Characters of a text, and things of one kind that one instance may have.
-_LONGEST, _MOST = 4096, 1000
+#: Limits on the length of a text field, and on the number of tags, keys or user data entries of an instance.
+_MAX_TEXT_LENGTH, _MAX_ENTRIES = 4096, 1000
 
 
-def said(text: object) -> str:
-    """Read a text of the service's; users of the account choose many of them."""
-    read = plain(str(text))
-    if len(read) > _LONGEST:
-        raise ValueError(f"text too long ({len(read)} characters): {read[:80]!r}")
-    return read
+def parse_text(text: object) -> str:
+    """Sanitize a text field from the API. Any user of the account can set many of these fields."""
+    clean = plain(str(text))
+    if len(clean) > _MAX_TEXT_LENGTH:
+        raise ValueError(f"text too long ({len(clean)} characters): {clean[:80]!r}")
+    return clean
 
 
-def dollars(text: object) -> float:
-    """Read a price."""
+def parse_price(text: object) -> float:
+    """Parse a price in dollars."""
     value = float(str(text))
     if not 0 <= value < 1e7:
         raise ValueError(f"invalid price: {value}")
     return value
 
 
-def _whole(id: object) -> int:
+def _parse_id(id: object) -> int:
     return number(str(id))
 
 
-def _bounded(found: object) -> list[Any]:
-    listed: list[Any] = list(found or ())  # type: ignore[call-overload]
-    if len(listed) > _MOST:
-        raise ValueError(f"too many entries for one instance: {len(listed)}")
-    return listed
+def _parse_list(value: object) -> list[Any]:
+    entries: list[Any] = list(value or ())  # type: ignore[call-overload]
+    if len(entries) > _MAX_ENTRIES:
+        raise ValueError(f"too many entries for one instance: {len(entries)}")
+    return entries
 
 
 @dataclass(frozen=True)
 class Spec:
-    """What one instance is to be.
+    """The specification of an instance to order.
 
     Args:
-        hostname: Its name.
-        domain: What follows it.
         datacenter: Short name, such as ``dal10``.
-        os_code: The system's reference code.
-        cpus: Cores.
-        memory_mb: Memory, MB.
-        hourly: Billed by the hour, else by the month.
-        local_disk: Disks of the machine that it runs on, else of the SAN.
-        disks_gb: Sizes, the system's first.
-        nic_mbps: Speed of its network ports.
-        public_vlan: Id (not number) of its public VLAN; 0: the service chooses.
-        private_vlan: Likewise.
-        mark: Kept with the instance from its first moment on, unlike tags, which are a second call.
+        os_code: Reference code of the operating system.
+        hourly: Whether billing is hourly rather than monthly.
+        local_disk: Whether the disks are local rather than on the SAN.
+        disks_gb: Disk sizes, starting with the system disk.
+        public_vlan: VLAN ID (not the VLAN number), or 0 to let SoftLayer choose.
+        private_vlan: VLAN ID, or 0 to let SoftLayer choose.
+        mark: User data that identifies the cluster. It is set with the order, whereas tags need a second call.
     """
 
     hostname: str
@@ -76,22 +71,22 @@ class Spec:
 
     @property
     def fqdn(self) -> str:
-        """Its full name."""
+        """The fully qualified domain name."""
         return f"{self.hostname}.{self.domain}"
 
     def arguments(self, key_ids: Iterable[int] = ()) -> dict[str, Any]:
-        """Return what ``VSManager.create_instance`` takes; it ignores what it does not know."""
-        found: dict[str, Any] = {
+        """Return the arguments for ``VSManager.create_instance``, which silently ignores unknown names."""
+        arguments: dict[str, Any] = {
             "hostname": self.hostname, "domain": self.domain, "datacenter": self.datacenter, "os_code": self.os_code,
             "cpus": self.cpus, "memory": self.memory_mb, "hourly": self.hourly, "local_disk": self.local_disk,
             "disks": [str(size) for size in self.disks_gb],
             "nic_speed": self.nic_mbps, "ssh_keys": list(key_ids), "userdata": self.mark,
         }  # fmt: skip
         vlans = {"public_vlan": self.public_vlan, "private_vlan": self.private_vlan}
-        return {**found, **{name: id for name, id in vlans.items() if id}}
+        return {**arguments, **{name: id for name, id in vlans.items() if id}}
 
-    def what(self) -> str:
-        """Describe the instance for a person."""
+    def describe(self) -> str:
+        """Describe the specification in one line, for display."""
         disks = " + ".join(str(size) for size in self.disks_gb)
         return (
             f"{self.cpus} cores, {self.memory_mb} MB, {self.os_code}, "
@@ -102,19 +97,13 @@ class Spec:
 
 @dataclass(frozen=True)
 class Instance:
-    """What the account has.
+    """An existing SoftLayer instance. Addresses are empty until they are assigned.
 
     Args:
-        id: Its number.
-        hostname: Its name.
-        domain: What follows it.
-        public_address: Empty while it has none.
-        private_address: Likewise.
-        provisioned: It was handed over once.
+        provisioned: Whether the initial provisioning has finished.
         power: ``RUNNING`` or ``HALTED``.
-        transaction: What is being done with it; empty when nothing is.
-        tags: Its tags.
-        marks: What was kept with its order.
+        transaction: Name of the active transaction, or empty if there is none.
+        marks: The user data of its order.
         keys: Fingerprints of the SSH keys that it was ordered with.
     """
 
@@ -132,37 +121,33 @@ class Instance:
 
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> Instance:
-        """Read what the service says of an instance.
-
-        Raises:
-            ValueError, KeyError, TypeError, AttributeError: It is not what it should be.
-        """
+        """Parse an API object. Malformed data raises ValueError, KeyError, TypeError or AttributeError."""
         public, private = entry.get("primaryIpAddress") or "", entry.get("primaryBackendIpAddress") or ""
-        doing = (entry.get("activeTransaction") or {}).get("transactionStatus") or {}
+        status = (entry.get("activeTransaction") or {}).get("transactionStatus") or {}
         busy = "busy" if entry.get("activeTransaction") else ""
         return cls(
-            id=_whole(entry["id"]),
-            hostname=said(entry.get("hostname", "")),
-            domain=said(entry.get("domain", "")),
+            id=_parse_id(entry["id"]),
+            hostname=parse_text(entry.get("hostname", "")),
+            domain=parse_text(entry.get("domain", "")),
             public_address=address(public) if public else "",
             private_address=address(private) if private else "",
             provisioned=bool(entry.get("provisionDate")),
-            power=said((entry.get("powerState") or {}).get("keyName", "")),
-            transaction=said(doing.get("friendlyName") or doing.get("name") or busy),
-            tags=tuple(said(reference["tag"]["name"]) for reference in _bounded(entry.get("tagReferences"))),
-            marks=tuple(said(data.get("value", "")) for data in _bounded(entry.get("userData"))),
-            keys=tuple(said(key.get("fingerprint", "")) for key in _bounded(entry.get("sshKeys"))),
+            power=parse_text((entry.get("powerState") or {}).get("keyName", "")),
+            transaction=parse_text(status.get("friendlyName") or status.get("name") or busy),
+            tags=tuple(parse_text(reference["tag"]["name"]) for reference in _parse_list(entry.get("tagReferences"))),
+            marks=tuple(parse_text(data.get("value", "")) for data in _parse_list(entry.get("userData"))),
+            keys=tuple(parse_text(key.get("fingerprint", "")) for key in _parse_list(entry.get("sshKeys"))),
         )
 
     @property
     def fqdn(self) -> str:
-        """Its full name."""
+        """The fully qualified domain name."""
         return f"{self.hostname}.{self.domain}"
 
 
 @dataclass(frozen=True)
 class AccountKey:
-    """A public SSH key that is registered."""
+    """A public SSH key that is registered in the account."""
 
     id: int
     label: str
@@ -172,23 +157,19 @@ class AccountKey:
 
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> AccountKey:
-        """Read what the service says of a key.
-
-        Raises:
-            ValueError, KeyError, TypeError, AttributeError: It is not what it should be.
-        """
+        """Parse an API object. Malformed data raises ValueError, KeyError, TypeError or AttributeError."""
         return cls(
-            _whole(entry["id"]),
-            said(entry["label"]),
-            said(entry.get("fingerprint", "")),
-            said(entry.get("key", "")),
-            said(entry.get("notes") or ""),
+            _parse_id(entry["id"]),
+            parse_text(entry["label"]),
+            parse_text(entry.get("fingerprint", "")),
+            parse_text(entry.get("key", "")),
+            parse_text(entry.get("notes") or ""),
         )
 
 
 @dataclass(frozen=True)
 class Offering:
-    """What the account may order."""
+    """The datacenters and operating systems that the account can order."""
 
     datacenters: tuple[str, ...]
     systems: tuple[str, ...]
@@ -196,7 +177,7 @@ class Offering:
 
 @dataclass(frozen=True)
 class Price:
-    """What one instance costs, in dollars, by the hour or by the month."""
+    """The hourly or monthly price of one instance, in dollars."""
 
     hourly: float
     monthly: float

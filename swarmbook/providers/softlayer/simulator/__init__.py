@@ -7,9 +7,9 @@
         rehearsal.xmlrpc        # http://127.0.0.1:PORT/xmlrpc/v3.1
         rehearsal.rest          # http://127.0.0.1:PORT/rest/v3.1
 
-What it answers was written down from what the real client (SoftLayer 6.2.9) sends and reads, and from SLDN's pages on
-object masks and object filters. It was never compared with the real service: its prices, ids, addresses and most of its
-error texts are made up, and say REHEARSAL where a person may meet them.
+The responses are modelled on what the real client (SoftLayer 6.2.9) sends and reads, and on SLDN's pages about object
+masks and object filters. They were never compared with the real service. Prices, IDs, addresses and most error
+messages are invented, and contain REHEARSAL wherever a user may see them.
 """
 
 from swarmbook.providers.softlayer.simulator.account import Account, AccountFile

@@ -22,14 +22,13 @@ _FORMAT = 1
 
 @dataclass
 class Account:
-    """Keys, instances and what is still to go wrong.
+    """The SSH keys, instances and pending faults of a simulated account.
 
     Args:
-        keys: SSH keys by id.
-        guests: Instances by id.
-        faults: How the service misbehaves.
-        last: The last id that was given.
-        up_s: Seconds that an instance takes at least until it runs, however soon its machine does.
+        keys: SSH keys by ID.
+        guests: Instances by ID.
+        last: The most recently assigned ID.
+        up_s: Minimum time until an instance is reported as running, in seconds.
     """
 
     keys: dict[int, dict[str, Any]] = field(default_factory=dict)
@@ -39,7 +38,7 @@ class Account:
     up_s: float = 0.0
 
     def to_json(self) -> dict[str, Any]:
-        """Return the account as its file has it."""
+        """Return the contents of the account file."""
         return {
             "format": _FORMAT,
             "what": "REHEARSAL: an account that does not exist; nothing of it is rented",
@@ -52,11 +51,7 @@ class Account:
 
     @classmethod
     def from_json(cls, data: dict[str, Any]) -> Account:
-        """Build an account from what :meth:`to_json` gave.
-
-        Raises:
-            ValueError: It is none, or a newer one.
-        """
+        """Parse the output of :meth:`to_json`, or raise ValueError if the format is unknown."""
         if data.get("format") != _FORMAT:
             raise ValueError(f"format {data.get('format')}, expected {_FORMAT}")
         faults = FaultPlan()
@@ -68,12 +63,9 @@ class Account:
 
 
 class AccountFile:
-    """Keeps an account between processes: each call of any of them sees what the others have done.
+    """Stores an account in a file that several processes share.
 
-    Args:
-        path: Of the file; made at the first call that leaves something to remember, and removed when there is nothing
-            left.
-        up_s: Seconds that an instance takes at least, while the file says nothing else.
+    The file exists only while the account has state. ``up_s`` is the default for :attr:`Account.up_s`.
     """
 
     def __init__(self, path: Path, up_s: float = 0.0) -> None:
@@ -81,11 +73,11 @@ class AccountFile:
         self._up_s = up_s
 
     @contextlib.contextmanager
-    def held(self) -> Iterator[Account]:
-        """Yield the account to one caller at a time; what it did is kept, also when it ends with an error.
+    def locked(self) -> Iterator[Account]:
+        """Lock the file and yield the account. Changes are saved even if the caller raises an exception.
 
         Raises:
-            ValueError: The file holds no account.
+            ValueError: The file is not a valid account file.
         """
         self.path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         with filelock.FileLock(self.path.with_suffix(".lock"), timeout=60):
@@ -99,8 +91,8 @@ class AccountFile:
         try:
             return Account.from_json(json.loads(self.path.read_text(encoding="utf-8")))
         except FileNotFoundError:
-            # An account that was emptied, and its file with it, begins with other ids: what still serves the old one
-            # knows those as ended.
+            # Start a new account with different IDs. A process that served the previous account still regards its IDs
+            # as cancelled.
             return Account(last=1_000_000 + int(time.time()) % 10_000_000 * 20, up_s=self._up_s)
         except (ValueError, TypeError, KeyError) as error:
             raise ValueError(

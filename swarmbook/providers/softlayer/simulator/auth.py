@@ -1,8 +1,7 @@
 """Authenticate the simulator's callers with a random key.
 
-An instance is a machine with all the rights of this computer's engine, so another user of this computer must not order
-one. A key is passed on within its process; what has to be read by another one, ``slcli`` say, lies in a file of mode
-0600.
+An instance is a privileged container, so other users of this computer must not be able to order one. The key stays in
+memory unless another process, such as ``slcli``, needs it. It is then written to a file with mode 0600.
 """
 
 from __future__ import annotations
@@ -11,7 +10,7 @@ import contextlib
 import secrets
 from collections.abc import Iterator
 from configparser import ConfigParser
-from configparser import Error as NoSettings
+from configparser import Error as ConfigError
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -21,12 +20,12 @@ USERNAME = "rehearsal"
 
 
 def new_key() -> str:
-    """Draw a key, as long as a real one, and not to be taken for one."""
+    """Generate a random key that has the length of a real key but is clearly marked as simulated."""
     return "REHEARSAL" + secrets.token_hex(28)[:55]
 
 
 def settings(url: str, key: str) -> str:
-    """Return the text of the file that ``slcli -C`` takes."""
+    """Return the contents of a configuration file for ``slcli -C``."""
     return f"# REHEARSAL: for slcli -C FILE\n[softlayer]\nusername = {USERNAME}\napi_key = {key}\nendpoint_url = {url}\ntimeout = 60\n"
 
 
@@ -36,16 +35,7 @@ def _file(home: Path, url: str) -> Path:
 
 @contextlib.contextmanager
 def shown_to_slcli(home: Path, url: str, key: str) -> Iterator[Path]:
-    """Keep the settings for ``slcli`` in a file that only its owner reads; it goes when the rehearsal does.
-
-    Args:
-        home: Where ``clusters/`` lies.
-        url: Where the rehearsal listens.
-        key: Of the rehearsal.
-
-    Yields:
-        The file.
-    """
+    """Write an owner-only ``slcli`` configuration file below the project directory, yield it, then delete it."""
     file = _file(home, url)
     write_private(file, settings(url, key))
     try:
@@ -54,15 +44,10 @@ def shown_to_slcli(home: Path, url: str, key: str) -> Iterator[Path]:
         file.unlink(missing_ok=True)
 
 
-def kept_key(home: Path, url: str) -> str:
-    """Return the key of a rehearsal that another process of ours serves at a URL; empty where none does.
-
-    Args:
-        home: Where ``clusters/`` lies.
-        url: Where it listens.
-    """
-    with contextlib.suppress(OSError, ValueError, KeyError, NoSettings):
-        kept = ConfigParser(interpolation=None)
-        kept.read_string(_file(home, url).read_text(encoding="utf-8"))
-        return kept["softlayer"]["api_key"]
+def read_key(home: Path, url: str) -> str:
+    """Return the key of the simulator that another process serves at a URL, or an empty string if there is none."""
+    with contextlib.suppress(OSError, ValueError, KeyError, ConfigError):
+        parser = ConfigParser(interpolation=None)
+        parser.read_string(_file(home, url).read_text(encoding="utf-8"))
+        return parser["softlayer"]["api_key"]
     return ""

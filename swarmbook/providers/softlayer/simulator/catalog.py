@@ -13,7 +13,7 @@ _PACKAGES = {"PUBLIC_CLOUD_SERVER": 835, "CLOUD_SERVER": 46}
 
 @dataclass(frozen=True)
 class Vlan:
-    """A network of the account; ``id`` is what an order names, ``number`` what people say."""
+    """A VLAN of the account. Orders refer to its ``id``, while users usually know its ``number``."""
 
     id: int
     number: int
@@ -23,7 +23,7 @@ class Vlan:
 
 @dataclass(frozen=True)
 class Item:
-    """Something that is ordered; fees in dollars, as the service writes them."""
+    """A product item. Fees are in dollars, as strings in the API's format."""
 
     id: int
     category: str
@@ -34,7 +34,7 @@ class Item:
     monthly: str
 
     def price(self) -> dict[str, Any]:
-        """Return the item's price as an order has it."""
+        """Return the item's price entry for an order."""
         item = {"id": self.id, "keyName": self.key, "description": self.description, "capacity": self.value}
         return {
             "id": self.id + 1000, "itemId": self.id, "hourlyRecurringFee": self.hourly, "recurringFee": self.monthly,
@@ -43,18 +43,18 @@ class Item:
         }  # fmt: skip
 
     def document(self) -> dict[str, Any]:
-        """Return the item as a package has it."""
-        found: dict[str, Any] = {
+        """Return the item's entry in a product package."""
+        document: dict[str, Any] = {
             "id": self.id, "keyName": self.key, "description": self.description, "capacity": self.value,
             "attributes": [], "itemCategory": {"id": self.id, "categoryCode": self.category}, "prices": [self.price()],
         }  # fmt: skip
         if self.category == "os":
-            found["softwareDescription"] = {
+            document["softwareDescription"] = {
                 "id": self.id,
                 "referenceCode": self.value,
                 "longDescription": self.description,
             }
-        return found
+        return document
 
 
 def _items() -> Iterator[Item]:
@@ -82,13 +82,13 @@ def _items() -> Iterator[Item]:
         ("ram", f"RAM_{n}_GB", f"{n} GB", str(n * 1024), f"{n * 0.01:.2f}".lstrip("0"), str(n * 7))
         for n in (1, 2, 4, 8, 16, 32)
     ]
-    for place in ("LOCAL", "SAN"):
+    for storage in ("LOCAL", "SAN"):
         rows += [
             (
                 "guest_disk",
-                f"GUEST_DISK_{n}_GB_{place}",
-                f"{n} GB ({place})",
-                f"{n}:{place}",
+                f"GUEST_DISK_{n}_GB_{storage}",
+                f"{n} GB ({storage})",
+                f"{n}:{storage}",
                 "0" if n == 25 else f"{n * 0.0001:.3f}".lstrip("0"),
                 str(n // 10),
             )
@@ -103,12 +103,7 @@ def _items() -> Iterator[Item]:
 
 
 class Catalog:
-    """What can be ordered.
-
-    Args:
-        datacenters: Their short names.
-        vlans: The account's networks.
-    """
+    """The datacenters, VLANs and product items that can be ordered."""
 
     def __init__(
         self, datacenters: tuple[str, ...] = ("ams03", "dal05", "dal10", "fra02"), vlans: tuple[Vlan, ...] = ()
@@ -129,9 +124,9 @@ class Catalog:
         }
 
     def options(self) -> dict[str, Any]:
-        """Return what ``Virtual_Guest::getCreateObjectOptions`` gives."""
+        """Return the response to ``Virtual_Guest::getCreateObjectOptions``."""
 
-        def of(category: str, template: Any) -> list[dict[str, Any]]:
+        def entries(category: str, template: Any) -> list[dict[str, Any]]:
             return [
                 {"itemPrice": item.price(), "template": template(item.value)}
                 for item in self.items
@@ -139,32 +134,32 @@ class Catalog:
             ]
 
         def disks(value: str) -> dict[str, Any]:
-            size, place = value.split(":")
+            size, storage = value.split(":")
             return {
                 "blockDevices": [{"device": device, "diskImage": {"capacity": int(size)}} for device in ("0", "2")],
-                "localDiskFlag": place == "LOCAL",
+                "localDiskFlag": storage == "LOCAL",
             }
 
         return {
             "datacenters": [{"template": {"datacenter": {"name": name}}} for name in self.datacenters],
-            "operatingSystems": of("os", lambda value: {"operatingSystemReferenceCode": value}),
-            "processors": of("guest_core", lambda value: {"startCpus": int(value)}),
-            "memory": of("ram", lambda value: {"maxMemory": int(value)}),
-            "networkComponents": of("port_speed", lambda value: {"networkComponents": [{"maxSpeed": int(value)}]}),
-            "blockDevices": of("guest_disk", disks),
+            "operatingSystems": entries("os", lambda value: {"operatingSystemReferenceCode": value}),
+            "processors": entries("guest_core", lambda value: {"startCpus": int(value)}),
+            "memory": entries("ram", lambda value: {"maxMemory": int(value)}),
+            "networkComponents": entries("port_speed", lambda value: {"networkComponents": [{"maxSpeed": int(value)}]}),
+            "blockDevices": entries("guest_disk", disks),
             "flavors": [],
         }
 
     def packages(self) -> list[dict[str, Any]]:
-        """Return what ``Product_Package::getAllObjects`` gives."""
+        """Return the response to ``Product_Package::getAllObjects``."""
         return [{"id": id, "keyName": key} for key, id in _PACKAGES.items()]
 
     def regions(self) -> list[dict[str, Any]]:
-        """Return what ``Product_Package::getRegions`` gives."""
+        """Return the response to ``Product_Package::getRegions``."""
         return [{"keyname": name.upper(), "location": {"location": self.datacenter(name)}} for name in self.datacenters]
 
     def networks(self) -> list[dict[str, Any]]:
-        """Return what ``Account::getNetworkVlans`` gives, but for what is on each."""
+        """Return the response to ``Account::getNetworkVlans``, with instance counts of zero."""
         return [
             {
                 "id": v.id, "vlanNumber": v.number, "networkSpace": v.space,
@@ -177,16 +172,9 @@ class Catalog:
         ]  # fmt: skip
 
     def priced(self, spec: Mapping[str, Any]) -> list[dict[str, Any]]:
-        """Return the prices of one instance.
-
-        Args:
-            spec: As ``Virtual_Guest::createObject`` takes it.
-
-        Raises:
-            ServiceError: It cannot be ordered.
-        """
-        place = str((spec.get("datacenter") or {}).get("name", ""))
-        self.datacenter(place)
+        """Return the prices for a ``Virtual_Guest::createObject`` template, or raise ServiceError if it is invalid."""
+        datacenter = str((spec.get("datacenter") or {}).get("name", ""))
+        self.datacenter(datacenter)
         for key in ("hostname", "domain"):
             if not spec.get(key):
                 raise ServiceError(
@@ -194,15 +182,15 @@ class Catalog:
                     f"Property '{key}' must be set to create an instance of SoftLayer_Virtual_Guest.",
                 )
         for key, space in (("primaryNetworkComponent", "PUBLIC"), ("primaryBackendNetworkComponent", "PRIVATE")):
-            wanted = ((spec.get(key) or {}).get("networkVlan") or {}).get("id")
-            if wanted is not None and not any(
-                v.id == int(wanted) and v.space == space and v.datacenter == place for v in self.vlans
+            requested = ((spec.get(key) or {}).get("networkVlan") or {}).get("id")
+            if requested is not None and not any(
+                v.id == int(requested) and v.space == space and v.datacenter == datacenter for v in self.vlans
             ):
                 raise ServiceError(
-                    "SoftLayer_Exception_Public", f"REHEARSAL: no {space.lower()} VLAN {wanted} in {place}."
+                    "SoftLayer_Exception_Public", f"REHEARSAL: no {space.lower()} VLAN {requested} in {datacenter}."
                 )
         kind = "LOCAL" if spec.get("localDiskFlag") else "SAN"
-        wanted_items = [
+        requested_items = [
             ("os", str(spec.get("operatingSystemReferenceCode", ""))),
             ("guest_core", str(spec.get("startCpus") or "")),
             ("ram", str(spec.get("maxMemory") or "")),
@@ -212,7 +200,7 @@ class Catalog:
             ),
             ("port_speed", str((spec.get("networkComponents") or [{"maxSpeed": 100}])[0]["maxSpeed"])),
         ]
-        return [self._item(*wanted).price() for wanted in wanted_items]
+        return [self._item(*requested).price() for requested in requested_items]
 
     def _item(self, category: str, value: str) -> Item:
         for item in self.items:

@@ -22,24 +22,21 @@ from swarmbook.providers.softlayer.simulator.guests import Guest, guest_document
 from swarmbook.providers.softlayer.simulator.machines import Condition, Machines
 from swarmbook.providers.softlayer.simulator.query import apply_mask, parse_mask, select
 
-#: Root's password on every instance: there to detect anything that asks for it.
+#: The root password of every instance. Tests use it to detect calls that request passwords.
 ROOT_PASSWORD = "REHEARSAL-root-password"  # noqa: S105
 
 
 @dataclass(frozen=True)
 class Call:
-    """One call as it came.
+    """A parsed API call.
 
     Args:
-        name: Service and method without the prefix, as ``Virtual_Guest::getObject``.
-        id: Of the object it is about.
-        args: Its arguments.
+        name: Service and method without the prefix, such as ``Virtual_Guest::getObject``.
+        id: ID of the target object.
         mask: The object mask, as text.
         filter: The object filter.
-        limit: How many results at most; 0: all.
-        offset: How many to leave out first.
-        username: Who calls.
-        api_key: With which key.
+        limit: Maximum number of results, or 0 for all.
+        offset: Number of results to skip.
     """
 
     name: str
@@ -55,25 +52,22 @@ class Call:
 
 @dataclass(frozen=True)
 class Answer:
-    """What a call gives; ``total``: how many there are in all, for a list."""
+    """The result of a call. For a list, ``total`` is the number of items before pagination."""
 
     value: Any
     total: int | None = None
 
 
 class Cloud:
-    """One account. Safe to use from several threads.
+    """The simulated API of one account. Thread-safe.
 
     Args:
-        machines: What stands behind the instances.
-        catalog: What is offered.
-        faults: How it misbehaves.
-        file: Where the account is kept, when it is to outlive this process; with what is in there, it may misbehave
-            more.
+        machines: The backend that runs the instances.
+        faults: Faults to inject.
+        file: Stores the account, including its faults, so that it outlives this process.
 
     Attributes:
-        api_key: The key that :data:`~swarmbook.providers.softlayer.simulator.auth.USERNAME` calls with; drawn for each
-            cloud.
+        api_key: The random API key of :data:`~swarmbook.providers.softlayer.simulator.auth.USERNAME`.
     """
 
     def __init__(
@@ -91,10 +85,10 @@ class Cloud:
         self.pause: Callable[[float], object] = time.sleep
         self.watch: Callable[[Call], object] = lambda call: None
         self.api_key = new_key()
-        self._guard = threading.RLock()
+        self._lock = threading.RLock()
         self._file = file
-        self._begun: set[int] = set()
-        self._ended: set[int] = set()
+        self._created: set[int] = set()
+        self._removed: set[int] = set()
         self._handlers: dict[str, Callable[[Call], Any]] = {
             "Account::getObject": lambda call: {"id": 1, "companyName": "REHEARSAL (no account)"},
             "Account::getCurrentUser": lambda call: {"id": 1, "username": "REHEARSAL"},
@@ -124,11 +118,11 @@ class Cloud:
             "Virtual_Guest::setTags": lambda call: self._tag(self._guest(call), str(call.args[0])),
             "Virtual_Guest::powerOn": self._power_on,
             "Virtual_Guest::deleteObject": self._cancel,
-            "Tag::setTags": lambda call: self._tag(self._guest_of(int(call.args[2])), str(call.args[0])),
+            "Tag::setTags": lambda call: self._tag(self._guest_by_id(int(call.args[2])), str(call.args[0])),
             "Tag::getAttachedTagsForCurrentUser": lambda call: self._list(call, "", self._tags()),
             "Tag::getUnattachedTagsForCurrentUser": lambda call: self._list(call, "", []),
             "Tag::getReferences": self._references,
-            "Product_Order::verifyOrder": lambda call: {**self._checked(call.args[0]), "orderId": None},
+            "Product_Order::verifyOrder": lambda call: {**self._with_current_prices(call.args[0]), "orderId": None},
             "Product_Order::placeOrder": self._place_order,
             "Product_Package::getAllObjects": lambda call: self._list(call, "", self.catalog.packages()),
             "Product_Package::getItems": lambda call: self._list(
@@ -144,14 +138,14 @@ class Cloud:
         }
 
     def call(self, call: Call) -> Answer:
-        """Carry out a call.
+        """Execute a call.
 
         Raises:
-            ServiceError: The service refuses.
-            HttpFailure: There is no answer of the API.
+            ServiceError: The API returns an error.
+            HttpFailure: An injected fault returns a bare HTTP error.
         """
-        self._let_in(call)
-        with self._held():
+        self._authenticate(call)
+        with self._locked():
             self.calls.append(call)
             self.watch(call)
             fault = self.faults.take(CALL_KINDS, call.name)
@@ -162,26 +156,26 @@ class Cloud:
         handler = self._handlers.get(call.name)
         if handler is None:
             raise ServiceError("SoftLayer_Exception", f"REHEARSAL: {call.name} is not simulated.", 404)
-        with self._held():
+        with self._locked():
             value = handler(call)
         if fault is not None and fault.kind == "lost-answer":
             self.pause(fault.seconds)
         return value if isinstance(value, Answer) else Answer(value)
 
-    def _let_in(self, call: Call) -> None:
-        """Refuse a call without the key: before anything is kept of the call, counted, or injected into it."""
-        known = secrets.compare_digest(call.api_key.encode(), self.api_key.encode())
-        if not known or call.username not in (USERNAME, "apikey"):
+    def _authenticate(self, call: Call) -> None:
+        """Reject a call with wrong credentials, before it is recorded or consumes a fault."""
+        key_matches = secrets.compare_digest(call.api_key.encode(), self.api_key.encode())
+        if not key_matches or call.username not in (USERNAME, "apikey"):
             raise ServiceError("SoftLayer_Exception_InvalidApiToken", "Invalid API token.", 401)
 
     @contextlib.contextmanager
-    def _held(self) -> Iterator[None]:
-        """Hold the account as it is now, for one call at a time."""
-        with self._guard:
+    def _locked(self) -> Iterator[None]:
+        """Lock the account, and reload it if it is stored in a file."""
+        with self._lock:
             if self._file is None:
                 yield
                 return
-            with self._file.held() as self.account:
+            with self._file.locked() as self.account:
                 yield
 
     @property
@@ -191,25 +185,25 @@ class Cloud:
 
     @property
     def guests(self) -> dict[int, Guest]:
-        """Its instances by id."""
+        """The account's instances by ID."""
         return self.account.guests
 
     @property
     def faults(self) -> FaultPlan:
-        """How it misbehaves."""
+        """The pending faults."""
         return self.account.faults
 
-    # -- answers -----------------------------------------------------------------------------------------------
+    # -- responses ---------------------------------------------------------------------------------------------
 
     def _list(self, call: Call, key: str, items: list[dict[str, Any]]) -> Answer:
-        """Answer with a list: filtered, sorted, cut to the page that was asked for, masked.
+        """Return a list response after filtering, sorting, paginating and masking.
 
-        A filter of an account begins with what is listed.
+        ``key`` is the top-level property of an Account filter, such as ``sshKeys``.
         """
         criteria = call.filter.get(key, {}) if key else call.filter
-        chosen = select(items, criteria)
-        page = chosen[call.offset : call.offset + call.limit if call.limit else None]
-        return Answer([self._masked(call, item) for item in page], len(chosen))
+        matching = select(items, criteria)
+        page = matching[call.offset : call.offset + call.limit if call.limit else None]
+        return Answer([self._masked(call, item) for item in page], len(matching))
 
     @staticmethod
     def _masked(call: Call, value: Any) -> Any:
@@ -218,23 +212,23 @@ class Cloud:
     # -- keys --------------------------------------------------------------------------------------------------
 
     def _add_key(self, call: Call) -> dict[str, Any]:
-        given = call.args[0]
-        text, label = str(given.get("key", "")).strip(), str(given.get("label", ""))
+        template = call.args[0]
+        text, label = str(template.get("key", "")).strip(), str(template.get("label", ""))
         try:
             body = base64.b64decode(text.split()[1], validate=True)
         except (IndexError, binascii.Error):
             raise ServiceError("SoftLayer_Exception_Public", "REHEARSAL: invalid public SSH key.") from None
         digest = hashlib.md5(body, usedforsecurity=False).hexdigest()
-        fingerprint = ":".join(digest[at : at + 2] for at in range(0, 32, 2))
+        fingerprint = ":".join(digest[index : index + 2] for index in range(0, 32, 2))
         if any(key["fingerprint"] == fingerprint for key in self.keys.values()):
             raise ServiceError("SoftLayer_Exception_Public", "SSH Key already exists.")
-        id = self._number()
+        id = self._next_id()
         key: dict[str, Any] = {
             "id": id,
             "label": label,
             "key": text,
             "fingerprint": fingerprint,
-            "notes": str(given.get("notes") or ""),
+            "notes": str(template.get("notes") or ""),
             "createDate": _now(),
         }
         self.keys[id] = key
@@ -248,25 +242,25 @@ class Cloud:
     # -- instances ---------------------------------------------------------------------------------------------
 
     def _guest(self, call: Call) -> Guest:
-        return self._guest_of(call.id)
+        return self._guest_by_id(call.id)
 
-    def _guest_of(self, id: int | None) -> Guest:
-        self._sweep()
+    def _guest_by_id(self, id: int | None) -> Guest:
+        self._forget_removed()
         if id not in self.guests:
             raise _not_found("SoftLayer_Virtual_Guest", id)
-        self._begin(self.guests[id])
+        self._sync_machine(self.guests[id])
         return self.guests[id]
 
     def _condition(self, guest: Guest) -> Condition:
-        self._begin(guest)
+        self._sync_machine(guest)
         condition = self.machines.condition(guest.id)
-        part = (time.time() - guest.ordered) / self.account.up_s if self.account.up_s else 1.0
-        if part < 1 and not guest.ending and not guest.ready:
-            # Its machine may be up before its time; a person is to see how it comes up.
-            if part < 0.5:
-                return Condition(doing="Assign Host")
+        progress = (time.time() - guest.ordered) / self.account.up_s if self.account.up_s else 1.0
+        if progress < 1 and not guest.ending and not guest.ready:
+            # Report boot stages until up_s has passed, even if the machine is already running.
+            if progress < 0.5:
+                return Condition(transaction="Assign Host")
             return Condition(
-                doing="Setup Operating System",
+                transaction="Setup Operating System",
                 public_address=condition.public_address,
                 private_address=condition.private_address,
             )
@@ -274,13 +268,13 @@ class Cloud:
             guest.ready = _now()
         return condition
 
-    def _begin(self, guest: Guest) -> None:
-        """Have its machine begun, or ended: another process may have died over it."""
+    def _sync_machine(self, guest: Guest) -> None:
+        """Create or remove the guest's machine, in case another process died before finishing that."""
         if guest.ending:
-            if guest.id not in self._ended:
+            if guest.id not in self._removed:
                 self.machines.end(guest.id)
-                self._ended.add(guest.id)
-        elif guest.id not in self._begun:
+                self._removed.add(guest.id)
+        elif guest.id not in self._created:
             disks = [
                 int(disk["diskImage"]["capacity"])
                 for disk in guest.spec.get("blockDevices") or []
@@ -290,10 +284,10 @@ class Cloud:
                 self.keys[key["id"]]["key"] for key in guest.spec.get("sshKeys") or [] if key["id"] in self.keys
             )
             self.machines.begin(guest.id, guest.hostname, keys, disks[0] if disks else 0)
-            self._begun.add(guest.id)
+            self._created.add(guest.id)
 
-    def _sweep(self) -> None:
-        """Forget those that are gone."""
+    def _forget_removed(self) -> None:
+        """Drop cancelled instances whose machines have been removed."""
         for guest in list(self.guests.values()):
             if guest.ending and self._condition(guest).gone:
                 del self.guests[guest.id]
@@ -302,7 +296,7 @@ class Cloud:
         return guest_document(guest, self._condition(guest), self.catalog, self.keys, ROOT_PASSWORD)
 
     def _documents(self) -> list[dict[str, Any]]:
-        self._sweep()
+        self._forget_removed()
         return [self._document(guest) for guest in self.guests.values()]
 
     def _networks(self) -> list[dict[str, Any]]:
@@ -314,7 +308,7 @@ class Cloud:
         return found
 
     def _order(self, specs: Iterable[Mapping[str, Any]]) -> list[Guest]:
-        """Order instances: all of them, or none."""
+        """Order instances atomically: if one specification is invalid, none is ordered."""
         checked = [(spec, self.catalog.priced(spec)) for spec in specs]
         for spec, _ in checked:
             for key in spec.get("sshKeys") or []:
@@ -322,11 +316,11 @@ class Cloud:
                     raise _not_found("SoftLayer_Security_Ssh_Key", key["id"])
         guests = []
         for spec, prices in checked:
-            guest = Guest(self._number(), dict(spec), prices, _now(), time.time())
+            guest = Guest(self._next_id(), dict(spec), prices, _now(), time.time())
             guest.never_up = self.faults.take(("never-up",), guest.hostname) is not None
             guest.no_private_address = self.faults.take(("no-private-address",), guest.hostname) is not None
             self.guests[guest.id] = guest
-            self._begin(guest)
+            self._sync_machine(guest)
             guests.append(guest)
         return guests
 
@@ -337,8 +331,8 @@ class Cloud:
     def _tags(self) -> list[dict[str, Any]]:
         names = sorted({tag for guest in self.guests.values() for tag in guest.tags})
         return [
-            {"id": at, "name": name, "referenceCount": sum(name in guest.tags for guest in self.guests.values())}
-            for at, name in enumerate(names, 1)
+            {"id": index, "name": name, "referenceCount": sum(name in guest.tags for guest in self.guests.values())}
+            for index, name in enumerate(names, 1)
         ]
 
     def _references(self, call: Call) -> Answer:
@@ -357,7 +351,7 @@ class Cloud:
     def _cancel(self, call: Call) -> bool:
         guest = self._guest(call)
         guest.ending = True
-        self._begin(guest)
+        self._sync_machine(guest)
         return True
 
     # -- orders by template, as slcli places them --------------------------------------------------------------
@@ -371,17 +365,16 @@ class Cloud:
             "virtualGuests": [{key: value for key, value in spec.items() if key != "userData" and value is not None}],
         }  # fmt: skip
 
-    def _checked(self, order: Mapping[str, Any]) -> dict[str, Any]:
-        """Return an order as it would be placed: with the current prices."""
+    def _with_current_prices(self, order: Mapping[str, Any]) -> dict[str, Any]:
         return {**order, "prices": [price for spec in order["virtualGuests"] for price in self.catalog.priced(spec)]}
 
     def _place_order(self, call: Call) -> dict[str, Any]:
-        order = self._checked(call.args[0])
+        order = self._with_current_prices(call.args[0])
         guests = self._order(order["virtualGuests"])
         details = {**order, "virtualGuests": [guest.receipt() for guest in guests]}
-        return {"orderId": self._number(), "orderDate": _now(), "orderDetails": details}
+        return {"orderId": self._next_id(), "orderDate": _now(), "orderDetails": details}
 
-    def _number(self) -> int:
+    def _next_id(self) -> int:
         self.account.last += 1
         return self.account.last
 

@@ -13,18 +13,16 @@ Kind = Literal[
     "cancel-refused", "never-up", "no-private-address"
 ]  # fmt: skip
 KINDS: tuple[str, ...] = get_args(Kind)
-#: Those that meet a call; the others meet a machine.
+#: Fault kinds that affect an API call. The other kinds affect a machine.
 CALL_KINDS = tuple(kind for kind in KINDS if kind not in ("never-up", "no-private-address"))
 
 
 class ServiceError(Exception):
-    """What the service refuses, in its own words.
+    """An error response of the API.
 
     Args:
-        code: The exception's name, as in XML-RPC's ``faultCode``. REST has it as ``code``, and the client drops it
-            there.
-        message: What it says.
-        status: HTTP status over REST.
+        code: The exception name. XML-RPC sends it as ``faultCode``. REST sends it as ``code``, which the client drops.
+        status: The HTTP status for REST.
     """
 
     def __init__(self, code: str, message: str, status: int = 500) -> None:
@@ -35,7 +33,7 @@ class ServiceError(Exception):
 
 
 class HttpFailure(Exception):
-    """An answer that is no answer of the API: a bare HTTP status."""
+    """A bare HTTP error status without an API response."""
 
     def __init__(self, status: int) -> None:
         super().__init__(str(status))
@@ -44,18 +42,16 @@ class HttpFailure(Exception):
 
 @dataclass(frozen=True)
 class Fault:
-    """One way to misbehave.
+    """A fault to inject.
 
     Args:
-        kind: ``slow``: the answer comes after ``seconds``, and the call is only then carried out. ``lost-answer``: it
-            is carried out at once, and the answer comes after ``seconds``, when the client may have given up.
-            ``http-500``: a bare HTTP error, nothing is done. ``rate-limit``, ``bad-credentials``, ``quota``,
-            ``unknown-datacenter``, ``cancel-refused``, ``refused``: the service says no; nothing is done. ``never-up``
-            and ``no-private-address`` meet a machine when it is ordered.
-        on: The call, as ``Virtual_Guest::createObject``, or the hostname of the machine; ``*``: any.
-        times: How often; 0: always.
-        seconds: For ``slow`` and ``lost-answer``.
-        text: What the service says, where the usual words will not do.
+        kind: ``slow`` waits for ``seconds`` and then executes the call. ``lost-answer`` executes the call and then
+            delays the response by ``seconds``, so that the client may time out. ``never-up`` and ``no-private-address``
+            affect a machine when it is ordered. ``http-500`` returns a bare HTTP error, and the other kinds return an
+            API error. Neither executes the call.
+        on: A call such as ``Virtual_Guest::createObject``, a hostname, or ``*`` for any.
+        times: Number of occurrences, or 0 for unlimited.
+        text: Replaces the default error message.
     """
 
     kind: Kind
@@ -66,29 +62,25 @@ class Fault:
 
     @classmethod
     def parse(cls, text: str) -> Fault:
-        """Parse a fault as typed: ``KIND[,on=CALL or HOSTNAME][,times=N][,seconds=S][,text=WORDS]``.
-
-        Raises:
-            ValueError: It is none.
-        """
+        """Parse ``KIND[,on=CALL or HOSTNAME][,times=N][,seconds=S][,text=WORDS]``, or raise ValueError."""
         kind, *rest = text.split(",")
-        given = dict(part.split("=", 1) for part in rest if "=" in part)
-        unknown = given.keys() - {field.name for field in dataclasses.fields(cls)} | given.keys() & {"kind"}
-        if kind not in KINDS or unknown or len(given) != len(rest):
+        options = dict(part.split("=", 1) for part in rest if "=" in part)
+        unknown = options.keys() - {field.name for field in dataclasses.fields(cls)} | options.keys() & {"kind"}
+        if kind not in KINDS or unknown or len(options) != len(rest):
             raise ValueError(
                 f"{text!r}: expected KIND[,on=NAME][,times=N][,seconds=S], where KIND is one of {', '.join(KINDS)}"
             )
         return cls(
             kind,  # type: ignore[arg-type]
-            given.get("on", "*"),
-            int(given.get("times", 0)),
-            float(given.get("seconds", 0)),
-            given.get("text", ""),
+            options.get("on", "*"),
+            int(options.get("times", 0)),
+            float(options.get("seconds", 0)),
+            options.get("text", ""),
         )
 
 
-#: Code and words of each refusal. The rate limit's are the real ones (softlayer-python issue 884), and the client looks
-#: for "Invalid API token."; the others are made up.
+#: Error code, message and HTTP status for each fault kind. The rate limit error is the real one (softlayer-python issue
+#: 884), and the client matches on "Invalid API token.". The others are invented.
 _REFUSALS: dict[str, tuple[str, str, int]] = {
     "rate-limit": (
         "SoftLayer_Exception_WebService_RateLimitExceeded",
@@ -108,26 +100,21 @@ _REFUSALS: dict[str, tuple[str, str, int]] = {
 
 
 class FaultPlan:
-    """The faults that are still to come; safe to use from several threads."""
+    """The pending faults. Thread-safe."""
 
     def __init__(self, faults: Iterable[Fault] = ()) -> None:
-        self._guard = threading.Lock()
-        self._left: list[tuple[Fault, int | None]] = [(fault, fault.times or None) for fault in faults]
+        self._lock = threading.Lock()
+        self._remaining: list[tuple[Fault, int | None]] = [(fault, fault.times or None) for fault in faults]
 
     def add(self, fault: Fault, left: int | None = None) -> None:
-        """Add a fault.
-
-        Args:
-            fault: Which.
-            left: How often it is still to come; by default as often as it says.
-        """
-        with self._guard:
-            self._left.append((fault, left or fault.times or None))
+        """Add a fault. ``left`` is the number of remaining occurrences, and defaults to ``fault.times``."""
+        with self._lock:
+            self._remaining.append((fault, left or fault.times or None))
 
     def left(self) -> list[tuple[Fault, int | None]]:
-        """List the faults still to come, and how often; None: always."""
-        with self._guard:
-            return list(self._left)
+        """List the pending faults with their remaining occurrences. None means unlimited."""
+        with self._lock:
+            return list(self._remaining)
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, FaultPlan) and self.left() == other.left()
@@ -135,33 +122,33 @@ class FaultPlan:
     __hash__ = None  # type: ignore[assignment]
 
     def clear(self) -> None:
-        """Remove all faults: from now on, the cloud behaves."""
-        with self._guard:
-            self._left.clear()
+        """Remove all faults."""
+        with self._lock:
+            self._remaining.clear()
 
     def take(self, kinds: Iterable[str], on: str) -> Fault | None:
-        """Take the next fault of these kinds for a call or a machine, counted off; None if there is none."""
-        wanted = tuple(kinds)
-        with self._guard:
-            for at, (fault, left) in enumerate(self._left):
+        """Consume and return the next fault of these kinds for a call or hostname, or None if there is none."""
+        accepted_kinds = tuple(kinds)
+        with self._lock:
+            for index, (fault, left) in enumerate(self._remaining):
                 if (
-                    fault.kind not in wanted
+                    fault.kind not in accepted_kinds
                     or fault.on not in ("*", on)
                     or (fault.kind == "cancel-refused" and not on.endswith("::deleteObject"))
                 ):
                     continue
                 if left is not None:
                     if left == 1:
-                        del self._left[at]
+                        del self._remaining[index]
                     else:
-                        self._left[at] = (fault, left - 1)
+                        self._remaining[index] = (fault, left - 1)
                 return fault
         return None
 
 
 def refusal(fault: Fault) -> Exception:
-    """Return the error that a fault raises in place of an answer."""
+    """Return the exception that a fault raises."""
     if fault.kind == "http-500":
         return HttpFailure(500)
-    code, words, status = _REFUSALS[fault.kind]
-    return ServiceError(code, fault.text or words, status)
+    code, message, status = _REFUSALS[fault.kind]
+    return ServiceError(code, fault.text or message, status)

@@ -12,19 +12,16 @@ from swarmbook.providers.softlayer.simulator.machines import Condition
 
 @dataclass
 class Guest:
-    """What the account knows of an instance.
+    """The stored state of an instance.
 
     Args:
-        id: Its number.
-        spec: As ``Virtual_Guest::createObject`` took it.
-        prices: What it costs.
-        created: When it was ordered, as the service writes times.
-        ordered: The same in seconds since 1970.
-        ready: When it first ran; empty before.
-        tags: In order.
-        never_up: It will not come up.
-        no_private_address: It comes up without one.
-        ending: It was cancelled.
+        spec: The template passed to ``Virtual_Guest::createObject``.
+        created: Order time, in the API's format.
+        ordered: Order time, as a Unix timestamp.
+        ready: Time at which it first ran, or empty if it has not run yet.
+        never_up: Injected fault: the instance never finishes booting.
+        no_private_address: Injected fault: the instance gets no private address.
+        ending: Whether it was cancelled.
     """
 
     id: int
@@ -40,16 +37,16 @@ class Guest:
 
     @property
     def hostname(self) -> str:
-        """Its name."""
+        """The hostname without the domain."""
         return str(self.spec["hostname"])
 
     @property
     def fqdn(self) -> str:
-        """Its full name."""
+        """The fully qualified domain name."""
         return f"{self.hostname}.{self.spec['domain']}"
 
     def receipt(self) -> dict[str, Any]:
-        """Return the instance as an order's receipt names it."""
+        """Return the instance's entry in an order receipt."""
         return {
             "id": self.id,
             "globalIdentifier": f"rehearsal-{self.id}",
@@ -62,18 +59,13 @@ class Guest:
 def guest_document(
     guest: Guest, condition: Condition, catalog: Catalog, keys: Mapping[int, Mapping[str, Any]], password: str
 ) -> dict[str, Any]:
-    """Return all that a mask can ask of an instance; what it does not have (yet) is left out, as the service does.
+    """Return the instance's full API object, before masking. Like the real API, it omits unset properties.
 
-    Args:
-        guest: The instance.
-        condition: How its machine is.
-        catalog: What is offered.
-        keys: The account's SSH keys by id.
-        password: Root's, which the client's own masks ask for.
+    ``password`` is the root password, which the client's default masks request.
     """
     spec = guest.spec
     running = condition.running and not guest.never_up
-    doing = "Setup Operating System" if guest.never_up and not condition.doing else condition.doing
+    transaction = "Setup Operating System" if guest.never_up and not condition.transaction else condition.transaction
     power = ("RUNNING", "Running") if running else ("HALTED", "Halted")
     disks = list(spec.get("blockDevices") or [])
     code = str(spec.get("operatingSystemReferenceCode", ""))
@@ -85,7 +77,7 @@ def guest_document(
     }
     vlans = [v for v in catalog.networks() if v["datacenter"]["name"] == spec["datacenter"]["name"]]
     monthly = sum(float(price["recurringFee"] or 0) for price in guest.prices)
-    found: dict[str, Any] = {
+    document: dict[str, Any] = {
         **guest.receipt(),
         "domain": spec["domain"], "modifyDate": guest.created, "provisionDate": guest.ready,
         "notes": "REHEARSAL: nothing was rented", "maxCpu": spec.get("startCpus"), "maxMemory": spec.get("maxMemory"),
@@ -119,7 +111,7 @@ def guest_document(
         }],
         "userData": [dict(data) for data in spec.get("userData") or []],
         "tagReferences": [
-            {"id": guest.id * 10 + at, "tag": {"id": at, "name": tag}} for at, tag in enumerate(guest.tags)
+            {"id": guest.id * 10 + index, "tag": {"id": index, "name": tag}} for index, tag in enumerate(guest.tags)
         ],
         "networkVlans": vlans,
         "sshKeys": [keys[key["id"]] for key in spec.get("sshKeys") or [] if key["id"] in keys],
@@ -130,9 +122,9 @@ def guest_document(
                 "order": {"id": guest.id + 7_000_000, "userRecord": {"username": "REHEARSAL"}},
             }},
     }  # fmt: skip
-    if doing:
-        found["activeTransaction"] = {
+    if transaction:
+        document["activeTransaction"] = {
             "id": guest.id + 8_000_000,
-            "transactionStatus": {"name": doing.upper().replace(" ", "_"), "friendlyName": doing},
+            "transactionStatus": {"name": transaction.upper().replace(" ", "_"), "friendlyName": transaction},
         }
-    return {key: value for key, value in found.items() if value is not None}
+    return {key: value for key, value in document.items() if value is not None}

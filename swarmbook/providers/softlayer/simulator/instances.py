@@ -15,10 +15,9 @@ from swarmbook.providers.lab.machines import Machine, Machines
 from swarmbook.providers.lab.requirements import require_lab_host
 from swarmbook.providers.softlayer.simulator import Condition
 
-#: What an instance's second disk is called inside it, as the service calls it.
+#: Device path of the second disk, the same as on real SoftLayer instances.
 _DISK = "/dev/xvdc"
-#: How long what the engine said of all machines is taken for how they are, seconds: a list of instances asks once for
-#: each.
+#: Seconds to cache the engine's machine list. Listing instances would otherwise query it once per instance.
 _FRESH_S = 0.3
 
 
@@ -26,53 +25,50 @@ class LabInstances:
     """A lab implementation of :class:`swarmbook.providers.softlayer.simulator.Machines`.
 
     The state is stored in Docker, so every other process can find the machines started here.
-
-    Args:
-        name: Of the lab that they make up; also of its network.
-        folder: Whose they are.
-        base_image: Base of the machines' image.
     """
 
     def __init__(self, name: str, folder: Path, base_image: str) -> None:
         self._name = name
         self._folder = folder
         self._base_image = base_image
-        self._guard = threading.Lock()
-        self._networking = threading.Lock()
+        self._lock = threading.Lock()
+        self._network_lock = threading.Lock()
         self._keys: dict[int, str] = {}
-        self._taken: set[str] = set()
-        self._work: dict[int, threading.Thread] = {}
-        self._failed: dict[int, Exception] = {}
-        self._ending: set[int] = set()
-        self._seen: dict[str, Machine] = {}
-        self._seen_at = float("-inf")
+        self._reserved_addresses: set[str] = set()
+        self._workers: dict[int, threading.Thread] = {}
+        self._errors: dict[int, Exception] = {}
+        self._cancelled: set[int] = set()
+        self._cache: dict[str, Machine] = {}
+        self._cached_at = float("-inf")
 
     # -- the protocol ------------------------------------------------------------------------------------------
 
     def begin(self, id: int, hostname: str, public_keys: tuple[str, ...], second_disk_gb: int) -> None:
         self._keys[id] = "\n".join(public_keys) + "\n"
-        self._do(id, lambda: self._make(id, hostname, second_disk_gb))
+        self._run_in_background(id, lambda: self._create(id, hostname, second_disk_gb))
 
     def power_on(self, id: int) -> None:
-        self._do(id, lambda: self._machines().start(str(id), self._keys[id]))
+        self._run_in_background(id, lambda: self._machines().start(str(id), self._keys[id]))
 
     def end(self, id: int) -> None:
-        self._ending.add(id)
-        self._do(id, lambda: self._remove(id))
+        self._cancelled.add(id)
+        self._run_in_background(id, lambda: self._remove(id))
 
     def condition(self, id: int) -> Condition:
-        with self._guard:
-            working = id in self._work and self._work[id].is_alive()
-            failed = self._failed.get(id)
-        machine = self._all().get(str(id))
-        if id in self._ending:
-            if machine is not None and not working:  # the engine was in the way
-                self._do(id, lambda: self._remove(id))
-            return Condition(doing=f"Reclaim ({failed})" if failed else "Reclaim", gone=machine is None and not working)
+        with self._lock:
+            working = id in self._workers and self._workers[id].is_alive()
+            failed = self._errors.get(id)
+        machine = self._machines_by_name().get(str(id))
+        if id in self._cancelled:
+            if machine is not None and not working:  # the previous removal failed
+                self._run_in_background(id, lambda: self._remove(id))
+            return Condition(
+                transaction=f"Reclaim ({failed})" if failed else "Reclaim", gone=machine is None and not working
+            )
         if failed is not None:
             raise failed
         if machine is None:
-            return Condition(doing="Assign Host")
+            return Condition(transaction="Assign Host")
         address = machine.private_address
         if machine.state is MachineState.RUNNING:
             return Condition(True, "", address, address)
@@ -82,55 +78,55 @@ class LabInstances:
             else Condition(False, "", address, address, halted=True)
         )
 
-    # -- behind it ---------------------------------------------------------------------------------------------
+    # -- helpers -----------------------------------------------------------------------------------------------
 
-    def _do(self, id: int, work: Callable[[], None]) -> None:
-        """Do the work in the background, one piece after the other for each machine."""
-        with self._guard:
-            before = self._work.get(id)
-            self._failed.pop(id, None)
+    def _run_in_background(self, id: int, work: Callable[[], None]) -> None:
+        """Run a task in a thread. The tasks of one machine run in order."""
+        with self._lock:
+            previous = self._workers.get(id)
+            self._errors.pop(id, None)
 
             def run() -> None:
-                if before is not None:
-                    before.join()
+                if previous is not None:
+                    previous.join()
                 try:
                     work()
-                except Exception as error:  # the next caller gets it
-                    self._failed[id] = error
+                except Exception as error:  # reported by the next call to condition()
+                    self._errors[id] = error
                 finally:
-                    self._seen_at = float("-inf")
+                    self._cached_at = float("-inf")
 
-            self._work[id] = thread = threading.Thread(target=run, name=f"rehearsed-{id}", daemon=True)
+            self._workers[id] = thread = threading.Thread(target=run, name=f"rehearsed-{id}", daemon=True)
         thread.start()
 
     def _machines(self, engine: Engine | None = None) -> Machines:
         return Machines(engine or ensure_engine(), self._name, self._folder)
 
-    def _all(self) -> dict[str, Machine]:
-        """Return the machines by name, which is their number; none while no engine runs that could hold any."""
-        if time.monotonic() - self._seen_at > _FRESH_S:
+    def _machines_by_name(self) -> dict[str, Machine]:
+        """Return the machines by name (the instance ID). The result is empty if no engine is running."""
+        if time.monotonic() - self._cached_at > _FRESH_S:
             engine = local_engine()
-            self._seen = (
+            self._cache = (
                 {machine.name: machine for machine in self._machines(engine).all()} if engine is not None else {}
             )
-            self._seen_at = time.monotonic()
-        return self._seen
+            self._cached_at = time.monotonic()
+        return self._cache
 
-    def _make(self, id: int, hostname: str, second_disk_gb: int) -> None:
+    def _create(self, id: int, hostname: str, second_disk_gb: int) -> None:
         machines, name = self._machines(), str(id)
         for machine in machines.all():
             if machine.name == name:
-                if machine.state is MachineState.CREATED:  # the process that made it was killed
+                if machine.state is MachineState.CREATED:  # the creating process was killed
                     machines.start(name, self._keys[id])
                 return
         require_lab_host(machines.engine)
         image, _ = ensure_image(machines.engine, Recipe("node", self._base_image))
-        with self._networking:
+        with self._network_lock:
             machines.ensure_network()
-            # An address is taken when its machine is there; those that are being made are counted here.
-            free = machines.addresses([*map(str, range(len(self._taken))), name]).values()
-            address = next(address for address in free if address not in self._taken)
-            self._taken.add(address)
+            # Docker only knows the addresses of existing machines, so track those of machines being created.
+            free = machines.addresses([*map(str, range(len(self._reserved_addresses))), name]).values()
+            address = next(address for address in free if address not in self._reserved_addresses)
+            self._reserved_addresses.add(address)
         machines.create(name, address, image, second_disk_gb, self._keys[id], {}, hostname=hostname, disk=_DISK)
 
     def _remove(self, id: int) -> None:
@@ -139,6 +135,6 @@ class LabInstances:
             return
         machines = self._machines(engine)
         machines.remove(str(id), node_image(engine))
-        with self._networking:
+        with self._network_lock:
             if not machines.all():
                 machines.destroy(None)  # the network too

@@ -11,19 +11,17 @@ from typing import Protocol
 
 @dataclass(frozen=True)
 class Condition:
-    """How a machine is now.
+    """The current state of a machine. Addresses are empty until they are assigned.
 
     Args:
-        running: It is up and can be logged in to.
-        doing: What is being done with it, for a person; empty when nothing is.
-        public_address: Empty while it has none.
-        private_address: Likewise.
-        gone: It was there and is no more.
-        halted: It is switched off.
+        running: Whether it has booted and accepts logins.
+        transaction: Name of the operation in progress, or empty if there is none.
+        gone: Whether it has been removed.
+        halted: Whether it is powered off.
     """
 
     running: bool = False
-    doing: str = ""
+    transaction: str = ""
     public_address: str = ""
     private_address: str = ""
     gone: bool = False
@@ -37,75 +35,68 @@ class Machines(Protocol):
     """
 
     def begin(self, id: int, hostname: str, public_keys: tuple[str, ...], second_disk_gb: int) -> None:
-        """Start creating a machine that accepts these keys for root.
+        """Start creating a machine that accepts these keys for root. A ``second_disk_gb`` of 0 means no second disk.
 
         Does nothing if any process has already started creating the machine.
-
-        Args:
-            id: By which it is asked for from now on.
-            hostname: Its name.
-            public_keys: Lines for ``authorized_keys``.
-            second_disk_gb: Size of the disk for docker, GB; 0: none.
         """
 
     def condition(self, id: int) -> Condition:
-        """Return how the machine is now."""
+        """Return the machine's current state."""
 
     def power_on(self, id: int) -> None:
-        """Begin to switch it on."""
+        """Start powering on the machine."""
 
     def end(self, id: int) -> None:
-        """Begin to take it away."""
+        """Start removing the machine."""
 
 
 class MemoryMachines:
-    """Machines that are only counted: addressed after a part of their time, running at its end.
+    """In-memory machines. Each gets its addresses partway through ``up_s``, and is running after ``up_s``.
 
     Args:
-        up_s: Seconds until a machine runs.
-        end_s: Seconds until one that is cancelled is gone.
-        clock: Seconds that pass; a test sets its own.
+        up_s: Boot time, in seconds.
+        end_s: Time to remove a cancelled machine, in seconds.
     """
 
     def __init__(self, up_s: float = 0.0, end_s: float = 0.0, clock: Callable[[], float] = time.monotonic) -> None:
         self._up_s = up_s
         self._end_s = end_s
         self._clock = clock
-        self._guard = threading.Lock()
-        self._begun: dict[int, float] = {}
-        self._ended: dict[int, float] = {}
+        self._lock = threading.Lock()
+        self._created_at: dict[int, float] = {}
+        self._cancelled_at: dict[int, float] = {}
         self._halted: set[int] = set()
         self.made: dict[int, tuple[str, tuple[str, ...], int]] = {}
 
     def begin(self, id: int, hostname: str, public_keys: tuple[str, ...], second_disk_gb: int) -> None:
-        with self._guard:
-            self._begun[id] = self._clock()
+        with self._lock:
+            self._created_at[id] = self._clock()
             self.made[id] = (hostname, public_keys, second_disk_gb)
 
     def power_on(self, id: int) -> None:
-        with self._guard:
+        with self._lock:
             self._halted.discard(id)
 
     def halt(self, id: int) -> None:
-        """Switch it off, as a person in the portal may."""
-        with self._guard:
+        """Power off a machine, as a user might do in the portal."""
+        with self._lock:
             self._halted.add(id)
 
     def end(self, id: int) -> None:
-        with self._guard:
-            self._ended.setdefault(id, self._clock())
+        with self._lock:
+            self._cancelled_at.setdefault(id, self._clock())
 
     def condition(self, id: int) -> Condition:
-        with self._guard:
-            now, at = self._clock(), list(self._begun).index(id) + 1
-            # Addresses that are kept for examples (RFC 5737), and private ones.
-            public, private = f"203.0.113.{at % 254 + 1}", f"10.77.{at // 254}.{at % 254 + 1}"
-            if id in self._ended:
-                gone = now - self._ended[id] >= self._end_s
+        with self._lock:
+            now, index = self._clock(), list(self._created_at).index(id) + 1
+            # Public addresses come from the documentation range (RFC 5737).
+            public, private = f"203.0.113.{index % 254 + 1}", f"10.77.{index // 254}.{index % 254 + 1}"
+            if id in self._cancelled_at:
+                gone = now - self._cancelled_at[id] >= self._end_s
                 return Condition(False, "" if gone else "Reclaim", public, private, gone)
-            part = 1.0 if self._up_s <= 0 else (now - self._begun[id]) / self._up_s
-            if part >= 1:
+            progress = 1.0 if self._up_s <= 0 else (now - self._created_at[id]) / self._up_s
+            if progress >= 1:
                 return Condition(id not in self._halted, "", public, private, halted=id in self._halted)
-            if part < 0.5:
+            if progress < 0.5:
                 return Condition(False, "Assign Host")
-            return Condition(False, "Setup Operating System", public, private if part >= 0.75 else "")
+            return Condition(False, "Setup Operating System", public, private if progress >= 0.75 else "")

@@ -1,6 +1,6 @@
-"""Object masks and object filters, as far as the SoftLayer client uses them.
+"""The subset of object masks and object filters that the SoftLayer client uses.
 
-Masks name what is wanted of an object, filters which objects are wanted
+A mask selects the properties of an object, and a filter selects objects
 (https://sldn.softlayer.com/article/object-masks/, https://sldn.softlayer.com/article/object-filters/).
 """
 
@@ -12,20 +12,13 @@ from typing import Any, TypeAlias
 
 from swarmbook.providers.softlayer.simulator.faults import ServiceError
 
-#: What a mask asks for, by property.
+#: A parsed mask, which maps each property to its nested mask.
 Mask: TypeAlias = "dict[str, Mask]"
 _TOKEN = re.compile(r"[A-Za-z_][A-Za-z0-9_]*|[\[\],.]|\([^)]*\)")
 
 
 def parse_mask(text: str) -> Mask:
-    """Parse a mask into a tree of properties.
-
-    Args:
-        text: ``mask[a,b.c,d[e,f]]``, ``[a,b]`` or ``a,b``.
-
-    Raises:
-        ServiceError: It does not parse.
-    """
+    """Parse ``mask[a,b.c,d[e,f]]``, ``[a,b]`` or ``a,b`` into a tree, or raise ServiceError if it is malformed."""
     bare = re.sub(r"\s+", "", text)
     tokens = [token for token in _TOKEN.findall(bare) if not token.startswith("(")]
     if "".join(tokens) != re.sub(r"\([^)]*\)", "", bare):
@@ -36,14 +29,14 @@ def parse_mask(text: str) -> Mask:
             tokens = ["[", *tokens[1:], "]"]
     if tokens[:1] != ["["]:
         tokens = ["[", *tokens, "]"]
-    mask, rest = _properties(tokens[1:], text)
+    mask, rest = _parse_properties(tokens[1:], text)
     if rest:
         raise _malformed(text)
     return mask
 
 
-def _properties(tokens: list[str], text: str) -> tuple[Mask, list[str]]:
-    """Parse properties up to the bracket that closes them; return them, and what follows it."""
+def _parse_properties(tokens: list[str], text: str) -> tuple[Mask, list[str]]:
+    """Parse properties up to the closing bracket, and return the mask and the remaining tokens."""
     mask: Mask = {}
     while tokens:
         name, tokens = tokens[0], tokens[1:]
@@ -53,12 +46,12 @@ def _properties(tokens: list[str], text: str) -> tuple[Mask, list[str]]:
             continue
         if name in "[.":
             raise _malformed(text)
-        at = mask.setdefault(name, {})
+        subtree = mask.setdefault(name, {})
         while tokens[:1] == ["."] and len(tokens) > 1:
-            at, tokens = at.setdefault(tokens[1], {}), tokens[2:]
+            subtree, tokens = subtree.setdefault(tokens[1], {}), tokens[2:]
         if tokens[:1] == ["["]:
-            inner, tokens = _properties(tokens[1:], text)
-            at.update(inner)
+            inner, tokens = _parse_properties(tokens[1:], text)
+            subtree.update(inner)
     raise _malformed(text)
 
 
@@ -67,12 +60,11 @@ def _malformed(text: str) -> ServiceError:
 
 
 def apply_mask(value: Any, mask: Mask | None) -> Any:
-    """Return what a mask leaves of an object, or of each object in a list.
+    """Apply a mask to an object, or to each object in a list.
 
-    Local properties are the plain values, relational ones the objects behind it. No mask: the local ones. A mask that
-    names relational properties only adds them to the local ones; the client's own masks count on that
-    (``mask[prices]`` for presets whose ``keyName`` it then reads). A relational property without a mask of its own
-    gives its local ones.
+    Local properties are scalar values, and relational properties are nested objects. An empty mask selects the local
+    properties, at any level. A mask that names only relational properties adds them to the local ones. The client
+    relies on this: it requests ``mask[prices]`` for presets and then reads their ``keyName``.
     """
     if isinstance(value, list):
         return [apply_mask(item, mask) for item in value]
@@ -81,20 +73,20 @@ def apply_mask(value: Any, mask: Mask | None) -> Any:
     local = {key: item for key, item in value.items() if not isinstance(item, (Mapping, list)) and item is not None}
     if not mask:
         return local
-    chosen = {key: apply_mask(value[key], inner) for key, inner in mask.items() if value.get(key) is not None}
-    # A name that is not there (an address to come) was local all the same.
+    selected = {key: apply_mask(value[key], inner) for key, inner in mask.items() if value.get(key) is not None}
+    # A missing property, such as an address that is not assigned yet, counts as local.
     if any(not inner and not isinstance(value.get(key), (Mapping, list)) for key, inner in mask.items()):
-        return chosen
-    return {**local, **chosen}
+        return selected
+    return {**local, **selected}
 
 
 def select(items: Sequence[Mapping[str, Any]], criteria: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Return the objects that a filter lets through, in the order that it asks for."""
-    return ordered([item for item in items if _fits(item, criteria)], criteria)
+    """Return the objects that match a filter, in the order that it specifies."""
+    return ordered([item for item in items if _matches(item, criteria)], criteria)
 
 
 def ordered(items: list[Mapping[str, Any]], criteria: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Sort objects by the one property of the filter that says ``orderBy``."""
+    """Sort objects by the filter's ``orderBy`` property."""
     for key, criterion in criteria.items():
         if isinstance(criterion, Mapping) and criterion.get("operation") == "orderBy":
             direction = str(_option(criterion, "sort")[0]).upper()
@@ -110,42 +102,42 @@ def _option(criterion: Mapping[str, Any], name: str) -> list[Any]:
     return [""]
 
 
-def _fits(value: Any, criteria: Mapping[str, Any]) -> bool:
-    """Tell whether an object, or any of several, fulfils every criterion."""
+def _matches(value: Any, criteria: Mapping[str, Any]) -> bool:
+    """Tell whether an object, or any object in a list, matches every criterion."""
     if isinstance(value, (list, tuple)):
-        return any(_fits(item, criteria) for item in value)
+        return any(_matches(item, criteria) for item in value)
     if "operation" in criteria:
-        return _holds(value, criteria)
+        return _matches_operation(value, criteria)
     if not isinstance(value, Mapping):
         return False
     for key, criterion in criteria.items():
         if criterion.get("operation") == "orderBy":
             continue
-        if not _fits(value.get(key), criterion):
+        if not _matches(value.get(key), criterion):
             return False
     return True
 
 
-def _holds(value: Any, criterion: Mapping[str, Any]) -> bool:
+def _matches_operation(value: Any, criterion: Mapping[str, Any]) -> bool:
     operation: object = criterion["operation"]
     if operation == "in":
-        return str(value) in {str(wanted) for wanted in _option(criterion, "data")}
+        return str(value) in {str(operand) for operand in _option(criterion, "data")}
     if operation in ("is null", "not null"):
         return (value is None) == (operation == "is null")
     if isinstance(operation, (bool, int, float)) or value is None:
         return value is not None and str(value).lower() == str(operation).lower()
-    sign, _, wanted = str(operation).partition(" ")
-    text, low = str(value), str(value).lower()
-    if sign in ("<", ">", "<=", ">="):
-        number, limit = float(text), float(wanted)
-        return bool({"<": number < limit, ">": number > limit, "<=": number <= limit, ">=": number >= limit}[sign])
+    operator, _, operand = str(operation).partition(" ")
+    text, lower = str(value), str(value).lower()
+    if operator in ("<", ">", "<=", ">="):
+        number, limit = float(text), float(operand)
+        return bool({"<": number < limit, ">": number > limit, "<=": number <= limit, ">=": number >= limit}[operator])
     checks: dict[str, bool] = {
-        "_=": low == wanted.lower(),  # the client resolves a hostname by it to the one machine that it then cancels
-        "*=": wanted.lower() in low,
-        "^=": low.startswith(wanted.lower()),
-        "$=": low.endswith(wanted.lower()),
-        "~": wanted in text,
-        "!~": wanted not in text,
-        "!=": text != wanted,
+        "_=": lower == operand.lower(),  # must be exact: the client uses it to resolve a hostname before cancelling
+        "*=": operand.lower() in lower,
+        "^=": lower.startswith(operand.lower()),
+        "$=": lower.endswith(operand.lower()),
+        "~": operand in text,
+        "!~": operand not in text,
+        "!=": text != operand,
     }
-    return checks[sign] if sign in checks and wanted else text == str(operation)
+    return checks[operator] if operator in checks and operand else text == str(operation)

@@ -18,20 +18,15 @@ from swarmbook.providers.softlayer.simulator.cloud import Answer, Call, Cloud
 from swarmbook.providers.softlayer.simulator.faults import HttpFailure, ServiceError
 
 _PREFIX = "SoftLayer_"
-#: Bytes of a call. An order of 50 instances is below a tenth of it.
-_MOST = 1 << 20
-#: Seconds after which a connection on which nothing comes is closed.
-_SILENCE_S = 300
+#: Maximum request size. An order of 50 instances needs less than a tenth of this.
+_MAX_BODY_BYTES = 1 << 20
+#: Seconds after which an idle connection is closed.
+_IDLE_TIMEOUT_S = 300
 _XMLRPC, _REST = "/xmlrpc/v3.1", "/rest/v3.1"
 
 
 class Simulator:
-    """A server for a :class:`Cloud`, on 127.0.0.1 and a port that is free; runs while it is entered.
-
-    Args:
-        cloud: What answers.
-        port: 0: any free one.
-    """
+    """A context manager that serves a :class:`Cloud` on 127.0.0.1. Port 0 selects a free port."""
 
     def __init__(self, cloud: Cloud, port: int = 0) -> None:
         self.cloud = cloud
@@ -44,7 +39,7 @@ class Simulator:
 
     @property
     def url(self) -> str:
-        """Where it listens."""
+        """The server's base URL."""
         return f"http://127.0.0.1:{self._server.server_address[1]}"
 
     @property
@@ -59,7 +54,7 @@ class Simulator:
 
     @property
     def key(self) -> str:
-        """The key to call it with."""
+        """The API key that clients must send."""
         return self.cloud.api_key
 
     def __enter__(self) -> Simulator:
@@ -77,7 +72,7 @@ class Simulator:
 
 class _Server(ThreadingHTTPServer):
     daemon_threads = True
-    block_on_close = False  # a client that keeps its connection open would be waited for
+    block_on_close = False  # do not wait for clients that keep their connections open
     request_queue_size = 128
 
     def __init__(self, address: tuple[str, int], cloud: Cloud) -> None:
@@ -86,43 +81,42 @@ class _Server(ThreadingHTTPServer):
         self.names = {f"{name}:{self.server_port}" for name in ("127.0.0.1", "localhost")}
 
     def handle_error(self, request: Any, client_address: Any) -> None:
-        """Print nothing: a client that has given up waiting is what some faults are for."""
+        """Ignore connection errors, because some faults make clients time out on purpose."""
 
 
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    timeout = _SILENCE_S
+    timeout = _IDLE_TIMEOUT_S
     server_version = "swarmbook-REHEARSAL"
     server: _Server
 
     def log_message(self, format: str, *args: Any) -> None:
-        """Log nothing: the cloud keeps its calls."""
+        """Disable logging, because :class:`Cloud` records the calls."""
 
-    def _answer(self) -> None:
-        # A page in a browser of this computer can be made to call here, under a name of its own that leads to
-        # 127.0.0.1.
+    def _handle(self) -> None:
+        # Prevent DNS rebinding, by which a web page could reach 127.0.0.1 under its own hostname.
         if self.headers.get("Host", "") not in self.server.names:
             return self._refuse(421, b"REHEARSAL: not called by this name")
         length = self.headers.get("Content-Length") or "0"
-        if not (length.isascii() and length.isdigit() and len(length) < 10 and int(length) <= _MOST):
+        if not (length.isascii() and length.isdigit() and len(length) < 10 and int(length) <= _MAX_BODY_BYTES):
             return self._refuse(413, b"REHEARSAL: too long")
         body = self.rfile.read(int(length))
         path = urlsplit(self.path).path
         if path.startswith(_XMLRPC + "/"):
-            self._answer_xmlrpc(path, body)
+            self._handle_xmlrpc(path, body)
         elif path.startswith(_REST + "/"):
-            self._answer_rest(path, body)
+            self._handle_rest(path, body)
         else:
             self._send(404, b"REHEARSAL: not found", "text/plain")
 
-    def _refuse(self, status: int, words: bytes) -> None:
-        self.close_connection = True  # what it sends is not read
-        self._send(status, words, "text/plain")
+    def _refuse(self, status: int, message: bytes) -> None:
+        self.close_connection = True  # the request body has not been read
+        self._send(status, message, "text/plain")
 
-    do_GET = do_POST = do_PUT = do_DELETE = _answer
+    do_GET = do_POST = do_PUT = do_DELETE = _handle
 
     def _send(self, status: int, body: bytes, kind: str, total: int | None = None) -> None:
-        """Send head and body in one write: in two, Nagle and delayed acknowledgement cost 40 ms a call."""
+        """Send headers and body in one write. With two writes, Nagle and delayed ACKs add 40 ms per call."""
         head = [
             f"HTTP/1.1 {status} {self.responses.get(status, ('',))[0]}",
             f"Server: {self.server_version}",
@@ -135,35 +129,35 @@ class _Handler(BaseHTTPRequestHandler):
 
     # -- XML-RPC -----------------------------------------------------------------------------------------------
 
-    def _answer_xmlrpc(self, path: str, body: bytes) -> None:
+    def _handle_xmlrpc(self, path: str, body: bytes) -> None:
         try:
             params, method = xmlrpc.client.loads(body)
             answer = self.server.cloud.call(
                 _from_xmlrpc(path.rpartition("/")[2], method or "", params, self.headers.get("Authorization") or "")
             )
-            sent = xmlrpc.client.dumps((_plain(answer.value),), methodresponse=True)
+            payload = xmlrpc.client.dumps((_without_none(answer.value),), methodresponse=True)
         except ServiceError as error:
-            self._fault(error.code, error.message)
+            self._send_fault(error.code, error.message)
         except HttpFailure as failure:
             self._send(failure.status, b"REHEARSAL: no answer", "text/plain")
-        except Exception as error:  # what is wrong in here must not look like a broken network
-            self._fault("SoftLayer_Exception", f"REHEARSAL: {error!r}")
+        except Exception as error:  # a simulator bug must not look like a network failure
+            self._send_fault("SoftLayer_Exception", f"REHEARSAL: {error!r}")
         else:
-            self._send(200, sent.encode(), "text/xml", answer.total)
+            self._send(200, payload.encode(), "text/xml", answer.total)
 
-    def _fault(self, code: str, words: str) -> None:
-        """Answer with a fault; the service's codes are words."""
-        fault = xmlrpc.client.Fault(code, words)  # type: ignore[arg-type]
+    def _send_fault(self, code: str, message: str) -> None:
+        """Send an XML-RPC fault. SoftLayer's fault codes are strings, not integers."""
+        fault = xmlrpc.client.Fault(code, message)  # type: ignore[arg-type]
         self._send(200, xmlrpc.client.dumps(fault).encode(), "text/xml")
 
     # -- REST --------------------------------------------------------------------------------------------------
 
-    def _answer_rest(self, path: str, body: bytes) -> None:
+    def _handle_rest(self, path: str, body: bytes) -> None:
         try:
             answer: Answer = self.server.cloud.call(
                 _from_rest(path, urlsplit(self.path).query, body, self.headers.get("Authorization") or "")
             )
-            sent = json.dumps(_plain(answer.value))
+            payload = json.dumps(_without_none(answer.value))
         except ServiceError as error:
             self._send(
                 error.status, json.dumps({"error": error.message, "code": error.code}).encode(), "application/json"
@@ -177,58 +171,58 @@ class _Handler(BaseHTTPRequestHandler):
                 "application/json",
             )
         else:
-            self._send(200, sent.encode(), "application/json", answer.total)
+            self._send(200, payload.encode(), "application/json", answer.total)
 
 
 def _from_xmlrpc(service: str, method: str, params: tuple[Any, ...], authorization: str) -> Call:
-    """Read a call from XML-RPC.
+    """Parse an XML-RPC call.
 
-    The first parameter holds what REST has in its address: who calls, the id, the mask, the filter, the page.
+    The first parameter holds the credentials, object ID, mask, filter and pagination.
     """
     headers: Mapping[str, Any] = params[0].get("headers", {}) if params and isinstance(params[0], Mapping) else {}
-    who = headers.get("authenticate", {})
-    basic = _basic(authorization)  # how the client sends a key of IAM, whose user is called "apikey"
+    credentials = headers.get("authenticate", {})
+    basic = _parse_basic_auth(authorization)  # the client sends IAM keys this way, with the user "apikey"
     limits = headers.get("resultLimit", {})
     mask = (headers.get("SoftLayer_ObjectMask") or headers.get(f"{service}ObjectMask") or {}).get("mask", "")
     return Call(
         f"{service.removeprefix(_PREFIX)}::{method}",
-        _number((headers.get(f"{service}InitParameters") or {}).get("id")),
+        _parse_id((headers.get(f"{service}InitParameters") or {}).get("id")),
         tuple(params[1:]),
         mask if isinstance(mask, str) else "",
         headers.get(f"{service}ObjectFilter") or {},
         int(limits.get("limit") or 0),
         int(limits.get("offset") or 0),
-        str(who.get("username", basic[0])),
-        str(who.get("apiKey", basic[1])),
+        str(credentials.get("username", basic[0])),
+        str(credentials.get("apiKey", basic[1])),
     )
 
 
 def _from_rest(path: str, query: str, body: bytes, authorization: str) -> Call:
     parts = [unquote(part) for part in path.removeprefix(_REST).removesuffix(".json").strip("/").split("/")]
     service, method, id = parts[0], parts[-1], parts[1] if len(parts) == 3 else None
-    asked = {key: values[0] for key, values in parse_qs(query).items()}
-    offset, _, limit = asked.get("resultLimit", "0,0").partition(",")
+    options = {key: values[0] for key, values in parse_qs(query).items()}
+    offset, _, limit = options.get("resultLimit", "0,0").partition(",")
     return Call(
         f"{service.removeprefix(_PREFIX)}::{method}",
-        _number(id),
+        _parse_id(id),
         tuple(json.loads(body)["parameters"]) if body.strip() else (),
-        asked.get("objectMask", ""),
-        json.loads(asked["objectFilter"]) if "objectFilter" in asked else {},
+        options.get("objectMask", ""),
+        json.loads(options["objectFilter"]) if "objectFilter" in options else {},
         int(limit or 0),
         int(offset or 0),
-        *_basic(authorization),
+        *_parse_basic_auth(authorization),
     )
 
 
-def _basic(authorization: str) -> tuple[str, str]:
-    """Return user and key of HTTP's basic authentication; empty where there is none."""
+def _parse_basic_auth(authorization: str) -> tuple[str, str]:
+    """Return the user and key from an HTTP Basic header, or empty strings if it is invalid."""
     with contextlib.suppress(binascii.Error, UnicodeDecodeError):
         username, _, api_key = base64.b64decode(authorization.removeprefix("Basic ")).decode().partition(":")
         return username, api_key
     return "", ""
 
 
-def _number(id: Any) -> int | None:
+def _parse_id(id: Any) -> int | None:
     if id is None:
         return None
     try:
@@ -239,10 +233,10 @@ def _number(id: Any) -> int | None:
         ) from None
 
 
-def _plain(value: Any) -> Any:
-    """Leave out what is not there: the service does so, and XML-RPC has no word for it."""
+def _without_none(value: Any) -> Any:
+    """Remove None values recursively. The real API omits them, and XML-RPC cannot encode them."""
     if isinstance(value, Mapping):
-        return {str(key): _plain(item) for key, item in value.items() if item is not None}
+        return {str(key): _without_none(item) for key, item in value.items() if item is not None}
     if isinstance(value, (list, tuple)):
-        return [_plain(item) for item in value]
+        return [_without_none(item) for item in value]
     return value

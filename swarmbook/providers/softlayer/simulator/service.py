@@ -1,7 +1,8 @@
 """Run the simulator in this process for ``sl_endpoint: rehearsal``.
 
-The account lies in ``rehearsal/`` beside ``clusters/``, the machines with this computer's engine: so every command of
-ours, and ``slcli`` by way of ``swarmbook rehearse --serve``, meets the same account, and no process has to stay for it.
+The account is stored in ``rehearsal/`` in the project directory (``home``), and the machines in the local Docker
+Engine. All swarmbook commands therefore see the same account without a background process. ``slcli`` reaches the
+account through ``swarmbook rehearse --serve``.
 """
 
 from __future__ import annotations
@@ -12,10 +13,10 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from swarmbook.providers.softlayer.simulator import AccountFile, Cloud, Fault, Simulator
-from swarmbook.providers.softlayer.simulator.auth import kept_key
+from swarmbook.providers.softlayer.simulator.auth import read_key
 from swarmbook.providers.softlayer.simulator.instances import LabInstances
 
-#: Seconds that an instance takes to come up, unless set otherwise: long enough to see how waiting looks.
+#: Default boot time of an instance, in seconds. It is long enough to show the progress output.
 UP_S = 20.0
 
 
@@ -24,59 +25,47 @@ def _file(home: Path) -> AccountFile:
 
 
 def lab_name(home: Path) -> str:
-    """Return the name of the lab that an account's instances make up: two folders are two accounts, on one engine."""
+    """Return the lab name for an account's instances. Each project directory gets a different name."""
     return f"rehearsal-{hashlib.sha256(str(home).encode()).hexdigest()[:6]}"
 
 
 def rehearse(home: Path, base_image: str, port: int = 0) -> Simulator:
-    """Build the service, which runs while it is entered.
-
-    Args:
-        home: Where ``clusters/`` lies.
-        base_image: Base of the machines' image.
-        port: Where to listen on 127.0.0.1; 0: any free port.
-    """
+    """Create the simulator, a context manager that listens on 127.0.0.1. Port 0 selects a free port."""
     return Simulator(Cloud(LabInstances(lab_name(home), home, base_image), file=_file(home)), port)
 
 
-def endpoint(named: str, home: Path, base_image: str) -> tuple[str, str]:
-    """Return the URL that ``sl_endpoint`` stands for, and the key of the rehearsal that answers there.
+def endpoint(setting: str, home: Path, base_image: str) -> tuple[str, str]:
+    """Resolve the ``sl_endpoint`` setting to a URL and a simulator key.
 
-    The URL is itself, or that of a rehearsal in this process; the key is empty where no rehearsal of this folder is
-    known.
-
-    Args:
-        named: What ``sl_endpoint`` says.
-        home: Where ``clusters/`` lies.
-        base_image: Base of the machines' image.
+    The value ``rehearsal`` starts a simulator in this process. Any other value is returned as the URL. The key is empty
+    if no simulator of this project listens there.
     """
-    if named != "rehearsal":
-        return named, kept_key(home, named)
-    begun = _begun(home, base_image)
-    return begun.xmlrpc, begun.key
+    if setting != "rehearsal":
+        return setting, read_key(home, setting)
+    simulator = _shared_simulator(home, base_image)
+    return simulator.xmlrpc, simulator.key
 
 
 @functools.cache
-def _begun(home: Path, base_image: str) -> Simulator:
-    """Start, once, a rehearsal that runs until the process ends."""
+def _shared_simulator(home: Path, base_image: str) -> Simulator:
+    """Start a simulator on first use. It runs until the process exits."""
     return rehearse(home, base_image).__enter__()
 
 
 def set_up(
     home: Path, *, up_s: float | None = None, faults: Iterable[Fault] = (), behave: bool = False
 ) -> tuple[float, list[str]]:
-    """Say how the service is to be from now on, for every process.
+    """Configure the simulated account for all processes.
 
     Args:
-        home: Where ``clusters/`` lies.
-        up_s: Seconds that an instance takes to come up.
-        faults: How it is to misbehave, besides how it does.
-        behave: No more misbehaving as before.
+        up_s: Boot time of an instance, in seconds.
+        faults: Faults to add.
+        behave: Whether to clear the existing faults first.
 
     Returns:
-        Seconds that an instance takes, and how the service will misbehave.
+        The boot time, and a description of each pending fault.
     """
-    with _file(home).held() as account:
+    with _file(home).locked() as account:
         if up_s is not None:
             account.up_s = up_s
         if behave:

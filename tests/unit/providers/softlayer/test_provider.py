@@ -259,7 +259,7 @@ def test_what_an_instance_lacks(
     one = provider(sl_ssh_interface="private" if private else "public")
     instance = dataclasses.replace(UP, **changed)
     assert one._state(instance) is state
-    assert one._lacks(instance) == words
+    assert one._pending_reason(instance) == words
     if state is MachineState.UNTAGGED:
         tagged = dataclasses.replace(instance, tags=(*one._tags(), "mine"))
         assert one._state(tagged) is MachineState.RUNNING

@@ -51,7 +51,7 @@ def test_it_comes_up_in_its_time_however_soon_its_machine_does(tmp_path: Path) -
     assert guest["activeTransaction"]["transactionStatus"]["friendlyName"] == "Assign Host" and not guest.get(
         "provisionDate"
     )
-    with file.held() as account:
+    with file.locked() as account:
         account.up_s = 0
     (guest,) = ask(cloud, "Account::getVirtualGuests")  # type: ignore[misc]
     assert guest["provisionDate"] and "activeTransaction" not in guest
@@ -72,7 +72,7 @@ def test_faults_are_counted_off_over_processes(tmp_path: Path) -> None:
 
 def test_a_file_that_is_no_account(tmp_path: Path) -> None:
     (tmp_path / "account.json").write_text('{"format": 99}')
-    with pytest.raises(ValueError, match="format 99"), AccountFile(tmp_path / "account.json").held():
+    with pytest.raises(ValueError, match="format 99"), AccountFile(tmp_path / "account.json").locked():
         pass
     assert (tmp_path / "account.json").read_text() == '{"format": 99}'
 

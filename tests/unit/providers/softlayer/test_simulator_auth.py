@@ -12,7 +12,7 @@ import pytest
 
 from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Simulator
 from swarmbook.providers.softlayer.simulator.account import Account, AccountFile
-from swarmbook.providers.softlayer.simulator.auth import kept_key, new_key, shown_to_slcli
+from swarmbook.providers.softlayer.simulator.auth import new_key, read_key, shown_to_slcli
 from swarmbook.providers.softlayer.simulator.service import endpoint
 
 PUBLIC = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAA someone"
@@ -89,15 +89,15 @@ def test_the_file_for_slcli(rehearsal: Simulator, tmp_path: Path) -> None:
     assert endpoint(rehearsal.xmlrpc, tmp_path, "x") == (rehearsal.xmlrpc, "")
     with shown_to_slcli(tmp_path, rehearsal.xmlrpc, rehearsal.key) as file:
         assert file.stat().st_mode & 0o777 == 0o600 and file.parent.stat().st_mode & 0o777 == 0o700
-        assert kept_key(tmp_path, rehearsal.xmlrpc) == rehearsal.key
+        assert read_key(tmp_path, rehearsal.xmlrpc) == rehearsal.key
         assert endpoint(rehearsal.xmlrpc, tmp_path, "x") == (rehearsal.xmlrpc, rehearsal.key)
-        assert kept_key(tmp_path, "http://127.0.0.1:9/xmlrpc/v3.1") == ""
-    assert not file.exists() and kept_key(tmp_path, rehearsal.xmlrpc) == ""
+        assert read_key(tmp_path, "http://127.0.0.1:9/xmlrpc/v3.1") == ""
+    assert not file.exists() and read_key(tmp_path, rehearsal.xmlrpc) == ""
 
 
 def test_the_account_is_its_owners(tmp_path: Path) -> None:
     path = tmp_path / "rehearsal" / "account.json"
-    with AccountFile(path).held() as account:
+    with AccountFile(path).locked() as account:
         assert isinstance(account, Account)
         account.up_s = 5
     assert json.loads(path.read_text())["up_s"] == 5

@@ -79,7 +79,7 @@ def test_ending_is_tried_again_and_says_what_was_in_the_way(engine: Engine, tmp_
     engine.troubles = [RuntimeError("the engine is busy")]
     lab.end(1)
     seen = until(lab, 1, "gone")
-    assert any("the engine is busy" in condition.doing for condition in seen) and not engine.there
+    assert any("the engine is busy" in condition.transaction for condition in seen) and not engine.there
 
 
 def test_a_machine_that_cannot_be_made_is_told(engine: Engine, tmp_path: Path) -> None:
