@@ -28,7 +28,7 @@ from swarmbook.ssh.fleet import fan_out
 
 __all__ = ["LABEL", "Recipe", "carries", "ensure_image", "node_image", "rebuild_images", "remove_images"]
 
-#: Digits of a hash in a tag: 48 bits each, of which those of the content are held against the image itself.
+#: The length of each hash in a tag (48 bits). The content hash is verified against the image itself.
 _DIGITS = 12
 #: The backup scheduler and the modules that it imports. They use only the standard library.
 _SCHEDULER = (
@@ -43,12 +43,12 @@ _SCHEDULER = (
 
 @dataclass(frozen=True)
 class Recipe:
-    """What an image is to be made of.
+    """The inputs of an image build.
 
     Args:
         name: A folder of ``swarmbook/images``.
-        base: The base image, as the parameters name it.
-        source: Where what is not of the distribution comes from, as the parameters say; of Consul's image alone.
+        base: The base image, from the parameters.
+        source: The parameter ``consul_source``; for Consul's image only.
         version: The parameter ``consul_version``; for Consul's image only.
         current: The cluster's current Consul version, which a build keeps if ``version`` is empty. Not part of the
             hash, because only an engine can report it.
@@ -65,7 +65,7 @@ class Recipe:
 
     @property
     def hash(self) -> str:
-        """The hash of it: an image of another recipe is another image."""
+        """A hash of the recipe and its build context."""
         digest = hashlib.sha256(f"{self.base}\0{self.source}{self.version}".encode())
         for file, content in _context(self.name).items():
             digest.update(file.encode() + b"\0" + content + b"\0")
@@ -73,11 +73,11 @@ class Recipe:
 
     @property
     def tag(self) -> str:
-        """The tag as far as it is known before the image was built; no image has just this one."""
+        """The prefix of the tag that is known before the build. A built image's tag adds the content hash."""
         return f"{PREFIX}{self.name}:{self.hash}"
 
     def made(self, tag: str) -> bool:
-        """Tell whether an image of that tag was made by this recipe."""
+        """Tell whether the image with this tag was built from this recipe."""
         return tag.startswith(f"{self.tag}-")
 
 
@@ -100,23 +100,16 @@ def _context(name: str) -> dict[str, bytes]:
 
 
 def carries(engine: Engine, tag: str) -> bool:
-    """Tell whether an engine has an image, and its content is the one that the tag names."""
+    """Tell whether an engine has an image whose content matches the hash in its tag."""
     _, dash, content = tag.rpartition(":")[2].partition("-")
     return bool(dash) and engine.image_content(tag)[:_DIGITS] == content
 
 
 def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
-    """Make sure that an engine has an image of a recipe: the one that was built last, or a new one.
-
-    Args:
-        engine: The engine.
-        recipe: The recipe.
+    """Find the engine's most recent image of a recipe, or build one.
 
     Returns:
-        The tag, and whether it had to be built.
-
-    Raises:
-        WorldError: The build failed; carries its last lines.
+        The tag, and whether the image had to be built.
     """
     versions = (None, *consul_versions(recipe.source, recipe.version or recipe.current))  # None: not Consul's image
     for image in labelled_images(engine, f"{RECIPE}={recipe.hash}"):
@@ -125,33 +118,28 @@ def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
         for tag in image.tags:
             if recipe.made(tag) and image.labels.get(CONSUL_VERSION) in versions and carries(engine, tag):
                 return tag, False
-    return _make(engine, recipe, find_base(engine, recipe.base, architecture=recipe.architecture), fresh=False), True
+    return _build_and_tag(
+        engine, recipe, find_base(engine, recipe.base, architecture=recipe.architecture), fresh=False
+    ), True
 
 
 def rebuild_images(engine: Engine, recipes: Mapping[str, Recipe]) -> dict[str, str]:
-    """Build images again, on a base that is pulled or bootstrapped again, with the packages of today.
-
-    Args:
-        engine: The engine.
-        recipes: By name.
+    """Rebuild images on a freshly pulled or bootstrapped base, with current packages. Existing images are kept.
 
     Returns:
-        The new tags, by name. Images that were there stay.
-
-    Raises:
-        WorldError: A build failed; carries its last lines.
+        The new tags, with the same keys as ``recipes``.
     """
     needed = {(recipe.base, recipe.architecture) for recipe in recipes.values()}
     bases = {key: find_base(engine, key[0], fresh=True, architecture=key[1]) for key in needed}
 
-    def one(recipe: Recipe) -> str:
-        return _make(engine, recipe, bases[recipe.base, recipe.architecture], fresh=True)
+    def rebuild(recipe: Recipe) -> str:
+        return _build_and_tag(engine, recipe, bases[recipe.base, recipe.architecture], fresh=True)
 
-    return fan_out(one, recipes)
+    return fan_out(rebuild, recipes)
 
 
 def node_image(engine: Engine) -> str | None:
-    """Return the id of a machine image that is there, of whatever version; None if there is none."""
+    """Return the ID of any lab machine image on the engine, or None."""
     return next((image.id for image in labelled_images(engine, f"{LABEL}=node")), None)
 
 
@@ -164,24 +152,26 @@ def remove_images(engine: Engine) -> list[str]:
     return sorted(removed)
 
 
-def _make(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -> str:
-    """Build an image, look what is in it, and give it the tag that says so."""
-    aside = f"{PREFIX}{recipe.name}:building-{secrets.token_hex(4)}"  # another process may build the same
+def _build_and_tag(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -> str:
+    """Build an image, label it with its packages, and tag it with its content hash."""
+    temporary_tag = f"{PREFIX}{recipe.name}:building-{secrets.token_hex(4)}"  # unique, in case of a concurrent build
     labels = {LABEL: recipe.name, RECIPE: recipe.hash, BASE: base.reference}
     if recipe.architecture:
         labels[ARCHITECTURE] = recipe.architecture
     dockerfile, arguments = build_of(recipe.name, recipe.source, recipe.version or recipe.current)
-    with doing("here", f"docker build -t {recipe.tag}") as say:
+    with doing("here", f"docker build -t {recipe.tag}") as report:
 
         def show(line: str) -> None:
-            say(f"docker build -t {recipe.tag}: {line}")
+            report(f"docker build -t {recipe.tag}: {line}")
 
-        _build(engine, recipe, aside, {"BASE": base.reference, **arguments}, dockerfile, labels, show, fresh=fresh)
-        # The list of packages is a label: it goes with the image wherever that goes, and adds no layer to it.
-        _label(engine, aside, {PACKAGES: read_contents(engine, aside)}, show, recipe.architecture)
-    tag = f"{recipe.tag}-{engine.image_content(aside)[:_DIGITS]}"
-    tag_image(engine, aside, tag)
-    untag_image(engine, aside)
+        _build(
+            engine, recipe, temporary_tag, {"BASE": base.reference, **arguments}, dockerfile, labels, show, fresh=fresh
+        )
+        # A label travels with the image and adds no layer.
+        _label(engine, temporary_tag, {PACKAGES: read_contents(engine, temporary_tag)}, show, recipe.architecture)
+    tag = f"{recipe.tag}-{engine.image_content(temporary_tag)[:_DIGITS]}"
+    tag_image(engine, temporary_tag, tag)
+    untag_image(engine, temporary_tag)
     return tag
 
 
@@ -192,7 +182,7 @@ def _build(
     arguments: Mapping[str, str],
     dockerfile: str,
     labels: Mapping[str, str],
-    say: Callable[[str], None],
+    report: Callable[[str], None],
     *,
     fresh: bool,
 ) -> None:
@@ -204,15 +194,17 @@ def _build(
         dockerfile,
         arguments=arguments,
         labels=labels,
-        say=say,
+        say=report,
         fresh=fresh,
         architecture=recipe.architecture,
     )
 
 
-def _label(engine: Engine, tag: str, labels: Mapping[str, str], say: Callable[[str], None], architecture: str) -> None:
+def _label(
+    engine: Engine, tag: str, labels: Mapping[str, str], report: Callable[[str], None], architecture: str
+) -> None:
     context = _archive({"Dockerfile": f"FROM {tag}\n".encode()})
-    build_image(engine, tag, context, "Dockerfile", arguments={}, labels=labels, say=say, architecture=architecture)
+    build_image(engine, tag, context, "Dockerfile", arguments={}, labels=labels, say=report, architecture=architecture)
 
 
 def _archive(context: Mapping[str, bytes]) -> bytes:
@@ -220,6 +212,6 @@ def _archive(context: Mapping[str, bytes]) -> bytes:
     with tarfile.open(fileobj=stream, mode="w") as tar:
         for file, content in context.items():
             entry = tarfile.TarInfo(file)
-            entry.size, entry.mode = len(content), 0o644  # the same on every checkout, so that the engine's cache holds
+            entry.size, entry.mode = len(content), 0o644  # a fixed mode keeps the build cache valid across checkouts
             tar.addfile(entry, io.BytesIO(content))
     return stream.getvalue()

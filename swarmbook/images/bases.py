@@ -18,55 +18,52 @@ from swarmbook.docker.images import import_image, pull_image, tag_image, untag_i
 from swarmbook.images.labels import LABEL, PREFIX
 
 _NAME = f"{PREFIX}base"
-#: Debian's releases that can be bootstrapped, and the one that stands for every other image.
-_SUITES, _SUITE = ("trixie", "bookworm"), "trixie"
-#: As in Debian's own slim images: no manuals, no translations, and dpkg does not wait for the disk after each file. A
-#: hook leaves the files out, since with --dpkgopt=path-exclude mmdebstrap starts a Python for each package, which takes
-#: a third of its time.
+#: The Debian releases that can be bootstrapped, and the default for any other base image.
+_SUITES, _DEFAULT_SUITE = ("trixie", "bookworm"), "trixie"
+#: Like Debian's slim images: no manuals, no translations, and no fsync by dpkg after each file. A hook removes the
+#: files, because with --dpkgopt=path-exclude mmdebstrap starts Python for each package, which takes a third of its
+#: time.
 _SLIM = (
     '--aptopt=Acquire::Languages "none"',
     "--dpkgopt=force-unsafe-io",
     '--extract-hook=cd "$1" && for name in doc man locale info; do rm -rf usr/share/$name/*; '
     'echo "path-exclude=/usr/share/$name/*"; done > etc/dpkg/dpkg.cfg.d/slim',
 )
-_guard = threading.Lock()
+_lock = threading.Lock()
 
 
 @dataclass(frozen=True)
 class Base:
-    """A base image that is on the engine.
+    """A base image on the engine.
 
     Args:
-        reference: What it is, once and for all: a registry's digest, or a tag that names its content.
-        pulled: Whether it is the one that was asked for.
+        reference: An immutable reference: a registry digest, or a tag with the content hash.
+        pulled: Whether this is the requested image, rather than a bootstrapped substitute.
     """
 
     reference: str
     pulled: bool
 
 
-def find_base(engine: Engine, wanted: str, *, fresh: bool = False, architecture: str = "") -> Base:
-    """Get a base image.
+def find_base(engine: Engine, image: str, *, fresh: bool = False, architecture: str = "") -> Base:
+    """Pull a base image, or bootstrap a Debian base if the pull fails.
 
     Args:
-        engine: Where.
-        wanted: The base image; pulled where that works, else a Debian base is bootstrapped in its place.
-        fresh: Pull or bootstrap it also if it is there.
+        fresh: Pull or bootstrap even if the engine already has the image.
         architecture: The CPU architecture, if it differs from the engine's.
 
     Raises:
-        EngineUnavailable: It can be neither pulled nor bootstrapped.
-        WorldError: The bootstrap failed.
+        EngineUnavailable: The image can be neither pulled nor bootstrapped.
     """
-    with _guard:
-        pulled = pull_image(engine, wanted, again=fresh, architecture=architecture)
+    with _lock:
+        pulled = pull_image(engine, image, again=fresh, architecture=architecture)
         if pulled and not architecture:
-            return Base(engine.image_digest(wanted) or wanted, True)
-        suite = suite_of(wanted)
+            return Base(engine.image_digest(image) or image, True)
+        suite = suite_of(image)
         latest = "-".join(filter(None, (f"{_NAME}:{suite}", architecture)))
-        if pulled:  # under its own name, it would be taken for the engine's native image
-            tag_image(engine, wanted, latest)
-            untag_image(engine, wanted)
+        if pulled:  # under its original name, it would be mistaken for the engine's native image
+            tag_image(engine, image, latest)
+            untag_image(engine, image)
         elif fresh or not engine.has_image(latest):
             _bootstrap(engine, suite, latest, architecture)
         tag = f"{latest}-{engine.image_content(latest)[:12]}"
@@ -74,17 +71,14 @@ def find_base(engine: Engine, wanted: str, *, fresh: bool = False, architecture:
         return Base(tag, pulled)
 
 
-def suite_of(wanted: str) -> str:
-    """Return the release of Debian that is bootstrapped where an image cannot be pulled.
+def suite_of(image: str) -> str:
+    """Return the Debian release to bootstrap if an image cannot be pulled.
 
     Example:
         >>> suite_of("debian:bookworm-slim"), suite_of("registry.example.com/base:7")
         ('bookworm', 'trixie')
-
-    Args:
-        wanted: The image's name.
     """
-    return next((suite for suite in _SUITES if suite in wanted.rpartition(":")[2]), _SUITE)
+    return next((suite for suite in _SUITES if suite in image.rpartition(":")[2]), _DEFAULT_SUITE)
 
 
 def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "") -> None:
@@ -102,21 +96,21 @@ def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "") -> 
     with tempfile.TemporaryDirectory() as folder:
         tar = Path(folder) / "base.tar"
         with doing("here", f"mmdebstrap --variant=minbase {suite}   # the base image"):
-            done = subprocess.run(
+            result = subprocess.run(
                 ["mmdebstrap", "--variant=minbase", *_SLIM, *foreign, suite, str(tar)],
                 capture_output=True,
                 text=True,
                 check=False,
             )
-        if done.returncode != 0:
-            tail = "\n".join(done.stderr.strip().splitlines()[-5:])
+        if result.returncode != 0:
+            tail = "\n".join(result.stderr.strip().splitlines()[-5:])
             raise WorldError(
                 "the base image could not be built with mmdebstrap",
                 where=f"mmdebstrap {suite}",
                 seen=tail,
                 next="check the mirror in /etc/apt/sources.list"
                 if os.geteuid() == 0
-                # Without these it finds no way to make files that belong to root.
+                # Without uidmap, an unprivileged mmdebstrap cannot create files owned by root.
                 else "to build without root: apt-get install uidmap; or run once as root: swarmbook images PARAMS --refresh",
             )
         import_image(engine, tar, tag, f"{LABEL}=base", architecture)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-#: Before an engine starts a service's container, it asks the registry in the image's name for it, and takes what comes.
-#: A name without a registry means Docker Hub, where anyone may publish an image of that name. Port 1 of the node itself
-#: is root's, and nothing listens there.
+#: Before an engine starts a service's container, it tries to pull the image from the registry in its name. A name
+#: without a registry means Docker Hub, where anyone could publish an image of that name. Only root can bind port 1 on
+#: the node, and nothing listens there.
 PREFIX = "localhost:1/swarmbook/"
 
-#: What the image is: the name of its folder.
+#: The kind of image, which is the name of its folder.
 LABEL = "swarmbook.image"
 RECIPE = "swarmbook.recipe"
-#: The base it stands on, by its digest where a registry gave it one.
+#: The base image, by digest if it came from a registry.
 BASE = "swarmbook.base"
 #: The version of Consul in its image.
 CONSUL_VERSION = "swarmbook.consul.version"

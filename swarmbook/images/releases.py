@@ -36,10 +36,7 @@ def consul_versions(source: str, version: str) -> tuple[str, ...]:
 def build_of(name: str, source: str, version: str) -> tuple[str, dict[str, str]]:
     """Return an image's Dockerfile and its build arguments, apart from the base image.
 
-    Args:
-        name: The image.
-        source: See :func:`consul_versions`.
-        version: See :func:`consul_versions`.
+    ``source`` and ``version`` are as in :func:`consul_versions`.
     """
     if name != "consul":
         return "Dockerfile", {}
@@ -49,22 +46,17 @@ def build_of(name: str, source: str, version: str) -> tuple[str, dict[str, str]]
     return "Dockerfile", {"CONSUL_VERSION": chosen}
 
 
-def reachable(address: str, patience_s: float = 4.0) -> bool:
-    """Tell whether this computer can connect to a release server.
+def reachable(address: str, timeout_s: float = 4.0) -> bool:
+    """Tell whether this computer can connect to a release server. ``timeout_s`` covers all attempts.
 
-    A slow or overloaded server counts as reachable: the download retries, and fails the build if it must.
-    The attempts overlap, so one lost packet does not decide the result. Each runs in a thread because DNS lookups have
-    no timeout.
-
-    Args:
-        address: The server's URL.
-        patience_s: Timeout for all attempts together, in seconds.
+    A slow or overloaded server counts as reachable: the download retries, and fails the build if it must. The attempts
+    overlap, so one lost packet does not decide the result. Each runs in a thread because DNS lookups have no timeout.
     """
     results: queue.SimpleQueue[bool] = queue.SimpleQueue()
 
-    def ask() -> None:
+    def attempt() -> None:
         try:
-            status = requests.head(f"{address}/consul/", timeout=patience_s / 2, allow_redirects=False).status_code
+            status = requests.head(f"{address}/consul/", timeout=timeout_s / 2, allow_redirects=False).status_code
             results.put(status < 400 or status == 429 or status >= 500)
         except requests.ConnectTimeout:
             pass
@@ -75,7 +67,7 @@ def reachable(address: str, patience_s: float = 4.0) -> bool:
 
     with doing("here", f"curl -I {address}/consul/"):
         for _ in range(_TRIES):
-            threading.Thread(target=ask, daemon=True).start()
+            threading.Thread(target=attempt, daemon=True).start()
             with contextlib.suppress(queue.Empty):
-                return results.get(timeout=patience_s / _TRIES)
+                return results.get(timeout=timeout_s / _TRIES)
     return False

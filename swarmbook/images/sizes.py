@@ -1,6 +1,6 @@
 """Break down an image's size by package.
 
-dpkg's own sizes will not do: they count the manuals that were left out, and not what a recipe unpacked by itself.
+dpkg's own sizes are inaccurate: they include the omitted manuals, and exclude the files that a Dockerfile extracted.
 """
 
 from __future__ import annotations
@@ -18,26 +18,21 @@ from swarmbook.docker.api import Engine
 from swarmbook.docker.images import export_files
 
 _LIST = re.compile(r"var/lib/dpkg/info/([^/:]+)(?::[^/]+)?\.list")
-#: Bytes below which packages and files are counted together.
+#: Packages and files smaller than this many bytes are combined into one entry.
 _SMALL = 1 << 20
 _REST = "all that is smaller than 1 MiB"
 
 
 def sizes_in(engine: Engine, tag: str) -> list[tuple[str, int]]:
-    """List what is in an image, as :func:`read_sizes` does.
-
-    Args:
-        engine: Where the image is.
-        tag: Its name.
+    """List the sizes of an image's packages and files, as :func:`read_sizes` does.
 
     Raises:
-        WorldError: The engine does not hand out its files, or the temporary folder has no room for them
-            (``no-room-here``).
+        WorldError: The engine cannot export the image, or the temporary folder is too small (``no-room-here``).
     """
     folder = tempfile.gettempdir()
     with border(where=folder, next=f"df -h {typed(folder)}"), tempfile.TemporaryFile() as archive:
-        with closing(export_files(engine, tag)) as pieces:
-            archive.writelines(pieces)
+        with closing(export_files(engine, tag)) as chunks:
+            archive.writelines(chunks)
         archive.seek(0)
         return read_sizes(archive)
 
@@ -61,5 +56,5 @@ def read_sizes(archive: IO[bytes]) -> list[tuple[str, int]]:
     for path, size in files.items():
         # Debian 12 lists /lib and /bin, which are links into /usr.
         sizes[owners.get(path) or owners.get(path.removeprefix("/usr"), path)] += size
-    large = [(what, size) for what, size in sizes.most_common() if size >= _SMALL]
+    large = [(name, size) for name, size in sizes.most_common() if size >= _SMALL]
     return [*large, (_REST, sum(size for size in sizes.values() if size < _SMALL))]

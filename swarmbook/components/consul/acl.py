@@ -12,99 +12,90 @@ from swarmbook.components.consul.api import ConsulApi, ConsulBusy, ConsulUnreach
 from swarmbook.components.consul.config import STACK
 from swarmbook.ssh.commands import sh
 
-#: Consul's own policy, which may do everything.
-_EVERYTHING = "00000000-0000-0000-0000-000000000001"
-#: How Consul describes the first token.
-_FIRST = "Bootstrap Token"
-#: How we describe ours.
-_OURS = "swarmbook management"
-#: Consul hands the first token out once. If that answer was lost, this index lets it do so again.
+#: The ID of Consul's built-in global-management policy.
+_GLOBAL_MANAGEMENT = "00000000-0000-0000-0000-000000000001"
+#: The description that Consul gives the bootstrap token.
+_BOOTSTRAP_DESCRIPTION = "Bootstrap Token"
+_MANAGEMENT_DESCRIPTION = "swarmbook management"
+#: Consul issues the bootstrap token only once. If that response was lost, this index allows another bootstrap.
 #: https://developer.hashicorp.com/consul/docs/security/acl/acl-rules#reset-the-acl-system
-_AGAIN = re.compile(r"reset index: (\d{1,19})\b")
+_RESET_INDEX = re.compile(r"reset index: (\d{1,19})\b")
 
 
 def begin(book: Book, server: str) -> str:
-    """Give Consul the cluster's management token, unless it has it.
-
-    Args:
-        book: The open book.
-        server: A node with a server.
+    """Install the cluster's management token in Consul, unless it is already installed.
 
     Returns:
-        The leader's node: the other servers may take some seconds more to notice that access control has begun (seen
-        with 1.8).
-
-    Raises:
-        WaitTimeout: No leader was elected, or it does not take the token.
+        The leader's node. The other servers may need a few more seconds to enable ACLs (observed with Consul 1.8).
     """
     consuls = {server: api(book, server)}
     names = {node.private_address: node.name for node in book.nodes}
-    asked = server
+    leader_node = server
     token = book.cluster.secret("consul-management-token", book.params.consul_management_token, secrets.token)
 
-    def begun() -> tuple[bool, str]:
+    def bootstrapped() -> tuple[bool, str]:
         try:
             return attempt()
         except (ConsulBusy, ConsulUnreachable) as error:
             return False, error.seen or error.what
 
     def attempt() -> tuple[bool, str]:
-        nonlocal asked
+        nonlocal leader_node
         leader = consuls[server].leader()
         if not leader:
             return False, "no leader"
-        asked = names.get(leader.rpartition(":")[0], server)
-        if asked not in consuls:
-            consuls[asked] = api(book, asked)
-        consul = consuls[asked]
+        leader_node = names.get(leader.rpartition(":")[0], server)
+        if leader_node not in consuls:
+            consuls[leader_node] = api(book, leader_node)
+        consul = consuls[leader_node]
         if let_in(consul):
-            _forget_others(consul)
+            _delete_other_management_tokens(consul)
             return True, ""
-        answer = consul.begin_acl()
-        if not answer.ok:
+        response = consul.request_bootstrap_token()
+        if not response.ok:
             # For a moment after the election a new cluster answers "the ACL system is currently in legacy mode".
-            if again := _AGAIN.search(answer.text):
-                _let_begin_again(book, leader, again[1])
-            return False, f"{answer.status_code} {answer.text.strip()[:200]}"
-        first = answer.json()
-        secrets.register(first["SecretID"])
-        ours = {"SecretID": token.reveal(), "Description": _OURS, "Policies": [{"ID": _EVERYTHING}]}
-        consul.holding(Secret("consul-first-token", first["SecretID"])).put("acl/token", ours)
-        _forget_others(consul)
+            if reset_index := _RESET_INDEX.search(response.text):
+                _reset_bootstrap(book, leader, reset_index[1])
+            return False, f"{response.status_code} {response.text.strip()[:200]}"
+        bootstrap_token = response.json()
+        secrets.register(bootstrap_token["SecretID"])
+        management_token = {
+            "SecretID": token.reveal(),
+            "Description": _MANAGEMENT_DESCRIPTION,
+            "Policies": [{"ID": _GLOBAL_MANAGEMENT}],
+        }
+        consul.holding(Secret("consul-first-token", bootstrap_token["SecretID"])).put("acl/token", management_token)
+        _delete_other_management_tokens(consul)
         return True, ""
 
     wait_for(
         "Consul's ACL system is bootstrapped",
-        begun,
+        bootstrapped,
         timeout_s=book.params.wait_timeout,
         where=server,
         next=f"swarmbook ssh {server} docker service logs --tail 30 {STACK}_server",
     )
-    return asked
+    return leader_node
 
 
 def let_in(consul: ConsulApi) -> bool:
-    """Tell whether Consul knows the token that it is asked with.
-
-    Raises:
-        ConsulBusy: It cannot say just now.
-    """
+    """Tell whether Consul accepts the client's token."""
     return consul.allowed("acl/token/self") is not None
 
 
-def _forget_others(consul: ConsulApi) -> None:
+def _delete_other_management_tokens(consul: ConsulApi) -> None:
     """Delete all management tokens except the current one.
 
     These are the tokens that Consul issued initially and the tokens that the current one replaced.
     """
-    own = consul.get("acl/token/self")["AccessorID"]
+    current_id = consul.get("acl/token/self")["AccessorID"]
     for entry in consul.get("acl/tokens"):
-        ours = entry["Description"] == _OURS and entry["AccessorID"] != own
-        if ours or entry["Description"].startswith(_FIRST):
+        replaced = entry["Description"] == _MANAGEMENT_DESCRIPTION and entry["AccessorID"] != current_id
+        if replaced or entry["Description"].startswith(_BOOTSTRAP_DESCRIPTION):
             consul.delete(f"acl/token/{entry['AccessorID']}")
 
 
-def _let_begin_again(book: Book, leader: str, index: str) -> None:
+def _reset_bootstrap(book: Book, leader: str, index: str) -> None:
     address = leader.rpartition(":")[0]
     host = next(book.fleet[node.name] for node in book.nodes if node.private_address == address)
     host.run(

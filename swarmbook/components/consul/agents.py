@@ -15,24 +15,15 @@ from swarmbook.ssh.hosts import Host
 
 
 def wait_for_container(book: Book, host: Host, service: str) -> None:
-    """Wait until the swarm has started a node's agent again.
+    """Wait until the swarm has restarted a node's Consul agent."""
 
-    Args:
-        book: The open book.
-        host: The node.
-        service: The agent's service.
-
-    Raises:
-        WaitTimeout: It takes too long.
-    """
-
-    def runs() -> tuple[bool, str]:
+    def is_running() -> tuple[bool, str]:
         running = host.ask(on_node(), quiet=True).running
         return running == service, running or "no agent is running"
 
     wait_for(
         f"{service} is running on {host.name}",
-        runs,
+        is_running,
         timeout_s=book.params.wait_timeout,
         where=host.name,
         next=f"swarmbook ssh {host.name} docker ps -a --filter label=com.docker.swarm.service.name={service}",
@@ -42,50 +33,48 @@ def wait_for_container(book: Book, host: Host, service: str) -> None:
 def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
     """Wait until all Consul servers follow one leader, all agents have joined, and the servers resolve by name.
 
-    A server that was away has its vote back only when it has been stable for 10 s; until then another one must not go.
+    A restarted server regains its vote only after it has been stable for 10 s. No other server may stop before then.
 
     Args:
-        book: The open book.
-        servers: The API of each server, by its node.
-
-    Raises:
-        WaitTimeout: It takes too long.
+        servers: The API of each server, by node.
     """
     first = next(iter(servers.values()))
 
     def settled() -> tuple[bool, str]:
         try:
-            return look_once()
-        except ConsulUnreachable as error:  # a client that becomes a server still answers for a moment, and then goes
+            return check_once()
+        # A client that is being promoted to a server responds briefly and then stops.
+        except ConsulUnreachable as error:
             return False, f"{error.what}: {error.seen}"
 
-    def look_once() -> tuple[bool, str]:
+    def check_once() -> tuple[bool, str]:
         leaders = fan_out(ConsulApi.leader, servers)
         if len(set(leaders.values())) != 1 or not all(leaders.values()):
             return False, "; ".join(f"{name}: {leader or 'no leader'}" for name, leader in leaders.items())
         members = first.request("GET", "agent/members")
         alive = {m["Name"] for m in members.json() if m["Status"] == 1} if members.ok else set()
-        late = [name for name in book.params.nodes if name not in alive]
-        if late:
-            return False, f"not joined yet: {', '.join(late)}"
+        missing = [name for name in book.params.nodes if name not in alive]
+        if missing:
+            return False, f"not joined yet: {', '.join(missing)}"
         # After the first election, each server but the leader answers "the ACL system is currently in legacy mode" for
         # a while.
         policies = fan_out(lambda server: server.request("GET", "acl/policies"), servers)
-        for name, answer in policies.items():
-            if not answer.ok:
-                return False, f"{name}: ACLs: {answer.text.strip()[:200]}"
+        for name, response in policies.items():
+            if not response.ok:
+                return False, f"{name}: ACLs: {response.text.strip()[:200]}"
         raft = first.request("GET", "operator/raft/configuration")
         if not raft.ok:
             return False, f"raft: {raft.text.strip()[:200]}"
         voters = {peer["Node"] for peer in raft.json()["Servers"] if peer["Voter"]}
         if not servers.keys() <= voters:
             return False, f"voters: {', '.join(sorted(voters))}"
-        # A new leader enters the servers under their name within some seconds; until then, no one finds Consul by DNS.
-        entered = first.request("GET", "catalog/service/consul")
-        found = {entry["Node"] for entry in entered.json()} if entered.ok else set()
+        # A new leader takes a few seconds to register the servers in the catalog. Until then, DNS cannot resolve
+        # Consul.
+        catalog = first.request("GET", "catalog/service/consul")
+        registered = {entry["Node"] for entry in catalog.json()} if catalog.ok else set()
         return (
-            servers.keys() <= found,
-            f"servers registered as the consul service: {', '.join(sorted(found)) or 'none'}",
+            servers.keys() <= registered,
+            f"servers registered as the consul service: {', '.join(sorted(registered)) or 'none'}",
         )
 
     wait_for(
@@ -98,22 +87,13 @@ def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
 
 
 def wait_for_updates(book: Book, manager: str, services: Sequence[str]) -> None:
-    """Wait until the swarm has replaced the agents of services that have changed, one node after the other.
-
-    Args:
-        book: The open book.
-        manager: A manager's name.
-        services: Full names.
-
-    Raises:
-        WaitTimeout: It takes too long.
-    """
+    """Wait for the rolling update of the agents' services, which are given by their full names."""
     updates = Updates()
 
     def updated() -> tuple[bool, str]:
-        found = {service.name: service for service in book.engine(manager).stack_services(STACK).values()}
-        late = updates.late(found, services)
-        return not late, "; ".join(f"{name}: {state}" for name, state in late.items())
+        deployed = {service.name: service for service in book.engine(manager).stack_services(STACK).values()}
+        pending = updates.late(deployed, services)
+        return not pending, "; ".join(f"{name}: {state}" for name, state in pending.items())
 
     if services:
         wait_for(

@@ -28,26 +28,26 @@ _HEADER = "X-Consul-Token"
 
 
 class ConsulBusy(WorldError):
-    """Consul cannot do just now what it was asked: it elects a leader, or one agent of all has not answered it yet."""
+    """Consul is temporarily unable to serve a request: it is electing a leader, or an agent has not responded yet."""
 
 
 class ConsulUnreachable(WorldError):
-    """An agent gave no answer: it is down, or the swarm is just replacing it."""
+    """An agent did not respond: it is down, or the swarm is replacing it."""
 
 
 class ConsulApi:
     """One agent's API.
 
     Args:
-        name: The node whose agent is asked.
-        end: Where its HTTPS API is reached from here.
-        ca: File of the CA that its certificate must come from; it has to name the node.
-        token: Sent as a header.
+        name: The agent's node. The agent's certificate must contain this name.
+        endpoint: The address at which this computer reaches the HTTPS API.
+        ca: The CA file against which the agent's certificate is verified.
+        token: The ACL token for all requests.
     """
 
-    def __init__(self, name: str, end: Endpoint, ca: Path, token: Secret) -> None:
-        self.name, self._end, self._ca = name, end, ca
-        self._base = f"https://{end}/v1"
+    def __init__(self, name: str, endpoint: Endpoint, ca: Path, token: Secret) -> None:
+        self.name, self._endpoint, self._ca = name, endpoint, ca
+        self._base = f"https://{endpoint}/v1"
         self._session = requests.Session()
         bound(self._session)
         self._session.trust_env = False  # REQUESTS_CA_BUNDLE in the environment would replace our CA
@@ -57,24 +57,24 @@ class ConsulApi:
         self._session.headers[_HEADER] = token.reveal()
 
     def request(self, method: str, path: str, body: Any = None, **query: str) -> requests.Response:
-        """Send a request; return its answer, whatever the status.
+        """Send a request and return the response, whatever its status.
 
         Raises:
-            ConsulSilent: No answer, or not over TLS with a certificate of our CA.
+            ConsulUnreachable: The agent did not respond, or its certificate was not issued by the cluster's CA.
         """
         return self._send(method, path, {}, body, query)
 
     def holding(self, token: Secret) -> ConsulApi:
-        """Return the same agent's API, asked with another token."""
-        return ConsulApi(self.name, self._end, self._ca, token)
+        """Return a client for the same agent that uses another token."""
+        return ConsulApi(self.name, self._endpoint, self._ca, token)
 
-    def begin_acl(self) -> requests.Response:
-        """Ask for the first token, which Consul gives once, to the first that asks."""
+    def request_bootstrap_token(self) -> requests.Response:
+        """Request the bootstrap token, which Consul issues only once."""
         return self._send("PUT", "acl/bootstrap", {_HEADER: None}, None, {})
 
     def as_stranger(self, path: str) -> int:
-        """Return the status that a read without the token gets."""
-        return self._send("GET", path, {_HEADER: None}, None, {}).status_code  # None takes the session's away
+        """Return the HTTP status of a GET request without a token."""
+        return self._send("GET", path, {_HEADER: None}, None, {}).status_code  # None removes the session's header
 
     def _send(
         self, method: str, path: str, headers: Mapping[str, str | None], body: Any, query: Mapping[str, str]
@@ -97,120 +97,86 @@ class ConsulApi:
             ) from None
 
     def get(self, path: str, **query: str) -> Any:
-        """Return a read's JSON.
-
-        Raises:
-            WorldError: Consul answered with an error; carries its words.
-        """
+        """Send a GET request and return its JSON response."""
         with understood(self.name):
-            return plain_data(self._checked("GET", path, None, **query).json())
+            return plain_data(self._checked_request("GET", path, None, **query).json())
 
     def allowed(self, path: str) -> Any:
-        """Return a read's JSON; None where Consul does not let us look.
-
-        Raises:
-            ConsulBusy: It cannot answer just now.
-        """
-        answer = self.request("GET", path)
-        if answer.status_code < 500 and not answer.ok:
+        """Send a GET request and return its JSON response, or None if Consul denies access."""
+        response = self.request("GET", path)
+        if response.status_code < 500 and not response.ok:
             return None
         with understood(self.name):
-            return plain_data(self._good(answer, "GET", path).json())
+            return plain_data(self._raise_for_status(response, "GET", path).json())
 
     def put(self, path: str, body: Any = None, **query: str) -> Any:
-        """Return a write's JSON."""
+        """Send a PUT request and return its JSON response."""
         with understood(self.name):
-            return plain_data(self._checked("PUT", path, body, **query).json())
+            return plain_data(self._checked_request("PUT", path, body, **query).json())
 
     def write(self, method: str, path: str, body: Any) -> None:
-        """Write, by any method; what Consul answers is of no interest.
-
-        Raises:
-            WorldError: Consul answered with an error; carries its words.
-        """
-        self._checked(method, path, body)
+        """Send a request with any method, and discard a successful response."""
+        self._checked_request(method, path, body)
 
     def delete(self, path: str) -> None:
-        """Delete what lies at a path.
+        """Send a DELETE request."""
+        self._checked_request("DELETE", path, None)
 
-        Raises:
-            WorldError: Consul answered with an error; carries its words.
-        """
-        self._checked("DELETE", path, None)
+    def _checked_request(self, method: str, path: str, body: Any, **query: str) -> requests.Response:
+        return self._raise_for_status(self.request(method, path, body, **query), method, path)
 
-    def _checked(self, method: str, path: str, body: Any, **query: str) -> requests.Response:
-        return self._good(self.request(method, path, body, **query), method, path)
-
-    def _good(self, answer: requests.Response, method: str, path: str) -> requests.Response:
-        if answer.status_code >= 400:
-            raise (ConsulBusy if answer.status_code >= 500 else WorldError)(
+    def _raise_for_status(self, response: requests.Response, method: str, path: str) -> requests.Response:
+        if response.status_code >= 400:
+            raise (ConsulBusy if response.status_code >= 500 else WorldError)(
                 f"Consul on {self.name} refused {method} {path}",
                 where=self._base,
-                seen=f"{answer.status_code} {answer.text.strip()[:300]}",
+                seen=f"{response.status_code} {response.text.strip()[:300]}",
                 next="swarmbook run PARAMS --from 04",
             )
-        return answer
+        return response
 
     def leader(self) -> str:
-        """Return the raft leader's address, or nothing: none is elected, or Consul does not answer."""
+        """Return the Raft leader's address; empty if there is no leader or Consul does not respond."""
         try:
             return str(self.get("status/leader"))
         except WorldError:
             return ""
 
     def read_back(self, key: str, value: str, timeout_s: float = 5) -> str:
-        """Read what this very server has stored under a key: a stale read asks no other; raft may be a moment late."""
-        limit = time.monotonic() + timeout_s
+        """Read a key from this server's own copy (a stale read), and wait briefly for Raft to replicate ``value``."""
+        deadline = time.monotonic() + timeout_s
         while True:
-            answer = self.request("GET", f"kv/{key}", raw="", stale="")
-            if answer.text == value or time.monotonic() > limit:
-                return answer.text if answer.ok else f"{answer.status_code} {answer.text.strip()[:80]}"
+            response = self.request("GET", f"kv/{key}", raw="", stale="")
+            if response.text == value or time.monotonic() > deadline:
+                return response.text if response.ok else f"{response.status_code} {response.text.strip()[:80]}"
             time.sleep(0.05)
 
 
-def patiently(book: Book, what: str, do: Callable[[], T]) -> T:
-    """Do something that may be done twice, and do it again while Consul cannot just now.
+def patiently(book: Book, what: str, operation: Callable[[], T]) -> T:
+    """Run an idempotent operation, and retry it for up to ``wait_timeout`` while Consul is busy.
 
-    The whole of it, not one request: one that Consul answered with an error may have been carried out all the same.
-
-    Args:
-        book: The open book.
-        what: What Consul does then, for the message.
-        do: Does it.
-
-    Raises:
-        WaitTimeout: Consul could not for ``wait_timeout``.
+    The whole operation is repeated, because a request that returned an error may still have taken effect. ``what``
+    describes the awaited result in the timeout message.
     """
-    found: list[T] = []
+    results: list[T] = []
 
-    def tried() -> tuple[bool, str]:
+    def attempt() -> tuple[bool, str]:
         try:
-            found.append(do())
+            results.append(operation())
         except ConsulBusy as busy:
             return False, busy.seen or busy.what
         return True, ""
 
-    wait_for(what, tried, timeout_s=book.params.wait_timeout, next="swarmbook run PARAMS --from 04")
-    return found[0]
+    wait_for(what, attempt, timeout_s=book.params.wait_timeout, next="swarmbook run PARAMS --from 04")
+    return results[0]
 
 
-def steadily(book: Book, consul: ConsulApi, what: str, look: Callable[[], T]) -> T:
-    """Look patiently where Consul has a leader; one that has none says so at once.
-
-    Args:
-        book: The open book.
-        consul: Whom to ask for the leader.
-        what: What Consul does then, for the message.
-        look: Looks.
-
-    Raises:
-        ConsulBusy: It has none.
-        WaitTimeout: Consul could not for ``wait_timeout``.
-    """
-    return patiently(book, what, look) if consul.leader() else look()
+def steadily(book: Book, consul: ConsulApi, what: str, query_consul: Callable[[], T]) -> T:
+    """Run a query with retries if Consul has a leader. Without a leader, try once so that it fails immediately."""
+    return patiently(book, what, query_consul) if consul.leader() else query_consul()
 
 
 def api(book: Book, name: str) -> ConsulApi:
-    """Return the API of one node's agent, asked with the management token."""
+    """Return a client for one node's agent that uses the management token."""
     token = book.cluster.secret("consul-management-token", book.params.consul_management_token, secrets.token)
     return ConsulApi(name, book.reach(name, book.params.consul_https_port), book.authority(Purpose.CONSUL).file, token)

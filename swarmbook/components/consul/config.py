@@ -19,29 +19,29 @@ from swarmbook.params import Params
 from swarmbook.state.pki import KeyUsage, Purpose
 
 STACK = stack.CONSUL
-#: What lies here on a node is that node's own; what all share comes as swarm secrets.
+#: Holds the node-specific files. Data that all nodes share is delivered as swarm secrets.
 FOLDER = "/etc/swarmbook/consul"
-#: Within it: for the containers of a node that ask its agent, which read it again for each call.
+#: Relative to FOLDER. Containers that query the node's agent read this file again for each request.
 PUBLIC_CA = "public/consul-ca.pem"
-#: What answers to DNS need, and no more: nodes and services, no prepared queries, which the book has none of.
+#: The minimum that DNS answers need: nodes and services. swarmbook uses no prepared queries.
 _DNS_RULES = 'node_prefix "" { policy = "read" }\nservice_prefix "" { policy = "read" }\n'
 
 
 @dataclass(frozen=True)
 class DesiredConsul:
-    """Consul as it should be; ``private`` and ``secrets`` are never shown.
+    """The desired state of Consul. ``private`` and ``secrets`` are never displayed.
 
     Args:
-        cluster: Name of the book's cluster.
+        cluster: The cluster's name.
         document: The stack file.
         configs: Each agent's configuration, by node.
-        private: Contents of the other files of each node.
-        replacing: Whose authority is being replaced; Consul's, or none.
-        open_raft: Whether the parameters accept that client agents can write raft, as before CVE-2021-37219 was fixed.
+        private: The contents of each node's token, certificate and key files.
+        replacing: Contains Consul's purpose while its CA is being rotated; otherwise empty.
+        open_raft: Whether the parameters accept that client agents can write to Raft (CVE-2021-37219).
         version_requested: Whether ``consul_version`` is set, which permits an upgrade.
-        secrets: The swarm's secrets: contents by full name.
-        tokens: By name.
-        gossip: The key of the gossip.
+        secrets: The contents of the swarm secrets, by full name.
+        tokens: The ACL tokens, by name.
+        gossip: The gossip encryption key.
     """
 
     cluster: str
@@ -56,21 +56,16 @@ class DesiredConsul:
     version_requested: bool = False
 
 
-# -- what is wanted ----------------------------------------------------------------------------------------------------
-
-
 def agent_config(
     params: Params, node: Node, role: str, servers: list[str], nameservers: tuple[str, ...], modern: bool
 ) -> dict[str, Any]:
-    """Build one agent's configuration, without anything secret.
+    """Build one agent's configuration, which contains no secrets.
 
     Args:
-        params: The parameters.
-        node: Its node.
         role: ``server`` or ``client``.
-        servers: Private addresses of all servers.
-        nameservers: Name servers of the node, for names that are not Consul's.
-        modern: Consul 1.12 or newer, which wants its TLS settings in a stanza of their own.
+        servers: The private addresses of all servers.
+        nameservers: The node's name servers, which resolve names outside Consul's domain.
+        modern: Whether Consul is 1.12 or newer, which has a separate stanza for TLS settings.
     """
     files = {"ca_file": "/run/consul/ca.pem", "cert_file": "/run/consul/cert.pem", "key_file": "/run/consul/key.pem"}
     config: dict[str, Any] = {
@@ -85,15 +80,16 @@ def agent_config(
         "addresses": {"dns": node.private_address, "https": f"{node.private_address} 127.0.0.1"},
         "recursors": [a for a in (params.dns_primary, params.dns_secondary) if a] or list(nameservers),
         "acl": {"enabled": True, "default_policy": "deny", "down_policy": "extend-cache"},
-        # A server that leaves takes its vote with it: a restarted task would shrink the quorum. 90 says `leave`.
+        # A server that leaves gives up its vote, so restarting a task would shrink the quorum. Phase 90 runs `leave`
+        # explicitly.
         "leave_on_terminate": False,
         "skip_leave_on_interrupt": True,
         "disable_update_check": True,
-        # For Prometheus, which asks every few seconds, with a token (24); what is not asked for a minute is forgotten.
+        # Prometheus (phase 24) scrapes every few seconds, with a token. Metrics expire after a minute.
         "telemetry": {"prometheus_retention_time": "60s", "disable_hostname": True},
         "performance": {"raft_multiplier": 1},
-        # A new leader tells every server that ACLs are on, and waits until that has gone around, twice: 1.1 s with
-        # Consul's own 200 and 500 ms.
+        # A new leader announces that ACLs are enabled, and waits for two rounds of gossip. That takes 1.1 s with
+        # Consul's default intervals of 200 and 500 ms.
         "gossip_lan": {"gossip_interval": "100ms"},
         "gossip_wan": {"gossip_interval": "100ms"},
     }
@@ -114,11 +110,7 @@ def agent_config(
 def document(cluster: str, image: str, server_secret: str, client_secret: str) -> dict[str, Any]:
     """Build the stack file: two global services, distinguished by a node label.
 
-    Args:
-        cluster: The cluster's name.
-        image: Consul's image.
-        server_secret: Full name of the secret with the servers' keys.
-        client_secret: Of the one with the clients'.
+    ``server_secret`` and ``client_secret`` are the full names of the swarm secrets with each role's keys.
     """
 
     def service(role: str, secret: str) -> dict[str, Any]:
@@ -128,7 +120,7 @@ def document(cluster: str, image: str, server_secret: str, client_secret: str) -
                 "image": image,
                 "networks": ["host"],
                 "secrets": [{"source": secret, "target": "keys.json", "mode": 0o400}],
-                # Keys and tokens are copied to where the agent reads them, which is no disk.
+                # Keys and tokens are copied to a tmpfs, from which the agent reads them.
                 "volumes": [
                     f"{FOLDER}:{FOLDER}:ro",
                     "data:/consul/data",
@@ -138,8 +130,8 @@ def document(cluster: str, image: str, server_secret: str, client_secret: str) -
                 "cap_drop": ["ALL"],
                 "cap_add": ["CHOWN", "DAC_OVERRIDE", "FOWNER", "NET_BIND_SERVICE", "SETGID", "SETPCAP", "SETUID"],
                 "stop_grace_period": "20s",
-                # The long start period is for an agent whose token the book has not made yet. Each check starts a whole
-                # client. After the first success the check always passes, so it hardly needs to run.
+                # The long start period covers an agent whose token has not been created yet. Each check starts the
+                # Consul CLI. After the first success the check always passes, so it can run rarely.
                 "healthcheck": {
                     "test": ["CMD", "consul-health"],
                     "interval": "10m",
@@ -152,7 +144,7 @@ def document(cluster: str, image: str, server_secret: str, client_secret: str) -
                     "mode": "global",
                     "placement": {"constraints": [f"node.labels.consul == {role}"]},
                     "restart_policy": {"condition": "any", "delay": "2s"},
-                    # One at a time and slowly: raft has to find its majority again in between.
+                    # Update slowly, one agent at a time, so that Raft regains its quorum in between.
                     "update_config": {
                         "parallelism": 1,
                         "delay": "10s",
@@ -173,9 +165,8 @@ def document(cluster: str, image: str, server_secret: str, client_secret: str) -
 
 
 def _agent_rules(node: str, role: str) -> str:
-    operator = (
-        'operator = "read"\n' if role == "server" else ""
-    )  # by which its healthcheck sees whether it has its vote
+    # A server's health check reads the Raft configuration to see whether the server is a voter.
+    operator = 'operator = "read"\n' if role == "server" else ""
     return (
         operator
         + f'node "{node}" {{ policy = "write" }}\nagent "{node}" {{ policy = "write" }}\nservice_prefix "" {{ policy = "read" }}\n'
@@ -183,14 +174,14 @@ def _agent_rules(node: str, role: str) -> str:
 
 
 def certificate_names(node: Node, role: str, datacenter: str) -> list[str]:
-    """List the names in an agent's certificate; only a server's has ``server.DC.consul``, by which clients know it."""
+    """List the names in an agent's certificate. Clients identify a server by the name ``server.DC.consul``."""
     names = [node.name, node.private_address, "consul.service.consul"]
     return [*names, *([f"server.{datacenter}.consul"] if role == "server" else [])]
 
 
-#: Of these versions on, DNS has a token of its own. Before, it takes the ``default`` one, which anyone who asks the API
-#: without a token gets.
-_DNS_TOKEN = (1, 17)
+#: From this version on, DNS has its own token. Older versions use the ``default`` token, which also applies to every
+#: API request without a token.
+_DNS_TOKEN_SINCE = (1, 17)
 
 
 def wanted(
@@ -200,14 +191,13 @@ def wanted(
     version: tuple[int, ...],
     image: str,
 ) -> DesiredConsul:
-    """Return Consul as it should be.
+    """Return the desired state of Consul.
 
     Args:
-        book: The open book.
-        nameservers: Of each node itself.
-        managers: Nodes that are swarm managers, and so carry a server.
-        version: Of the Consul in the image; empty while it is unknown.
-        image: Its image's tag.
+        nameservers: Each node's own name servers.
+        managers: The swarm managers, each of which runs a server.
+        version: The Consul version in the image; empty if not known yet.
+        image: The image's tag.
     """
     params = book.params
     gossip = book.cluster.secret("consul-gossip-key", params.consul_gossip_key, secrets.gossip_key)
@@ -217,9 +207,9 @@ def wanted(
     keys = dict.fromkeys(("server", "client"), json.dumps({"encrypt": gossip.reveal()}))
     salt = stack.salt_of(book.cluster)
     names = {role: stack.secret_name(salt, f"consul-{role}", content) for role, content in keys.items()}
-    answers = "dns" if version >= _DNS_TOKEN else "default"
+    dns_token_key = "dns" if version >= _DNS_TOKEN_SINCE else "default"
     configs, private, tokens = {}, {}, {dns.name: dns}
-    authority = book.authority(Purpose.CONSUL)
+    ca = book.authority(Purpose.CONSUL)
     for name, node in nodes.items():
         role = "server" if name in managers else "client"
         agent = Token.of(book, f"agent-{name}", _agent_rules(name, role), f"consul-agent-{name}-token")
@@ -227,10 +217,10 @@ def wanted(
         configs[name] = agent_config(params, node, role, servers, nameservers.get(name, ()), version >= MODERN)
         private[name] = {
             "tokens.json": json.dumps(
-                {"acl": {"tokens": {"agent": agent.secret.reveal(), answers: dns.secret.reveal()}}}
+                {"acl": {"tokens": {"agent": agent.secret.reveal(), dns_token_key: dns.secret.reveal()}}}
             ).encode(),
-            "ca.pem": authority.bundle,
-            PUBLIC_CA: authority.bundle,
+            "ca.pem": ca.bundle,
+            PUBLIC_CA: ca.bundle,
             "cert.pem": leaf.certificate,
             "key.pem": leaf.key,
         }

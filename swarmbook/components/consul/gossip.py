@@ -18,7 +18,7 @@ _PATH = "operator/keyring"
 
 
 def key_mark(key: str) -> str:
-    """Return what stands for a key where it may be shown."""
+    """Return a fingerprint of a key that is safe to display."""
     return hashlib.sha256(key.encode()).hexdigest()[:12]
 
 
@@ -27,15 +27,16 @@ def known_keys(consul: ConsulApi) -> frozenset[str]:
 
     The result is empty if Consul denies access or some agents did not respond.
 
-    The servers' own ring (WAN) takes half a second to ask. It need not be: Consul changes it first, and this one after
-    it. https://github.com/hashicorp/consul/blob/v1.8.7/agent/consul/internal_endpoint.go (KeyringOperation)
+    Only the LAN keyring is queried. Querying the servers' WAN keyring takes half a second, and is unnecessary because
+    Consul always updates it first. See KeyringOperation in
+    https://github.com/hashicorp/consul/blob/v1.8.7/agent/consul/internal_endpoint.go
     """
-    answer = consul.request("GET", _PATH, **{"local-only": "true"})
-    return frozenset(key_mark(key) for key in _keys(consul, answer.json())) if answer.ok else frozenset()
+    response = consul.request("GET", _PATH, **{"local-only": "true"})
+    return frozenset(key_mark(key) for key in _keys(consul, response.json())) if response.ok else frozenset()
 
 
 def introduce(book: Book, consul: ConsulApi, key: Secret) -> None:
-    """Have every agent accept a key, and send with it; what was sent with another is still understood."""
+    """Install a key on all agents and make it the primary key. Older keys remain valid for decryption."""
     body = {"Key": key.reveal()}
     patiently(book, "all Consul agents have installed the gossip key", lambda: consul.write("POST", _PATH, body))
     patiently(
@@ -44,18 +45,18 @@ def introduce(book: Book, consul: ConsulApi, key: Secret) -> None:
 
 
 def forget_others(book: Book, consul: ConsulApi, key: Secret) -> None:
-    """Have every agent accept this key alone, once all of them are started with it."""
+    """Remove all other keys from the agents. Call this only after every agent has restarted with ``key``."""
 
-    def forget() -> None:
+    def remove() -> None:
         for other in _keys(consul, consul.get(_PATH)) - {key.reveal()}:
             consul.write("DELETE", _PATH, {"Key": other})
 
-    patiently(book, "all Consul agents have removed the old gossip keys", forget)
+    patiently(book, "all Consul agents have removed the old gossip keys", remove)
 
 
 def _keys(consul: ConsulApi, rings: Any) -> set[str]:
     with understood(consul.name):
-        found = {str(key) for ring in rings for key in ring["Keys"]}
-    for key in found:
+        keys = {str(key) for ring in rings for key in ring["Keys"]}
+    for key in keys:
         secrets.register(key)
-    return found
+    return keys

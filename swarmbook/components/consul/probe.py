@@ -21,7 +21,7 @@ _HASH = re.compile(r"[0-9a-f]{64}")
 
 @dataclass(frozen=True)
 class Listener:
-    """Who listens on a node: a line of ``ss -Hltunp``."""
+    """A listening socket on a node, from one line of ``ss -Hltunp``."""
 
     address: str
     port: str
@@ -34,34 +34,30 @@ class Listener:
         return cls(address.partition("%")[0], port, line[:200])
 
     def in_the_way_of(self, config: Mapping[str, Any]) -> bool:
-        """Tell whether it listens where an agent has to.
-
-        Args:
-            config: The agent's configuration.
-        """
+        """Tell whether this socket occupies an address and port that an agent's configuration requires."""
         ports, addresses = config["ports"], config["addresses"]
-        wanted = {
+        required = {
             str(ports["dns"]): {addresses["dns"]},
             str(ports["https"]): set(addresses["https"].split()),
         }
         # A resolver on 127.0.0.53 does not conflict.
-        everywhere = {"0.0.0.0", "*", "[::]"}  # noqa: S104
-        return self.port in wanted and self.address in {*everywhere, *wanted[self.port]}
+        wildcards = {"0.0.0.0", "*", "[::]"}  # noqa: S104
+        return self.port in required and self.address in {*wildcards, *required[self.port]}
 
 
 @dataclass(frozen=True)
 class NodeState:
-    """What of Consul lies on a node.
+    """The state of Consul on a node.
 
     Args:
-        config: node.json as it is there, or nothing.
-        files: Hashes of the other files there.
+        config: The contents of node.json; empty if it is missing.
+        files: The hashes of the other files.
         label: The swarm node label ``consul``.
         image: Whether the engine has the image.
-        drained: Whether the swarm starts no container there, because a person has drained or paused the node.
-        running: Name of the Consul service that runs a container there, or nothing.
-        nameservers: Name servers of the node itself.
-        listeners: Who listens there, while no Consul runs.
+        drained: Whether an operator has drained or paused the node, so that the swarm starts no container on it.
+        running: The name of the Consul service that has a container on the node; empty if none does.
+        nameservers: The node's own name servers.
+        listeners: The listening sockets; empty while Consul is running.
     """
 
     config: Mapping[str, Any] = field(default_factory=dict)
@@ -74,7 +70,7 @@ class NodeState:
     listeners: tuple[Listener, ...] = ()
 
 
-# Who listens comes first: an agent that starts meanwhile is then one that runs, and not one that holds its own port.
+# List the sockets before the containers. Otherwise, an agent that starts in between would look like a port conflict.
 _SCRIPT = sh(
     """cd @{folder} 2>/dev/null && for f in @{files}; do [ -e $f ] && sha256sum $f; done | as files
 [ ! -d @{folder} ] || base64 -w0 @{folder}/node.json 2>/dev/null | as config
@@ -89,13 +85,7 @@ docker ps --filter @{stack} --format '{{.Label "com.docker.swarm.service.name"}}
 
 
 def on_node(image: bool = False, label: str = "", drained: bool = False) -> Probe[NodeState]:
-    """Find what Consul has on a node.
-
-    Args:
-        image: Whether its engine has the image: that is known from its API.
-        label: The swarm node label ``consul``, likewise.
-        drained: Whether the swarm starts nothing there, likewise.
-    """
+    """Return the probe for a node's Consul state. The arguments come from the engine's API and are passed through."""
 
     def read(facts: Facts) -> NodeState:
         files = {}

@@ -16,7 +16,7 @@ from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts, Probe, line, number, word
 from swarmbook.ssh.probe import device as device_path
 
-#: Bytes below which a disk is not taken for the second one without being named: images alone want more.
+#: The minimum size in bytes of an automatically selected second disk. The images alone need more than this.
 SMALLEST = 4 * 2**30
 _KINDS = ("disk", "loop", "mpath")
 _SYSTEM = ("/", "/boot", "/boot/efi", "/usr", "/var", "[SWAP]")
@@ -24,29 +24,29 @@ _SYSTEM = ("/", "/boot", "/boot/efi", "/usr", "/var", "[SWAP]")
 
 @dataclass(frozen=True)
 class Disk:
-    """A node's second disk as it is.
+    """The observed state of a node's second disk.
 
     Args:
-        device: Path of the disk: as given, or by-id where it was found; empty when none was.
-        size: Bytes; 0 when there is no such disk.
-        content: What is on it, from the disk upwards (see :mod:`swarmbook.components.host.layouts`); what is not
-            ours is one word in the end.
-        unfinished: Whether the last layer was begun by a run that was killed, or is there and not active.
-        kernel: What the node's kernel can carry: ``dm``, ``thin``, ``btrfs``, ``xfs``; None when it could not be asked.
-        bare: Whether the kernel reads no partitions of it (a loop device without scanning).
-        uuid: Of the file system on top.
-        mounts: Where it, or a part of it, is mounted.
-        options: With which options its file system is mounted at the mount point.
-        fstab: Options by which fstab mounts this UUID there; empty for no such line.
-        entered: What fstab mounts at the mount point that is not ours; empty for nothing.
-        guard: Whether the engine is held back until it is mounted.
-        taken: What is mounted at the mount point that is not ours: file system and source; empty for nothing.
-        occupied: Whether the mount point holds files while nothing is mounted on it.
-        system: Whether it is the disk that the machine runs from.
-        shared: A volume group on it that lies on other disks, too.
-        others: The disks that were looked through when none was named, in words.
-        under: What lies under the mount point now: file system and source.
-        absent: What the node says of a disk that was named and is not there.
+        device: The configured path, or the by-id path of the detected disk; empty if no disk was detected.
+        size: The size in bytes; 0 if the disk does not exist.
+        content: The layers, from the disk upwards (see :mod:`swarmbook.components.host.layouts`). Foreign content is
+            summarized in one final entry.
+        unfinished: Whether the top layer is inactive, or was left incomplete by an interrupted run.
+        kernel: The kernel's features among ``dm``, ``thin``, ``btrfs`` and ``xfs``; None if the node was not probed.
+        bare: Whether the kernel ignores the disk's partitions (a loop device without partition scanning).
+        uuid: The UUID of the file system in the top layer.
+        mounts: The mount points of the disk and its parts.
+        options: The options with which its file system is mounted at Docker's mount point.
+        fstab: The options in the fstab entry for this UUID; empty if there is no entry.
+        entered: A foreign fstab entry for the mount point; empty if there is none.
+        guard: Whether the systemd drop-in is installed that makes the engine wait for the mount.
+        taken: The type and source of a foreign file system at the mount point; empty if there is none.
+        occupied: Whether the mount point contains files while nothing is mounted on it.
+        system: Whether this is the system disk.
+        shared: A volume group on this disk that also spans other disks.
+        others: Descriptions of the disks that were considered when none was configured.
+        under: The type and source of the file system that currently holds the mount point.
+        absent: The node's error message if the configured disk does not exist.
     """
 
     device: str = ""
@@ -70,9 +70,10 @@ class Disk:
     absent: str = ""
 
 
-# dm is taken for usable outside of containers only: its names are the kernel's, so that two containers could not both
-# have a volume group `docker`, and without udev its nodes are not made. A kernel that brings no modules with it may
-# have anything built in or with its host: then what it says it has counts for dm, and a file system is tried.
+# Device mapper counts as usable only outside containers. Its names are kernel-wide, so two containers could not both
+# have a volume group `docker`, and its device nodes are not created without udev. A kernel without a modules directory
+# may have any feature built in or provided by its host. In that case, /proc decides for device mapper, and file systems
+# are assumed to work.
 _KERNEL = """modules=/lib/modules/$(uname -r)
 loads() { [ -d "$modules" ] && modprobe -n -q "$1" 2>/dev/null; }
 { for fs in btrfs xfs; do { grep -qw $fs /proc/filesystems || [ ! -d "$modules" ] || loads $fs; } && echo $fs; done
@@ -102,10 +103,9 @@ cat @{guard} 2>/dev/null | as guard
 
 
 def second_disk(device: str) -> Probe[Disk]:
-    """Look for a node's second disk, and what is on it.
+    """Return the probe for a node's second disk and its content.
 
-    Args:
-        device: The disk; empty to look for it: one that carries a layout of ours, or the only empty one.
+    If ``device`` is empty, the probe selects the disk with a swarmbook layout, or else the only empty disk.
     """
     only = sh('"$(readlink -f @{device})"', device=device) if device else sh("-e 1,2,7,11")
     disks = sh(_DISKS, at=MOUNT_POINT, only=only, device=device or "/dev/null", guard=GUARD_FILE)
@@ -113,36 +113,28 @@ def second_disk(device: str) -> Probe[Disk]:
     return Probe(script, lambda facts: read_disk(facts, device))
 
 
-#: Layers from below, the node on top, and whether the last layer is not whole.
+#: The layers from the bottom up, the topmost device, and whether the top layer is incomplete.
 _Content = tuple[tuple[str, ...], str, bool]
 
 
 @dataclass(frozen=True)
-class _Found:
-    """What the answer says, in parts."""
+class _Output:
+    """The parsed sections of the probe's output."""
 
     sections: Mapping[str, list[str]]
     signatures: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
 
-    def words(self, name: str) -> list[list[str]]:
+    def rows(self, name: str) -> list[list[str]]:
         return [[part.strip() for part in line.split("|")] for line in self.sections.get(name, []) if line.strip()]
 
 
 def read_disk(facts: Facts, device: str) -> Disk:
-    """Read a node's second disk from the facts of :func:`second_disk`.
-
-    Args:
-        facts: What the node has answered.
-        device: The disk that was named, or nothing.
-
-    Raises:
-        ValueError: The answer is not what it should be.
-    """
-    sections = {name: list(found) for name, found in facts.items()}
+    """Parse the facts of :func:`second_disk`. ``device`` is the configured disk, or empty."""
+    sections = {name: list(section) for name, section in facts.items()}
     for needed in ("kernel", "disks", "signatures", "ids", "fstab", "mount", "under", "guard", "occupied", "partscan"):
         if needed not in sections:
             raise ValueError(f"the probe output has no {needed} section")
-    found = _Found(sections, _signatures(sections["signatures"]))
+    output = _Output(sections, _signatures(sections["signatures"]))
     disks = json.loads("\n".join(sections["disks"]) or "{}").get("blockdevices", [])
     common = Disk(
         device=device,
@@ -152,16 +144,16 @@ def read_disk(facts: Facts, device: str) -> Disk:
         guard="\n".join(sections["guard"]).strip() == layouts.GUARD.strip(),
         absent=line("; ".join(each for each in sections.get("absent", []) if each)),
     )
-    # udev writes what a disk's model says into names of links: one that we could not name in a command is passed over.
+    # udev puts the disk's model into link names. Skip links whose names are unsafe in a command.
     ids = [pair for pair in (each.split() for each in sections["ids"]) if len(pair) == 2 and _is_device(pair[0])]
-    read_in = {
-        disk["name"]: _disk(found, disk, replace(common, device=device or _by_id(device_path(disk["name"]), ids)))
+    parsed = {
+        disk["name"]: _disk(output, disk, replace(common, device=device or _by_id(device_path(disk["name"]), ids)))
         for disk in disks
         if disk["type"] in _KINDS
     }
     if device:
-        return next(iter(read_in.values()), common)
-    return _choose(read_in, disks, common)
+        return next(iter(parsed.values()), common)
+    return _choose(parsed, disks, common)
 
 
 def _is_device(path: str) -> bool:
@@ -171,25 +163,25 @@ def _is_device(path: str) -> bool:
         return False
 
 
-def _choose(read_in: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], common: Disk) -> Disk:
-    """Choose the one with a layout of ours; else the only empty one; else none, with all that were looked at."""
-    ours = [disk for disk in read_in.values() if layouts.matching(disk.content)]
+def _choose(parsed: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], common: Disk) -> Disk:
+    """Choose the disk with a swarmbook layout, or else the only empty disk. Otherwise list the candidates."""
+    managed = [disk for disk in parsed.values() if layouts.matching(disk.content)]
     fixed = {disk["name"] for disk in raw if not disk["ro"] and not disk["rm"] and disk["type"] != "loop"}
     empty = [
         disk
-        for name, disk in read_in.items()
+        for name, disk in parsed.items()
         if name in fixed and not disk.content and not disk.mounts and disk.size >= SMALLEST
     ]
-    chosen = ours or empty
+    chosen = managed or empty
     if len(chosen) == 1:
         return chosen[0]
     return replace(
         common,
-        others=tuple(sorted(f"{disk.device} ({gib(disk.size)}, {_in_words(disk)})" for disk in read_in.values())),
+        others=tuple(sorted(f"{disk.device} ({gib(disk.size)}, {_describe(disk)})" for disk in parsed.values())),
     )
 
 
-def _in_words(disk: Disk) -> str:
+def _describe(disk: Disk) -> str:
     if disk.system:
         return "system disk"
     if not disk.content:
@@ -198,9 +190,9 @@ def _in_words(disk: Disk) -> str:
 
 
 def _by_id(name: str, ids: Sequence[Sequence[str]]) -> str:
-    """Return the name that stays: by model and serial number, rather than by a number that says nothing.
+    """Return a stable path for a disk, or the kernel's name if there is none.
 
-    Where there is none, it is the kernel's.
+    A link with the model and serial number is preferred to one with an opaque ID.
     """
     links = [link for link, real in ids if real == name]
     return min(
@@ -211,67 +203,67 @@ def _by_id(name: str, ids: Sequence[Sequence[str]]) -> str:
 
 
 def _signatures(lines: Sequence[str]) -> dict[str, dict[str, str]]:
-    found: dict[str, dict[str, str]] = {}
+    signatures: dict[str, dict[str, str]] = {}
     values: dict[str, str] = {}
     for each in lines:
         if each.startswith("= "):
             _, node, code = each.split()
-            values = found[node] = {"code": code}
+            values = signatures[node] = {"code": code}
         elif "=" in each:
             key, _, value = each.partition("=")
             values[key] = value.replace("\\ ", " ")
-    return found
+    return signatures
 
 
 def _walk(tree: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     return [tree, *(below for child in tree.get("children", ()) for below in _walk(child))]
 
 
-def _disk(found: _Found, tree: Mapping[str, Any], common: Disk) -> Disk:
+def _disk(output: _Output, tree: Mapping[str, Any], common: Disk) -> Disk:
     nodes = _walk(tree)
     mounts = tuple(dict.fromkeys(line(node["mountpoint"]) for node in nodes if node["mountpoint"]))
-    content, top, unfinished = _content(found, tree)
-    uuid = word(found.signatures.get(top, {}).get("UUID", ""))
-    mounted, _, options = " ".join(found.sections["mount"]).partition(" ")
-    entries = [each.split() for each in found.sections["fstab"] if len(each.split()) == 2]
+    content, top, unfinished = _disk_content(output, tree)
+    uuid = word(output.signatures.get(top, {}).get("UUID", ""))
+    mounted, _, options = " ".join(output.sections["mount"]).partition(" ")
+    entries = [each.split() for each in output.sections["fstab"] if len(each.split()) == 2]
     fstab = next((options for source, options in entries if uuid and source == f"UUID={uuid}"), "")
     foreign = [
         f"{source} {options}"
         for source, options in entries
         if not (uuid and source == f"UUID={uuid}") and layouts.FSTAB_MARK not in options.split(",")
     ]
-    ours = bool(uuid) and mounted == uuid
+    is_mounted = bool(uuid) and mounted == uuid
     names = {node["name"] for node in nodes}
-    groups = {group for name, group in found.words("pvs") if name in names and group}
+    groups = {group for name, group in output.rows("pvs") if name in names and group}
     return replace(
         common,
         size=number(tree["size"]),
         content=content,
         unfinished=unfinished,
-        bare=tree["type"] == "loop" and found.sections["partscan"] != ["1"],
+        bare=tree["type"] == "loop" and output.sections["partscan"] != ["1"],
         uuid=uuid,
         mounts=mounts,
-        options=options if ours else "",
+        options=options if is_mounted else "",
         fstab=fstab,
         entered=line(next(iter(foreign), "")),
-        taken=common.under if any(found.sections["mount"]) and not ours else "",
+        taken=common.under if any(output.sections["mount"]) and not is_mounted else "",
         system=any(mount in _SYSTEM for mount in mounts),
-        shared=next((group for name, group in found.words("pvs") if group in groups and name not in names), ""),
+        shared=next((group for name, group in output.rows("pvs") if group in groups and name not in names), ""),
     )
 
 
-def _content(found: _Found, tree: Mapping[str, Any]) -> _Content:
-    """Return what is on a disk, from below; the node on top; and whether the last layer is not whole."""
-    values = found.signatures.get(tree["name"], {})
+def _disk_content(output: _Output, tree: Mapping[str, Any]) -> _Content:
+    """Return the content of a disk."""
+    values = output.signatures.get(tree["name"], {})
     parts = [child for child in tree.get("children", ()) if child["type"] == "part"]
     if "PTTYPE" not in values and not parts:
-        return _upon(found, tree)
-    names = [found.signatures.get(part["name"], {}).get("PART_ENTRY_NAME", "") for part in parts]
+        return _device_content(output, tree)
+    names = [output.signatures.get(part["name"], {}).get("PART_ENTRY_NAME", "") for part in parts]
     if values.get("PTTYPE") == "gpt" and names == [layouts.MARK]:
-        content, top, unfinished = _upon(found, parts[0])
+        content, top, unfinished = _device_content(output, parts[0])
         return (layouts.TABLE, *content), top, unfinished
     inside = [
-        " ".join(filter(None, map(found.signatures.get(part["name"], {}).get, ("TYPE", "LABEL")))) for part in parts
+        " ".join(filter(None, map(output.signatures.get(part["name"], {}).get, ("TYPE", "LABEL")))) for part in parts
     ]
     partitions = f"{len(parts)} partition{'s'[: len(parts) != 1]}" + (
         f": {', '.join(filter(None, inside))}" if any(inside) else ""
@@ -279,48 +271,48 @@ def _content(found: _Found, tree: Mapping[str, Any]) -> _Content:
     return (f"{values.get('PTTYPE', 'partitions')}" + (f" ({partitions})" if parts else ""),), tree["name"], False
 
 
-def _upon(found: _Found, node: Mapping[str, Any]) -> _Content:
-    """Return what is on a device that is not partitioned."""
+def _device_content(output: _Output, node: Mapping[str, Any]) -> _Content:
+    """Return the content of an unpartitioned device."""
     name = node["name"]
-    values = found.signatures.get(name, {})
+    values = output.signatures.get(name, {})
     if values.get("code") == "9":
         return ("cannot be read",), name, False
-    if values.get("code") == "8":  # blkid will not choose
+    if values.get("code") == "8":  # blkid found several signatures
         return ("several signatures",), name, False
     kind = values.get("TYPE", "")
     if kind == "LVM2_member":
-        return _volumes(found, node)
+        return _lvm_content(output, node)
     if kind:
         label = values.get("LABEL", "")
-        word = (
+        layer = (
             f"{kind}:{label}"
             if label == "docker"
             else f"{kind} {label} {values.get('UUID', '')}".replace("  ", " ").strip()
         )
-        return (word,), name, values.get("BEGUN", "0") != "0"
-    held = [child["type"] for child in node.get("children", ())]
-    return ((f"held by {', '.join(held)}",) if held else ()), name, False
+        return (layer,), name, values.get("BEGUN", "0") != "0"
+    holders = [child["type"] for child in node.get("children", ())]
+    return ((f"held by {', '.join(holders)}",) if holders else ()), name, False
 
 
-def _volumes(found: _Found, node: Mapping[str, Any]) -> _Content:
-    """Return what is on a physical volume; as far as LVM's commands are there to tell."""
+def _lvm_content(output: _Output, node: Mapping[str, Any]) -> _Content:
+    """Return the content of an LVM physical volume, as far as the LVM commands are installed to report it."""
     name = node["name"]
-    group = next((group for pv, group in found.words("pvs") if pv == name), "")
+    group = next((group for pv, group in output.rows("pvs") if pv == name), "")
     if not group:
         return (layouts.PHYSICAL,), name, False
-    volumes = [(lv, kind, active) for vg, lv, kind, active in found.words("lvs") if vg == group]
+    volumes = [(lv, kind, active) for vg, lv, kind, active in output.rows("lvs") if vg == group]
     below = (layouts.PHYSICAL, f"vg:{group}")
     if not volumes:
         return below, name, False
-    ours = {"data": layouts.DATA, "thinpool": layouts.POOL}
-    if group != "docker" or len(volumes) > 1 or volumes[0][0] not in ours:
+    known_volumes = {"data": layouts.DATA, "thinpool": layouts.POOL}
+    if group != "docker" or len(volumes) > 1 or volumes[0][0] not in known_volumes:
         return (*below, f"volumes {' '.join(lv for lv, _, _ in volumes)}"), name, False
     volume, kind, active = volumes[0]
-    word = ours[volume]
-    if active != "active" or (word == layouts.POOL and kind != "thin-pool"):
-        return (*below, word), name, True
+    layer = known_volumes[volume]
+    if active != "active" or (layer == layouts.POOL and kind != "thin-pool"):
+        return (*below, layer), name, True
     child = next((child for child in node.get("children", ()) if child["name"].endswith("/docker-data")), None)
-    if word == layouts.POOL or child is None:
-        return (*below, word), name, False
-    content, top, unfinished = _upon(found, child)
-    return (*below, word, *content), top, unfinished
+    if layer == layouts.POOL or child is None:
+        return (*below, layer), name, False
+    content, top, unfinished = _device_content(output, child)
+    return (*below, layer, *content), top, unfinished

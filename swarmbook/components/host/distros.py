@@ -9,16 +9,16 @@ from dataclasses import dataclass
 
 from swarmbook.base.errors import WorldError
 from swarmbook.components.host.engine_data import candidate_version, engine_too_old
-from swarmbook.components.host.packages import noted, noted_file
+from swarmbook.components.host.packages import record_file, recording_install
 from swarmbook.ssh.commands import Script, lines, sh
 
-#: Gives the fact ``os``, which :func:`read_os_release` reads.
+#: Prints the fact ``os``, which :func:`read_os_release` parses.
 OS_RELEASE = sh("cat /etc/os-release 2>/dev/null | as os")
 
-#: The engine's package, by the parameter ``docker_source``; Docker's own has the same name for apt and dnf.
+#: The engine's package for each ``docker_source``. Docker's package has the same name in apt and dnf.
 ENGINE_PACKAGES: Mapping[str, str] = {"system": "docker.io", "docker": "docker-ce"}
 
-#: All that is asked for when an engine is installed, whatever the source.
+#: Every package that an engine installation can request, from either source.
 ENGINE_OF_OURS = frozenset(
     [
         *ENGINE_PACKAGES.values(), "docker-cli", "docker-ce-cli", "containerd", "containerd.io", "runc", "iptables",
@@ -29,19 +29,19 @@ ENGINE_OF_OURS = frozenset(
 
 @dataclass(frozen=True)
 class Family:
-    """Systems that share their package manager.
+    """Distributions that share a package manager.
 
     Args:
         name: debian or rhel.
-        names: What it calls the package for a purpose.
-        installed: Template; prints which of ``packages`` are installed, a name a line.
-        versions: Template; prints name and version of those of ``packages`` that are installed, a package a line.
-        refresh: Fetches the lists of packages.
-        updates: Prints how many updates wait.
-        upgrade: Does them.
-        engine_upgrade: Prints the version that :attr:`upgrade` would give the engine; nothing if it stays.
+        names: The package name for each purpose.
+        installed: A script template that prints the installed ones among ``packages``, one per line.
+        versions: A script template that prints the name and version of each installed one among ``packages``.
+        refresh: Downloads the package lists.
+        updates: Prints the number of pending updates.
+        upgrade: Installs the pending updates.
+        engine_upgrade: Prints the engine version that :attr:`upgrade` would install; nothing if it would not change.
         install: Installs ``"$@"``.
-        lists: A file that is as old as the lists of packages.
+        lists: A path whose modification time is that of the package lists.
     """
 
     name: str
@@ -56,7 +56,7 @@ class Family:
     lists: str
 
     def packages(self, purposes: Iterable[str]) -> tuple[str, ...]:
-        """List the names of the packages for purposes, each once."""
+        """List the package names for the given purposes, without duplicates."""
         return tuple(dict.fromkeys(self.names[purpose] for purpose in purposes))
 
     def which(self, packages: Iterable[str]) -> Script:
@@ -68,16 +68,14 @@ class Family:
         return sh(self.versions, packages=packages)
 
     def install_command(self, packages: Iterable[str], further: Script | None = None) -> Script:
-        """Return the script that installs packages, on fresh lists, and notes on the node what it has added.
+        """Return the script that refreshes the lists, installs packages, and records the additions on the node.
 
-        Args:
-            packages: The packages.
-            further: Prints the names of more.
+        ``further`` is a script that prints additional package names.
         """
         return sh(
             "@!{refresh} || exit\n@!{install}",
             refresh=self.refresh,
-            install=noted(self.name, packages, self.install, further),
+            install=recording_install(self.name, packages, self.install, further),
         )
 
 
@@ -118,7 +116,7 @@ FAMILIES: Mapping[str, Family] = {
     ),
 }  # fmt: skip
 
-#: The oldest version of each system that the book is written for.
+#: The oldest supported version of each distribution.
 _OLDEST: Mapping[str, tuple[int, ...]] = {
     "debian": (12,),
     "ubuntu": (22, 4),
@@ -127,34 +125,39 @@ _OLDEST: Mapping[str, tuple[int, ...]] = {
     "rhel": (9,),
     "centos": (9,),
 }
-_KIN = {"debian": "debian", "ubuntu": "debian", "rhel": "rhel", "centos": "rhel", "rocky": "rhel", "almalinux": "rhel"}
+_FAMILY_BY_ID = {
+    "debian": "debian",
+    "ubuntu": "debian",
+    "rhel": "rhel",
+    "centos": "rhel",
+    "rocky": "rhel",
+    "almalinux": "rhel",
+}
 _SUPPORTED = "Debian 12 or later, Ubuntu 22.04 or later, Rocky, Alma or RHEL 9 or later, or a derivative that lists one of them in ID_LIKE"
 
 
 def read_os_release(lines: Iterable[str]) -> dict[str, str]:
-    """Parse the values of os-release, of which each text is cut at 200 characters."""
+    """Parse os-release, and truncate each value to 200 characters."""
     pairs = (line.partition("=") for line in lines if "=" in line and not line.startswith("#"))
     return {key: " ".join(shlex.split(value, comments=True))[:200] for key, _, value in pairs}
 
 
 def family_of(host: str, system: Mapping[str, str]) -> Family:
-    """Return the family of a system.
-
-    Args:
-        host: For the message.
-        system: Its os-release.
+    """Return the family of a host's distribution, given its os-release.
 
     Raises:
-        WorldError: It is none that the book knows, or too old.
+        WorldError: The distribution is unsupported or too old.
     """
     id, version = system.get("ID", ""), system.get("VERSION_ID", "")
-    kin = next((_KIN[word] for word in [id, *system.get("ID_LIKE", "").split()] if word in _KIN), "")
+    family_name = next(
+        (_FAMILY_BY_ID[word] for word in [id, *system.get("ID_LIKE", "").split()] if word in _FAMILY_BY_ID), ""
+    )
     numbers = tuple(int(part) for part in version.split(".") if part.isdigit())
-    # Without a number it is Debian's next one, which has none; and those of others are not comparable.
-    if kin and (id not in _OLDEST or not numbers or numbers >= _OLDEST[id]):
-        return FAMILIES[kin]
+    # Debian testing has no version number, and the numbers of derivatives are not comparable.
+    if family_name and (id not in _OLDEST or not numbers or numbers >= _OLDEST[id]):
+        return FAMILIES[family_name]
     raise WorldError(
-        f"the operating system of {host} is {'too old' if kin else 'not supported'}; nothing was changed",
+        f"the operating system of {host} is {'too old' if family_name else 'not supported'}; nothing was changed",
         where=host,
         wanted=_SUPPORTED,
         seen=system.get("PRETTY_NAME") or f"{id} {version}".strip() or "no /etc/os-release",
@@ -164,9 +167,8 @@ def family_of(host: str, system: Mapping[str, str]) -> Family:
 
 # -- the engine ------------------------------------------------------------------------------------------------------
 
-_HOME = "https://download.docker.com/linux"
-#: Fingerprints of the keys that Docker signs its packages with. What is fetched is held against them before anything
-#: trusts it.
+_DOCKER_DOWNLOADS = "https://download.docker.com/linux"
+#: The fingerprints of Docker's package signing keys. A downloaded key is verified against them before it is trusted.
 _KEYS = {"debian": "9DC858229FC7DD38854AE2D88D81803C0EBFCD88", "rhel": "060A61C51B558A7F742B77AAC52FEB6B621E9F35"}
 
 
@@ -180,7 +182,7 @@ def lacks_engine_package(system: Mapping[str, str], candidate: str = "") -> bool
     """
     id = system.get("ID", "")
     names = [id, *system.get("ID_LIKE", "").split()]
-    if any(_KIN.get(name) == "rhel" for name in names):
+    if any(_FAMILY_BY_ID.get(name) == "rhel" for name in names):
         return True
     if candidate and "ubuntu" not in names:
         return engine_too_old(candidate)
@@ -203,12 +205,11 @@ def install_engine(host: str, system: Mapping[str, str], source: str) -> list[Sc
     """List the commands that install the engine.
 
     Args:
-        host: For the message.
-        system: Its os-release.
+        system: The host's os-release.
         source: ``system``, or ``docker`` for Docker's repository.
 
     Raises:
-        WorldError: The system has no package of the engine, or Docker has no repository for it.
+        WorldError: The distribution has no engine package, or Docker has no repository for it.
     """
     family = family_of(host, system)
     if source == "system":
@@ -220,7 +221,7 @@ def install_engine(host: str, system: Mapping[str, str], source: str) -> list[Sc
                 seen=system.get("PRETTY_NAME", system.get("ID", "")),
                 next="set docker_source: docker in the parameters to install from Docker's repository",
             )
-        # Debian 13 has the client in a package of its own.
+        # Debian 13 has a separate package for the client.
         client = sh("$(@!{candidate} | grep -q . && echo docker-cli)", candidate=candidate_version("docker-cli"))
         return [family.install_command([ENGINE_PACKAGES["system"], "iptables"], client)]
     packages = [ENGINE_PACKAGES["docker"], "docker-ce-cli", "containerd.io"]
@@ -238,7 +239,7 @@ def install_engine(host: str, system: Mapping[str, str], source: str) -> list[Sc
 
 
 def _fetch_key(url: str, family: str, into: str) -> Script:
-    """Fetch a key, refuse it unless it is the pinned one and the only one, and put it in place."""
+    """Return the script that downloads a key file, and installs it only if it contains exactly the pinned key."""
     return sh(
         """set -e
 umask 022
@@ -255,7 +256,7 @@ install -m 644 "$aside/key" @{into}""",
     )
 
 
-#: A word of the host's, which goes into a file that apt reads.
+#: Validates the codename that the host reports, because it is written to an apt sources file.
 _CODENAME = re.compile(r"[a-z][a-z0-9.-]{0,40}")
 
 
@@ -272,23 +273,23 @@ def _add_apt_repository(host: str, system: Mapping[str, str]) -> list[Script]:
             next="set docker_source: system in the parameters",
         )
     key = "/etc/apt/keyrings/docker.asc"
-    entry = f"Types: deb\nURIs: {_HOME}/{base}\nSuites: {name}\nComponents: stable\nSigned-By: {key}\n"
+    entry = f"Types: deb\nURIs: {_DOCKER_DOWNLOADS}/{base}\nSuites: {name}\nComponents: stable\nSigned-By: {key}\n"
     source = "/etc/apt/sources.list.d/docker.sources"
     return [
-        lines(noted_file(key), _fetch_key(f"{_HOME}/{base}/gpg", "debian", key)),
-        lines(noted_file(source), sh("printf %s @{entry} > @{source}", entry=entry, source=source)),
+        lines(record_file(key), _fetch_key(f"{_DOCKER_DOWNLOADS}/{base}/gpg", "debian", key)),
+        lines(record_file(source), sh("printf %s @{entry} > @{source}", entry=entry, source=source)),
     ]
 
 
 def _add_dnf_repository() -> list[Script]:
     key = "/etc/pki/rpm-gpg/RPM-GPG-KEY-docker"
-    # Rocky, Alma and RHEL are of the same make as CentOS, and $releasever is 9 or 10 on each.
-    entry = f"[docker-ce-stable]\nname=Docker CE\nbaseurl={_HOME}/centos/$releasever/$basearch/stable\nenabled=1\ngpgcheck=1\ngpgkey=file://{key}\n"
+    # Rocky, Alma and RHEL are compatible with CentOS, and $releasever is 9 or 10 on all of them.
+    entry = f"[docker-ce-stable]\nname=Docker CE\nbaseurl={_DOCKER_DOWNLOADS}/centos/$releasever/$basearch/stable\nenabled=1\ngpgcheck=1\ngpgkey=file://{key}\n"
     source = "/etc/yum.repos.d/docker-ce.repo"
     return [
-        lines(noted_file(key), _fetch_key(f"{_HOME}/centos/gpg", "rhel", key)),
+        lines(record_file(key), _fetch_key(f"{_DOCKER_DOWNLOADS}/centos/gpg", "rhel", key)),
         lines(
-            noted_file(source),
+            record_file(source),
             sh("rpm --import @{key} && printf %s @{entry} > @{source}", key=key, entry=entry, source=source),
         ),
     ]

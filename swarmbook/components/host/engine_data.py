@@ -29,8 +29,8 @@ def version_of(version: str) -> tuple[int, ...]:
         >>> version_of("20.10.24+dfsg1"), version_of("5:27.3.1-1"), version_of("")
         ((20, 10, 24), (27, 3, 1), ())
     """
-    found = re.match(r"(?:\d+:)?(\d+(?:\.\d+)*)", version)
-    return tuple(map(int, found[1].split("."))) if found else ()
+    match = re.match(r"(?:\d+:)?(\d+(?:\.\d+)*)", version)
+    return tuple(map(int, match[1].split("."))) if match else ()
 
 
 def engine_too_old(version: str) -> bool:
@@ -39,11 +39,7 @@ def engine_too_old(version: str) -> bool:
 
 
 def require_supported_engine(host: str, version: str) -> None:
-    """Refuse an installed engine that is too old.
-
-    Raises:
-        WorldError: It is too old.
-    """
+    """Refuse an installed engine that is too old."""
     if engine_too_old(version):
         raise WorldError(
             f"the Docker Engine on {host} is too old",

@@ -18,13 +18,10 @@ HAS_ESP = sh(
 
 
 def incompatible_engines(versions: Mapping[str, str]) -> str:
-    """Explain why these engines cannot exchange encrypted traffic; empty if they can.
+    """Explain why these engine versions, by node, cannot exchange encrypted traffic; empty if they can.
 
     Docker 29.0.0 to 29.2.0 derive ESP's security parameter index differently from all other versions (moby/moby issue
     51798).
-
-    Args:
-        versions: The engine version of each node.
     """
     affected = [name for name, version in versions.items() if (29,) <= version_of(version) <= (29, 2, 0)]
     if len(affected) in (0, len(versions)):

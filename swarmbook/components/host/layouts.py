@@ -1,8 +1,7 @@
 """The layouts of the second disk, and the commands that create each layer.
 
-A layout is a stack of layers from the disk upwards. A disk is described the same way
-(:mod:`swarmbook.components.host.disk_probe`), so what is left to do is what the one has above the other: nothing on a
-finished disk, all of it on an empty one, and the rest where a run was killed.
+A layout is a stack of layers from the disk upwards. :mod:`swarmbook.components.host.disk_probe` describes a disk in the
+same way, so the remaining work is the difference between the two stacks. This also resumes an interrupted run.
 """
 
 from __future__ import annotations
@@ -13,7 +12,7 @@ from dataclasses import dataclass
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.ssh.commands import Script, lines, sh
 
-#: Name of the one partition. It is written together with the table, so a disk is ours from the first byte on.
+#: The name of the only partition. It is written with the partition table, so the first write identifies the disk.
 MARK = "swarmbook-docker"
 TABLE = f"gpt:{MARK}"
 PHYSICAL = "LVM2_member"
@@ -23,9 +22,9 @@ POOL = "lv:thinpool"
 BTRFS = "btrfs:docker"
 XFS = "xfs:docker"
 
-#: Keeps the engine from starting on the bare folder when the disk did not come up: it would fill the first disk, and
-#: come up without its containers. The first line waits for the mount where fstab has made a unit of it; the second
-#: holds everywhere.
+#: Prevents the engine from starting if the disk is not mounted. It would fill the first disk and start without its
+#: containers. RequiresMountsFor waits for the mount if systemd generated a unit from fstab; the assertion always
+#: applies.
 GUARD_FILE = "/etc/systemd/system/docker.service.d/swarmbook-disk.conf"
 GUARD = f"[Unit]\nRequiresMountsFor={MOUNT_POINT}\nAssertPathIsMountPoint={MOUNT_POINT}\n"
 
@@ -34,14 +33,14 @@ _PROFILE = "/etc/lvm/profile/docker-thinpool.profile"
 
 @dataclass(frozen=True)
 class Layout:
-    """How a disk is laid out.
+    """A disk layout.
 
     Args:
-        name: As the parameter ``storage_layout`` has it.
-        layers: From the disk upwards.
-        needs: What the kernel has to have (words of :attr:`swarmbook.components.host.disk_probe.Disk.kernel`).
-        tools: What has to be installed for it (purposes of :class:`swarmbook.components.host.distros.Family`).
-        options: Mount options; empty where nothing is mounted.
+        name: The value of the parameter ``storage_layout``.
+        layers: The layers, from the disk upwards.
+        needs: The required kernel features (see :attr:`swarmbook.components.host.disk_probe.Disk.kernel`).
+        tools: The required packages (purposes in :class:`swarmbook.components.host.distros.Family`).
+        options: The mount options; empty if the layout has no file system.
     """
 
     name: str
@@ -52,7 +51,7 @@ class Layout:
 
     @property
     def filesystem(self) -> str:
-        """Type of what is mounted; empty where nothing is."""
+        """The file system type; empty if the layout has none."""
         return self.layers[-1].partition(":")[0] if self.options else ""
 
     @property
@@ -61,22 +60,18 @@ class Layout:
         return ("autodefrag",) if self.filesystem == "btrfs" else ()
 
     def mounted_well(self, options: str) -> bool:
-        """Say whether a file system is mounted as this layout wants it.
-
-        Args:
-            options: Its mount options, as the kernel has them.
-        """
-        have = set(options.split(","))
-        return set(self.options.split(",")) <= have and not have & set(self.unwanted)
+        """Tell whether the mount options that the kernel reports match this layout."""
+        actual = set(options.split(","))
+        return set(self.options.split(",")) <= actual and not actual & set(self.unwanted)
 
     def on(self, bare: bool) -> tuple[str, ...]:
-        """Return the layers on a disk; a bare one is a device of which the kernel reads no partitions."""
+        """Return the layers for a disk. A ``bare`` disk gets no partition table, because the kernel would ignore it."""
         return self.layers[1:] if bare else self.layers
 
 
 _LVM = (TABLE, PHYSICAL, GROUP)
 
-#: By name. ``auto`` takes the first of :data:`AUTO` that the kernel can carry.
+#: The layouts by name. ``auto`` selects the first in :data:`AUTO` that the kernel supports.
 LAYOUTS: Mapping[str, Layout] = {
     layout.name: layout
     for layout in (
@@ -98,79 +93,71 @@ AUTO = ("lvm-btrfs", "lvm-xfs", "btrfs")
 
 
 def finished(content: Sequence[str], unfinished: bool = False) -> tuple[str, ...]:
-    """Return what of a disk's content is whole.
-
-    Args:
-        content: What is on the disk, from below.
-        unfinished: Whether its last layer was begun by a run that was killed, or is there and not active.
-    """
+    """Return a disk's complete layers: all of them, or all but the top one if it is ``unfinished``."""
     return tuple(content[:-1] if unfinished else content)
 
 
 def matching(content: Sequence[str]) -> list[Layout]:
-    """List the layouts that this is, or is the beginning of; none for an empty disk, and none for what is not ours."""
+    """List the layouts that begin with these layers. An empty or foreign disk matches none."""
     if not content:
         return []
     layers = tuple(content)
-    found = [layout for layout in LAYOUTS.values() if layout.layers[: len(layers)] == layers]
-    if layers == (BTRFS,):  # on the whole disk, where the kernel reads no partitions; until 0.1 everywhere
-        found.append(LAYOUTS["btrfs"])
-    return found
+    matches = [layout for layout in LAYOUTS.values() if layout.layers[: len(layers)] == layers]
+    if layers == (BTRFS,):  # no partition table: a bare disk, or any disk before version 0.1
+        matches.append(LAYOUTS["btrfs"])
+    return matches
 
 
-def choose(asked: str, kernel: Sequence[str], content: Sequence[str], unfinished: bool = False) -> Layout | None:
-    """Choose the layout for a disk.
+def choose(requested: str, kernel: Sequence[str], content: Sequence[str], unfinished: bool = False) -> Layout | None:
+    """Choose the layout for a disk, or return None if ``auto`` finds none that the kernel supports.
 
     Args:
-        asked: The parameter ``storage_layout``, but not ``existing``.
-        kernel: What the node's kernel has.
-        content: What is on the disk. One of ours is kept, and never laid out again because the kernel is another.
-        unfinished: Whether its last layer is not whole.
-
-    Returns:
-        The layout; None when ``auto`` finds none that the kernel can carry.
+        requested: The parameter ``storage_layout``; never ``existing``.
+        kernel: The features of the node's kernel.
+        content: The disk's layers. An existing swarmbook layout is kept even if the kernel has changed.
+        unfinished: Whether the top layer is incomplete.
     """
-    if asked != "auto":
-        return LAYOUTS[asked]
-    begun = matching(content)
-    can = [layout for layout in map(LAYOUTS.__getitem__, AUTO) if layout.needs <= set(kernel)]
-    whole = [layout for layout in begun if finished(content, unfinished) in (layout.layers, layout.layers[1:])]
-    return next(iter([*whole, *(layout for layout in can if layout in begun), *begun, *can]), None)
+    if requested != "auto":
+        return LAYOUTS[requested]
+    started = matching(content)
+    supported = [layout for layout in map(LAYOUTS.__getitem__, AUTO) if layout.needs <= set(kernel)]
+    complete = [layout for layout in started if finished(content, unfinished) in (layout.layers, layout.layers[1:])]
+    return next(iter([*complete, *(layout for layout in supported if layout in started), *started, *supported]), None)
 
 
 # -- commands --------------------------------------------------------------------------------------------------------
 
 _SETTLE = sh("[ ! -S /run/udev/control ] || udevadm settle --timeout=30")
-#: Marks our line in fstab: mount and systemd pass over options that begin with ``x-``.
+#: Marks swarmbook's fstab entry. mount and systemd ignore options that begin with ``x-``.
 FSTAB_MARK = "x-swarmbook"
-#: Of fstab, our lines of the mount point. Those of earlier versions have no mark, but the UUID of our file system.
-_MARKED = rf"\|^[^#]*[[:space:]]{MOUNT_POINT}[[:space:]].*{FSTAB_MARK}|d"
+#: A sed command that deletes the marked fstab entry. Earlier versions wrote no mark; their entries are found by UUID.
+_DELETE_MARKED = rf"\|^[^#]*[[:space:]]{MOUNT_POINT}[[:space:]].*{FSTAB_MARK}|d"
 
 
-def _real(disk: str) -> Script:
-    """Return the shell word for the device behind a path."""
+def _resolved(disk: str) -> Script:
+    """Return a shell expression for the device that a path resolves to."""
     return sh("$(readlink -f @{disk})", disk=disk)
 
 
 def _partition(disk: str) -> Script:
-    """Return the shell word for the one partition: names differ (sdb1, nvme0n1p1), and the kernel says which it is."""
-    return sh("""$(lsblk -nrpo NAME,TYPE @!{disk} | awk '$2 == "part" { print $1; exit }')""", disk=_real(disk))
+    """Return a shell expression for the disk's only partition, whose name varies (sdb1, nvme0n1p1)."""
+    return sh("""$(lsblk -nrpo NAME,TYPE @!{disk} | awk '$2 == "part" { print $1; exit }')""", disk=_resolved(disk))
 
 
-def where(layout: Layout, disk: str, bare: bool) -> Script:
-    """Return the shell word for the device that carries the file system."""
+def filesystem_device(layout: Layout, disk: str, bare: bool) -> Script:
+    """Return a shell expression for the device that holds the file system."""
     if DATA in layout.layers:
         return sh("/dev/docker/data")
-    return _real(disk) if bare else _partition(disk)
+    return _resolved(disk) if bare else _partition(disk)
 
 
-# A file system that is there already is left alone. mkfs.btrfs writes its magic last; mkfs.xfs at once, with a flag at
-# byte 126 until it is whole. Without -f, both refuse a device on which they find anything. -K: discarding terabytes
-# that hold nothing can take longer than any wait.
+# An existing file system is left unchanged. mkfs.btrfs writes its magic number last. mkfs.xfs writes it first, and sets
+# a flag at byte 126 until it finishes. Without -f, both refuse a device with any signature. -K skips the discard, which
+# can exceed any timeout on a disk of several terabytes.
 _MAKE_BTRFS = """device=@!{device}; [ "$(blkid -p -o value -s TYPE "$device")" = btrfs ] || mkfs.btrfs -q -K -L docker "$device\""""
 _MAKE_XFS = """device=@!{device}; made() { [ "$(blkid -p -o value -s TYPE "$device")" = xfs ]; }
 if made && [ "$(od -An -tu1 -j126 -N1 "$device" | tr -d " ")" = 1 ]; then mkfs.xfs -q -K -f -L docker "$device"; else made || mkfs.xfs -q -K -L docker "$device"; fi"""
-# The last part grows the pool while the group has room, as Docker's manual wants it.
+# The profile extends the pool while the volume group has space, as Docker's manual recommends.
 _MAKE_POOL = """mkdir -p @{folder}
 printf 'activation {\\n  thin_pool_autoextend_threshold=80\\n  thin_pool_autoextend_percent=20\\n}\\n' > @{profile} && sync @{profile}
 case $(lvs --noheadings -o segtype docker/thinpool 2>/dev/null | tr -d ' ') in
@@ -182,21 +169,14 @@ lvchange -q -y --metadataprofile docker-thinpool docker/thinpool"""
 
 
 def make_commands(layout: Layout, disk: str, layers: Sequence[str], bare: bool) -> list[Script]:
-    """List the commands that put layers onto a disk, one for each layer; each may be repeated.
-
-    Args:
-        layout: Of which the layers are.
-        disk: Path of the disk.
-        layers: What is missing, from below.
-        bare: Whether the kernel reads no partitions of it.
-    """
-    device = where(layout, disk, bare)
+    """List one idempotent command for each of the missing ``layers``, from the bottom up."""
+    device = filesystem_device(layout, disk, bare)
     kind = "lvm" if PHYSICAL in layout.layers else "linux"
     commands = {
         TABLE: sh(
             "echo @{table} | sfdisk -q --label gpt --wipe always --wipe-partitions always @!{disk} && @!{settle}",
             table=f"type={kind}, name={MARK}",
-            disk=_real(disk),
+            disk=_resolved(disk),
             settle=_SETTLE,
         ),
         PHYSICAL: sh("pvcreate -q -y @!{partition}", partition=_partition(disk)),
@@ -214,22 +194,20 @@ def make_commands(layout: Layout, disk: str, layers: Sequence[str], bare: bool) 
 
 
 def fstab_options(layout: Layout) -> str:
-    """Return the options of our line in fstab.
+    """Return the options of swarmbook's fstab entry.
 
-    A machine whose second disk is gone still boots (``nofail``), so that a person can log in and look; the engine does
+    With ``nofail``, a machine whose second disk is missing still boots, so that an operator can log in. The engine does
     not start.
     """
     return f"{layout.options},nofail,{FSTAB_MARK}"
 
 
 def mount_commands(layout: Layout, disk: str, bare: bool, how: str) -> list[Script]:
-    """List the commands that enter the file system in fstab, hold the engine back until it is mounted, and mount it.
+    """List the commands that add the fstab entry, make the engine depend on the mount, and mount the file system.
 
     Args:
-        layout: The layout.
-        disk: Path of the disk.
-        bare: Whether the file system lies on the whole of it.
-        how: ``mount``, ``remount`` where it is mounted with other options, or nothing.
+        bare: Whether the file system occupies the whole disk.
+        how: ``mount``, ``remount`` if it is mounted with other options, or empty to do neither.
     """
     script = [
         sh(
@@ -241,8 +219,8 @@ mkdir -p @{at} @{folder}
 printf %s @{guard} > @{file}
 sync /etc/fstab @{file} /etc @{folder}
 systemctl daemon-reload""",
-            device=where(layout, disk, bare),
-            marked=_MARKED,
+            device=filesystem_device(layout, disk, bare),
+            marked=_DELETE_MARKED,
             entry=f"{MOUNT_POINT} {layout.filesystem} {fstab_options(layout)} 0 0",
             at=MOUNT_POINT,
             folder=GUARD_FILE.rpartition("/")[0],
@@ -252,7 +230,7 @@ systemctl daemon-reload""",
     ]
     if how == "mount":
         script.append(sh("mount @{at}", at=MOUNT_POINT))
-    elif how == "remount":  # quotas are switched on at a fresh mount only, and that needs an engine that stands
+    elif how == "remount":  # only a fresh mount enables quotas, and that requires a stopped engine
         script.append(
             sh(
                 "systemctl is-active -q docker.service && mount -o @{options} @{at} || { umount @{at} && mount @{at}; }",
@@ -263,9 +241,9 @@ systemctl daemon-reload""",
     return [lines(*script)]
 
 
-#: Signatures go from above to below, and the table last: as long as anything is left, the disk is still known. While
-#: udev looks at a partition, the kernel does not forget it.
-_EMPTY = sh(
+#: Wipe the signatures from the top down and the partition table last, so that a partly wiped disk is still recognized.
+#: The kernel cannot drop a partition while udev is examining it, hence the retries.
+_WIPE_SIGNATURES = sh(
     """parts() { lsblk -nrpo NAME,TYPE "$disk" | awk '$2 == "part" { print $1 }'; }
 for part in $(parts); do wipefs -a -q -f "$part"; done
 @!{settle}
@@ -277,11 +255,7 @@ for try in 1 2 3 4 5; do [ -n "$(parts)" ] || break; @!{settle}; blockdev --rere
 
 
 def undo_commands(disk: str) -> list[Script]:
-    """List the commands that take a layout of ours away and leave the disk empty; they may be repeated.
-
-    Args:
-        disk: Path of the disk.
-    """
+    """List the idempotent commands that remove a swarmbook layout and leave the disk empty."""
     return [
         sh(
             """set -e
@@ -304,7 +278,7 @@ rm -f @{file}; rmdir @{folder} 2>/dev/null || true
 systemctl daemon-reload""",
             disk=disk,
             at=MOUNT_POINT,
-            marked=_MARKED,
+            marked=_DELETE_MARKED,
             file=GUARD_FILE,
             folder=GUARD_FILE.rpartition("/")[0],
         ),
@@ -319,17 +293,13 @@ fi
 @!{empty}""",
             disk=disk,
             profile=_PROFILE,
-            empty=_EMPTY,
+            empty=_WIPE_SIGNATURES,
         ),
     ]
 
 
 def wipe_commands(disk: str) -> list[Script]:
-    """List the commands that empty a disk, whatever is on it: mounts, swap, volume groups, arrays, partitions.
-
-    Args:
-        disk: Path of the disk.
-    """
+    """List the commands that wipe any disk, including its mounts, swap, volume groups, arrays and partitions."""
     return [
         sh(
             """set -e
@@ -350,6 +320,6 @@ done
 @!{empty}""",
             disk=disk,
             at=MOUNT_POINT,
-            empty=_EMPTY,
+            empty=_WIPE_SIGNATURES,
         )
     ]

@@ -18,7 +18,7 @@ OWNER = sh("cat @{record} 2>/dev/null", record=_CLUSTER_RECORD)
 #: Frees a node that has left its cluster for use in another one.
 RELEASE = sh("rm -f @{record}", record=_CLUSTER_RECORD)
 
-#: Gives the fact ``ownership``: ``foreign`` for a swarm that is not the cluster's, ``unrecorded`` for the cluster's
+#: Prints the fact ``ownership``: ``foreign`` for a swarm that is not the cluster's, ``unrecorded`` for the cluster's
 #: swarm without a record, and nothing for the recorded swarm or no swarm.
 #:
 #: The node's swarm certificate contains the swarm's ID. Unlike ``docker info``, it also identifies the swarm on a

@@ -1,8 +1,8 @@
 """Track the packages that swarmbook installs on a node.
 
-What was there before is its owner's. The node itself makes the note, in the script that installs: of what is there
-afterwards and was not there before. What a killed run has left of it is completed later; then only what the package
-manager had said it would install counts, since the owner may have installed other things meanwhile.
+Packages that were already installed belong to the node's owner. The installation script itself records the difference
+between the package lists before and after. If a run is interrupted, a later run completes the record. It then counts
+only the packages that the package manager had planned to install, because the owner may have installed others since.
 """
 
 from __future__ import annotations
@@ -14,12 +14,13 @@ from dataclasses import dataclass, field
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.probe import Facts, Probe, device, line, word
 
-#: On the node. Beside /etc/swarmbook, which goes when the engine is set back: packages go last.
-NOTE = "/etc/swarmbook-packages"
+#: The record's directory on the node. It is outside /etc/swarmbook, which is deleted with the engine's settings, before
+#: the packages are removed.
+RECORD_FOLDER = "/etc/swarmbook-packages"
 
-#: Functions by family. `listed` prints state and name of every package, `would` what an installation would bring,
-#: `claimed` which of some packages someone has asked for, and not only what needs them.
-_LISTED = {
+#: Shell functions by family. `listed` prints the state and name of every package. `would` prints the packages that an
+#: installation would add. `claimed` filters its input to the packages that are marked as manually installed.
+_LIST_FUNCTIONS = {
     "debian": sh("""plain() { sed "s/:$(dpkg --print-architecture)\\$//"; }
 listed() { dpkg-query -W -f '${db:Status-Status} ${binary:Package}\\n' | plain; }
 would() { LC_ALL=C apt-get -s -o Debug::NoLocking=1 install --no-install-recommends -- "$@" 2>/dev/null | sed -n 's/^Inst \\([^ ]*\\) .*/\\1/p' | plain; }
@@ -28,9 +29,9 @@ claimed() { xargs -r apt-mark showmanual -- | plain; }"""),
 would() { printf '%s\\n' "$@"; }
 claimed() { cat > /dev/null; }"""),
 }
-#: `found FILE` prints what is there and was not before, and how it goes again: a package whose settings the owner had
-#: kept is removed and not purged. Where FILE is named, only packages that it names count.
-_SETTLE = sh("""found() { [ ! -e before ] || listed | awk -v only="$1" '
+#: `found FILE` prints each new package and how to uninstall it: a package whose configuration files predate the
+#: installation is removed rather than purged. If FILE is given, only the packages listed in it count.
+_RECORD_FUNCTIONS = sh("""found() { [ ! -e before ] || listed | awk -v only="$1" '
   FILENAME == "before" { was[$2] = $1; next }
   FILENAME == "meant" { may[$1]; next }
   $1 != "config-files" && $1 != "not-installed" && (!($2 in was) || was[$2] == "config-files") && (only == "" || $2 in may) {
@@ -38,17 +39,17 @@ _SETTLE = sh("""found() { [ ! -e before ] || listed | awk -v only="$1" '
 settle() { [ ! -e before ] || { { cat added 2>/dev/null; found "$1"; } | LC_ALL=C sort -u > added.new && mv -f added.new added && rm -f before meant; }; }""")
 
 
-def noted(
-    family: str, packages: Iterable[str], install: Script, further: Script | None = None, *, folder: str = NOTE
+def recording_install(
+    family: str, packages: Iterable[str], install: Script, further: Script | None = None, *, folder: str = RECORD_FOLDER
 ) -> Script:
-    """Return an installation that notes what it adds.
+    """Wrap an installation script so that it records the packages that it adds.
 
     Args:
         family: debian or rhel.
-        packages: What is asked for.
-        install: Installs ``"$@"``.
-        further: Prints the names of more packages.
-        folder: Where it is noted.
+        packages: The requested packages.
+        install: The script that installs ``"$@"``.
+        further: A script that prints additional package names.
+        folder: The record's directory.
     """
     return sh(
         """@!{listed}
@@ -59,8 +60,8 @@ touch meant && settle meant || exit 1
 printf '%s\\n' "$@" >> asked && listed > before.new && would "$@" > meant && mv -f before.new before || exit 1
 (cd / && @!{install}); code=$?
 settle '' && exit $code""",
-        listed=_LISTED[family],
-        settle=_SETTLE,
+        listed=_LIST_FUNCTIONS[family],
+        settle=_RECORD_FUNCTIONS,
         packages=packages,
         further=further or sh(""),
         folder=folder,
@@ -68,31 +69,31 @@ settle '' && exit $code""",
     )
 
 
-def noted_file(path: str) -> Script:
-    """Return what notes a file for the package manager, before it is written, if it is not there."""
+def record_file(path: str) -> Script:
+    """Return the script that records a package manager file that is about to be created, unless it already exists."""
     return sh(
         "[ -e @{path} ] || { mkdir -p -m 700 @{folder} && echo @{entry} >> @{folder}/added; }",
         path=path,
         entry=f"file {path}",
-        folder=NOTE,
+        folder=RECORD_FOLDER,
     )
 
 
-# -- looked at ---------------------------------------------------------------------------------------------------------
+# -- inspection --------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True)
 class AddedPackages:
-    """What the book has added to a node, as far as it is still there.
+    """The packages and files that swarmbook added to a node and that are still present.
 
     Args:
-        family: debian or rhel; empty where nothing is noted.
-        packages: How each goes: purge, or remove, which leaves its settings.
-        files: Files for the package manager.
-        changed: A file among a package's settings that was changed since, by package.
-        claimed: Packages that someone else has asked for since.
-        uses: What lies on the disks, by file system or kind of volume.
-        undone: The disk whose layout goes, by the name that the kernel has for it.
+        family: debian or rhel; empty if the node has no record.
+        packages: How to uninstall each package: ``purge``, or ``remove``, which keeps its configuration.
+        files: The package manager's files, such as repository definitions and keys.
+        changed: One modified configuration file for each package that has any.
+        claimed: The packages that someone else has since installed explicitly.
+        uses: The disks that use each file system or volume type.
+        undone: The kernel's name for the disk whose layout is being removed.
     """
 
     family: str = ""
@@ -106,7 +107,7 @@ class AddedPackages:
 
 _PACKAGE = re.compile(r"[A-Za-z0-9][A-Za-z0-9+._-]*(:[a-z0-9-]+)?")
 _PATH = re.compile(r"/[A-Za-z0-9/_.-]+")
-_HOW = ("purge", "remove", "file")
+_ENTRY_TYPES = ("purge", "remove", "file")
 
 
 def _package(text: str) -> str:
@@ -118,11 +119,11 @@ def _package(text: str) -> str:
 def _read(facts: Facts) -> AddedPackages:
     family = word("".join(facts.get("family", ())))
     entries = [each.partition(" ")[::2] for each in facts.get("added", ()) if each]
-    if wrong := [how for how, _ in entries if how not in _HOW]:
-        raise ValueError(f"invalid entry type: {wrong[0][:80]!r}")
-    files = [thing for how, thing in entries if how == "file"]
-    if wrong := [path for path in files if not _PATH.fullmatch(path) or ".." in path]:
-        raise ValueError(f"invalid path: {wrong[0][:80]!r}")
+    if invalid := [action for action, _ in entries if action not in _ENTRY_TYPES]:
+        raise ValueError(f"invalid entry type: {invalid[0][:80]!r}")
+    files = [name for action, name in entries if action == "file"]
+    if invalid := [path for path in files if not _PATH.fullmatch(path) or ".." in path]:
+        raise ValueError(f"invalid path: {invalid[0][:80]!r}")
     uses: dict[str, tuple[str, ...]] = {}
     for each in filter(None, facts.get("uses", ())):
         disk, _, kind = each.partition(" ")
@@ -130,7 +131,7 @@ def _read(facts: Facts) -> AddedPackages:
     changed = (each.partition(" ")[::2] for each in facts.get("changed", ()) if each)
     return AddedPackages(
         family,
-        {_package(thing): how for how, thing in entries if how != "file"},
+        {_package(name): action for action, name in entries if action != "file"},
         tuple(files),
         {_package(package): line(path) for package, path in changed},
         tuple(_package(package) for package in facts.get("claimed", ()) if package),
@@ -140,10 +141,9 @@ def _read(facts: Facts) -> AddedPackages:
 
 
 def added_on(undone: str = "") -> Probe[AddedPackages]:
-    """Ask what is noted on a node, and what it may be used for; nothing is changed.
+    """Return the read-only probe for a node's added packages and the disks that may need them.
 
-    Args:
-        undone: The disk whose layout goes; empty for none.
+    ``undone`` is the disk whose layout is being removed, if any.
     """
     script = sh(
         """family=; if command -v dpkg-query >/dev/null; then family=debian; elif command -v rpm >/dev/null; then family=rhel; fi
@@ -181,19 +181,19 @@ if [ -d @{folder} ] && cd @{folder} && [ -n "$family" ]; then
   [ -z @{undone} ] || readlink -f @{undone} | as undone
 fi
 true""",
-        folder=NOTE,
-        debian=_LISTED["debian"],
-        rhel=_LISTED["rhel"],
-        settle=_SETTLE,
+        folder=RECORD_FOLDER,
+        debian=_LIST_FUNCTIONS["debian"],
+        rhel=_LIST_FUNCTIONS["rhel"],
+        settle=_RECORD_FUNCTIONS,
         undone=undone,
     )
     return Probe(script, _read)
 
 
-#: `needed` prints those of $all that a package beside them names as its only choice, and that one: most is known
-#: without a simulation, each of which takes seconds. `beside` prints what would go beside the packages that are named,
-#: and of apt also what would come in their place.
-_BESIDE = {
+#: `needed` prints each package in $all on which a remaining package depends without an alternative, followed by that
+#: dependent. This settles most cases without a simulation, which takes seconds. `beside` prints another package that
+#: removing its arguments would also remove or, with apt, install.
+_DEPENDENCY_FUNCTIONS = {
     "debian": sh("""plain() { sed "s/:$(dpkg --print-architecture)\\$//"; }
 needed() { dpkg-query -W -f '${db:Status-Status} ${binary:Package} ${Pre-Depends}, ${Depends}\\n' | awk -v all="$(echo $all)" -v arch="$(dpkg --print-architecture)" '
   BEGIN { n = split(all, list, " "); for (i = 1; i <= n; i++) ours[list[i]] }
@@ -207,7 +207,7 @@ needed() { dpkg-query -W -f '${db:Status-Status} ${binary:Package} ${Pre-Depends
         if (one in ours && !(one in kept)) { kept[one]; print one, queue[at]; queue[++last] = one }
       } } }'; }
 beside() { LC_ALL=C apt-get -s -o Debug::NoLocking=1 remove -- "$@" | sed -n 's/^\\(Remv\\|Purg\\|Inst\\) \\([^ ]*\\).*/\\2/p' | plain | grep -vxF "$(printf '%s\\n' $all)" | head -n 1; }"""),
-    # rpm removes nothing but what it is asked to; it says who needs it.
+    # rpm removes only the named packages, and reports their dependents.
     "rhel": sh(
         """needed() { :; }
 beside() { LC_ALL=C rpm -e --test "$@" 2>&1 | sed -n 's/.* is needed by (installed) //p' | head -n 1; }"""
@@ -216,12 +216,7 @@ beside() { LC_ALL=C rpm -e --test "$@" 2>&1 | sed -n 's/.* is needed by (install
 
 
 def what_stays(family: str, packages: Iterable[str]) -> Probe[tuple[tuple[str, ...], Mapping[str, str]]]:
-    """Ask the package manager which of some packages can go with nothing else, and which stay for whom.
-
-    Args:
-        family: debian or rhel.
-        packages: The packages.
-    """
+    """Return the probe for the packages that can be removed safely, and for a dependent of each other package."""
     script = sh(
         """@!{beside}
 aside=$(mktemp -d) && trap 'rm -rf "$aside"' EXIT || exit 1
@@ -239,9 +234,9 @@ while [ -n "$all" ] && other=$(beside $all) && [ -n "$other" ]; do
 done 3>> "$aside/stays"
 as stays < "$aside/stays"
 printf '%s\\n' $all | as goes""",
-        beside=_BESIDE[family],
+        beside=_DEPENDENCY_FUNCTIONS[family],
         packages=packages,
-        alone=_ALONE[family],
+        alone=_FIND_DEPENDENT[family],
     )
 
     def read(facts: Facts) -> tuple[tuple[str, ...], Mapping[str, str]]:
@@ -254,19 +249,19 @@ printf '%s\\n' $all | as goes""",
     return Probe(script, read)
 
 
-#: What a package alone would take that is not among the others.
-_ALONE = {
+#: Sets $other to a package outside $all that removing $package alone would affect.
+_FIND_DEPENDENT = {
     "debian": sh("other=$(beside $package)"),
-    # rpm names what needs it; what is among the others goes as well.
+    # rpm lists the dependents. Those in $all are ignored because they are removed too.
     "rhel": sh("""other=$(LC_ALL=C rpm -e --test "$package" 2>&1 | sed -n 's/.* is needed by (installed) //p' | while read -r full; do
       rpm -q --qf '%{NAME}\\n' "$full" | grep -vxF "$(printf '%s\\n' $all)"; done | head -n 1)"""),
 }
 
 
-# -- what stays in any case, and going ---------------------------------------------------------------------------------
+# -- removal -----------------------------------------------------------------------------------------------------------
 
-#: For which file systems and volumes a package is there.
-_FOR = {
+#: The file systems and volume types that need each package.
+_NEEDED_FOR = {
     "lvm2": ("LVM2_member",), "thin-provisioning-tools": ("LVM2_member",),
     "device-mapper-persistent-data": ("LVM2_member",), "btrfs-progs": ("btrfs",),
     "xfsprogs": ("xfs",),
@@ -274,29 +269,29 @@ _FOR = {
 
 
 def held_back(added: AddedPackages, engine: Iterable[str], why: str) -> dict[str, str]:
-    """Return the packages that stay no matter who needs them, and why; pure.
+    """Return the packages to keep regardless of dependencies, each with the reason.
 
     Args:
-        added: What is noted.
-        engine: The packages of an engine that stays.
-        why: Why it does; empty where it does not.
+        engine: The engine's packages.
+        why: The reason for keeping the engine; empty if it is being removed.
     """
-    found = {}
+    reasons = {}
     for package in added.packages:
-        disks = [each for kind in _FOR.get(package, ()) for each in added.uses.get(kind, ()) if each != added.undone]
+        disks = [
+            each for kind in _NEEDED_FOR.get(package, ()) for each in added.uses.get(kind, ()) if each != added.undone
+        ]
         if why and package in engine:
-            found[package] = why
+            reasons[package] = why
         elif disks:
-            found[package] = f"for {', '.join(dict.fromkeys(disks))}"
+            reasons[package] = f"for {', '.join(dict.fromkeys(disks))}"
         elif package in added.claimed:
-            found[package] = "because it was later installed explicitly"
+            reasons[package] = "because it was later installed explicitly"
         elif package in added.changed:
-            found[package] = f"{added.changed[package]} was changed"
-    return found
+            reasons[package] = f"{added.changed[package]} was changed"
+    return reasons
 
 
-#: docker.io's script leaves one of its own when the package is removed, which a purge then runs: it would delete
-#: whatever lies in the engine's folder.
+#: Removing docker.io leaves a script behind that a later purge runs, which would delete the engine's data directory.
 _REMOVE = sh("""nuke=/var/lib/docker/nuke-graph-directory.sh
 [ ! -e $nuke ] || nuke=
 DEBIAN_FRONTEND=noninteractive apt-get remove -y -q -- $all || exit
@@ -309,28 +304,26 @@ def removal(family: str, packages: Iterable[str], keep: Iterable[str], files: It
     If another package has come to depend on them since they were inspected, the script fails before removing anything.
 
     Args:
-        family: debian or rhel.
-        packages: The packages.
-        keep: Those of them whose settings stay.
-        files: Files that go with them.
+        keep: The packages whose configuration files are kept.
+        files: Additional files to delete.
     """
-    going, kept = list(packages), set(keep)
+    to_remove, kept = list(packages), set(keep)
     script = []
-    if going:
+    if to_remove:
         script.append(
             sh(
                 """@!{beside}
 all=$(printf '%s\\n' @{packages})
 other=$(beside $all)
 [ -z "$other" ] || { echo "$other would be removed as well" >&2; exit 1; }""",
-                beside=_BESIDE[family],
-                packages=going,
+                beside=_DEPENDENCY_FUNCTIONS[family],
+                packages=to_remove,
             )
         )
-    if family == "debian" and going:
+    if family == "debian" and to_remove:
         script.append(_REMOVE)
-        if purged := [package for package in going if package not in kept]:
-            # Of one without settings nothing is left, and apt may know of none of that name any more.
+        if purged := [package for package in to_remove if package not in kept]:
+            # A package without configuration files is already gone, and apt may no longer know its name.
             script.append(
                 sh(
                     """left=$(dpkg-query -W -f '${db:Status-Status} ${binary:Package}\\n' | plain | sed -n 's/^config-files //p' | grep -xF "$(printf '%s\\n' @{packages})")
@@ -338,7 +331,7 @@ other=$(beside $all)
                     packages=purged,
                 )
             )
-    elif going:
-        script.append(sh("rpm -e -- @{packages} || exit", packages=going))
-    script.append(sh("rm -rf @{things}", things=[*files, NOTE]))
+    elif to_remove:
+        script.append(sh("rpm -e -- @{packages} || exit", packages=to_remove))
+    script.append(sh("rm -rf @{things}", things=[*files, RECORD_FOLDER]))
     return lines(*script)

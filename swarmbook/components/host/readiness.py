@@ -10,8 +10,8 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
-#: Who has a lock of apt, dpkg or rpm open; the kernel's own list of locks names other inodes where a file lies on an
-#: overlay.
+#: Lists the processes that have an apt, dpkg or rpm lock file open. /proc/locks is not used because it reports
+#: different inodes for files on an overlay file system.
 USERS_SCRIPT = sh("""find /proc/[0-9]*/fd -maxdepth 1 \\( -lname /var/lib/dpkg/lock -o -lname /var/lib/dpkg/lock-frontend -o -lname /var/lib/apt/lists/lock \\
   -o -lname /var/cache/apt/archives/lock -o -lname /var/lib/rpm/.rpm.lock -o -lname /usr/lib/sysimage/rpm/.rpm.lock \\) 2>/dev/null |
 cut -d / -f 3 | sort -un | while read -r pid; do [ ! -e /proc/$pid/comm ] || echo "$pid $(cat /proc/$pid/comm 2>/dev/null)"; done""")
@@ -22,35 +22,31 @@ def _users(facts: Facts) -> str:
     return ", ".join(f"{line(name) or '?'} (process {number(pid)})" for pid, _, name in pairs)
 
 
-#: Who works with the package manager, for people; empty where no one does.
+#: Describes the processes that are using the package manager; empty if there are none.
 USERS_OF_PACKAGES: Probe[str] = Probe(sh("{ @!{users}; } | as users", users=USERS_SCRIPT), _users)
 
-#: Says what cloud-init is at, where it has not ended: it makes users, mounts disks, and may still restart the machine.
+#: Prints cloud-init's progress unless it has finished. It creates users, mounts disks and may reboot the machine.
 _CLOUD_INIT = """[ -e /run/cloud-init/enabled ] || [ -e /run/cloud-init/status.json ] || exit 0
 [ ! -e /run/cloud-init/result.json ] || exit 0
 ! systemctl is-failed -q cloud-final.service cloud-init.service 2>/dev/null || exit 0
 echo "cloud-init is at work: $(tail -n 1 /var/log/cloud-init-output.log 2>/dev/null)\""""
 
-#: What of a machine's first start is not through, for people; empty where all is.
+#: Describes the unfinished part of a machine's first boot; empty once the boot is complete.
 STARTING: Probe[str] = Probe(
     sh("(@!{ask}) | as starting", ask=sh(_CLOUD_INIT)), lambda facts: line(" ".join(facts["starting"]))
 )
 
 
 def await_start(host: Host, timeout_s: float) -> None:
-    """Wait until a machine's first start is through.
+    """Wait until a machine has finished its first boot."""
 
-    Raises:
-        WaitTimeout: It is not, in time.
-    """
-
-    def look() -> tuple[bool, str]:
-        seen = host.ask(STARTING, quiet=True)
-        return not seen, seen
+    def booted() -> tuple[bool, str]:
+        progress = host.ask(STARTING, quiet=True)
+        return not progress, progress
 
     wait_for(
         f"{host.name} has finished its first boot",
-        look,
+        booted,
         timeout_s=timeout_s,
         where=host.name,
         next=f"swarmbook ssh {host.name} cloud-init status --long; if the boot is only slow, increase wait_timeout",
@@ -59,16 +55,11 @@ def await_start(host: Host, timeout_s: float) -> None:
 
 
 def run_with_packages(host: Host, command: Script, timeout_s: float) -> None:
-    """Run a command of the package manager, once no one else works with it.
+    """Run a package manager command once no other process is using the package manager.
 
     Args:
-        host: The node.
-        command: Can be run again: one that found a lock held has changed nothing.
-        timeout_s: Seconds to wait for others, and then for the command itself.
-
-    Raises:
-        WaitTimeout: Someone works with it all the time.
-        CommandFailed: It failed for another reason.
+        command: The command. It is retried if it fails on a lock, in which case it has changed nothing.
+        timeout_s: The timeout for the wait, and again for the command itself.
     """
 
     def attempt() -> tuple[bool, str]:

@@ -19,7 +19,7 @@ from swarmbook.docker.types import docker_architecture
 from swarmbook.images import Recipe, carries, ensure_image
 from swarmbook.images.builder import foreign_architecture
 from swarmbook.images.contents import image_sbom
-from swarmbook.images.pins import ALWAYS, keeping_version, kept, pin, pinned, recipe_of
+from swarmbook.images.pins import ALWAYS, current_tag, keeping_version, pin, pinned, recipe_of
 from swarmbook.model.deployed import Kind, Material, found
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
@@ -56,7 +56,7 @@ def image_there(book: Book, name: str) -> str:
         book: The open book.
         name: A folder of ``swarmbook/images``.
     """
-    return kept(book.cluster.folder, name) or image_of(book, name)
+    return current_tag(book.cluster.folder, name) or image_of(book, name)
 
 
 def missing_images(engines: Mapping[str, Engine], wanted: Mapping[str, Iterable[str]]) -> dict[str, tuple[str, ...]]:
@@ -109,7 +109,7 @@ def image_sboms(engine: Engine, tags: Iterable[str]) -> dict[str, str]:
 
 def images_to_build(book: Book) -> bool:
     """Tell whether this computer still has to build the first images for nodes that are not in a lab."""
-    return book.params.provider != "lab" and not all(kept(book.cluster.folder, name) for name in ALWAYS)
+    return book.params.provider != "lab" and not all(current_tag(book.cluster.folder, name) for name in ALWAYS)
 
 
 def architecture_to_emulate(book: Book, builder: Engine) -> str:

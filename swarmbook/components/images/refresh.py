@@ -10,7 +10,7 @@ from swarmbook.components.images.delivery import architecture_to_emulate
 from swarmbook.docker.api import Engine
 from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.images import rebuild_images
-from swarmbook.images.pins import ALWAYS, keeping_version, kept, pin, recipe_of
+from swarmbook.images.pins import ALWAYS, current_tag, keeping_version, pin, recipe_of
 
 #: What the services of 20 and 24 are made of.
 _WHERE_RUN = ("haproxy", "exporters", "prometheus")
@@ -22,7 +22,7 @@ def images_of(book: Book) -> tuple[str, ...]:
     Args:
         book: The open book.
     """
-    return (*ALWAYS, *(name for name in _WHERE_RUN if kept(book.cluster.folder, name)))
+    return (*ALWAYS, *(name for name in _WHERE_RUN if current_tag(book.cluster.folder, name)))
 
 
 def refresh_images(book: Book) -> dict[str, str]:

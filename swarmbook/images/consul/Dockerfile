@@ -1,4 +1,5 @@
-# Consul's agent as the book runs it, from HashiCorp's signed release, plus the tools the book's probes use (ping for the MTU, getent for DNS).
+# The Consul agent from HashiCorp's signed release, plus the tools that swarmbook's probes use (ping for the MTU, getent
+# for DNS).
 ARG BASE=debian:trixie-slim
 FROM ${BASE} AS release
 ARG CONSUL_VERSION
@@ -7,7 +8,7 @@ RUN set -eu; \
     DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ca-certificates curl gpg gpgv unzip
 COPY consul-release /usr/local/bin/
 RUN bash /usr/local/bin/consul-release "$CONSUL_VERSION" /usr/local/bin
-# By which `swarmbook prune` finds this stage.
+# `swarmbook prune` finds this build stage by its label.
 LABEL swarmbook.image=consul-release
 FROM ${BASE}
 ARG CONSUL_VERSION

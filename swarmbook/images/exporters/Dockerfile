@@ -1,8 +1,10 @@
-# Prometheus's exporters of Debian trixie: one for a node, one for all members of a database. What they are given: see phase 24.
+# Prometheus exporters from Debian trixie: one per node, and one for all members of a database. Phase 24 configures
+# them.
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 
-# The node's file system is mounted below /host, and who is root there, by a program with a set-uid bit, would own its files.
+# Remove the setuid bits: the node's file system is mounted at /host, so root in the container would own the node's
+# files.
 RUN set -eu; \
     export DEBIAN_FRONTEND=noninteractive; \
     printf 'path-exclude=/usr/share/%s/*\n' doc man info locale lintian bash-completion > /etc/dpkg/dpkg.cfg.d/swarmbook; \

@@ -1,4 +1,4 @@
-# The endpoint: HAProxy of Debian trixie, in front of the members. Its settings come by a swarm config: see phase 20.
+# The endpoint: HAProxy from Debian trixie, in front of the members. Phase 20 supplies its settings as a swarm config.
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 
@@ -15,6 +15,6 @@ COPY cut.lua hold.lua /usr/local/share/swarmbook/
 
 ENV LANG=C.UTF-8
 EXPOSE 3306
-# HAProxy's own word for "finish what goes on, take nothing new".
+# HAProxy's soft stop: finish the current sessions and accept no new ones.
 STOPSIGNAL SIGUSR1
 ENTRYPOINT ["haproxy", "-W", "-db", "-f", "/etc/swarmbook/haproxy.cfg"]

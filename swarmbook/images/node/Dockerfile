@@ -1,6 +1,6 @@
-# A machine of the lab: Debian with systemd, sshd and what a rented host would have before the book starts.
-# The Docker Engine is on board, but neither enabled nor started: phase 03 does that, after phase 02 has mounted the disk it lives on.
-# Its script for SysV is not: keeping unit and script alike takes systemd half a second of Perl.
+# A lab machine: Debian with systemd, sshd and the other software of a new cloud host. The Docker Engine is installed
+# but disabled. Phase 03 starts it, after phase 02 has mounted its disk. Its SysV init script is deleted, because
+# systemd spends half a second in Perl to keep the script in sync with the unit.
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 ENV container=docker
@@ -19,7 +19,7 @@ COPY sshd.conf /etc/ssh/sshd_config.d/10-lab.conf
 COPY lab-machine /usr/local/sbin/lab-machine
 COPY lab-machine.service /etc/systemd/system/lab-machine.service
 COPY engine.conf /etc/systemd/system/docker.service.d/lab.conf
-# The last two files say that nothing is to be brought up to date: a rented machine is not at its very first boot either.
+# The .updated files make systemd skip its post-update services, which a cloud host has already run.
 RUN chmod 755 /usr/local/sbin/lab-machine && systemctl enable lab-machine.service ssh.service && systemctl set-default multi-user.target \
  && touch /etc/.updated /var/.updated
 STOPSIGNAL SIGRTMIN+3

@@ -2,7 +2,8 @@
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 
-# promtool, which Debian's package wants, is for those who write rules; nothing here runs it, and it is as large as Prometheus.
+# Debian's package depends on promtool, which is as large as Prometheus and is needed only for writing rules. It is
+# deleted.
 RUN set -eu; \
     export DEBIAN_FRONTEND=noninteractive; \
     printf 'path-exclude=/usr/share/%s/*\n' doc man info locale lintian bash-completion > /etc/dpkg/dpkg.cfg.d/swarmbook; \

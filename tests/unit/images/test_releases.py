@@ -212,8 +212,8 @@ def test_the_parameter_names_the_default_version() -> None:
 def test_a_server_is_reachable_while_it_serves_releases(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     with served(site) as address:
-        assert reachable(address, patience_s=60)
-        assert not reachable(f"{address}/nowhere", patience_s=60)
+        assert reachable(address, timeout_s=60)
+        assert not reachable(f"{address}/nowhere", timeout_s=60)
     assert not reachable(address), "nothing listens there any more"
 
 
@@ -241,7 +241,7 @@ def test_one_slow_answer_does_not_select_the_fallback(
 
     monkeypatch.setattr(releases.requests, "head", head)
     try:
-        assert reachable("http://127.0.0.1", patience_s=1.5) is expected
+        assert reachable("http://127.0.0.1", timeout_s=1.5) is expected
     finally:
         finished.set()
 

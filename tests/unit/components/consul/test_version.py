@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from swarmbook.base.errors import WorldError
-from swarmbook.components.consul.version import raft_check, refuse_version_change, takes_raft_from_all
+from swarmbook.components.consul.version import clients_can_write_raft, raft_check, refuse_version_change
 from swarmbook.images.labels import CONSUL_VERSION
 from swarmbook.params.reading import mistakes_in
 from swarmbook.phases.consul.step import _deployed_version
@@ -25,7 +25,7 @@ WITH_CLIENT = {**SERVERS, "sw4": {"server": False}}
     ],
 )  # fmt: skip
 def test_the_versions_that_took_raft_from_all(version: tuple[int, ...], takes: bool) -> None:
-    assert takes_raft_from_all(version) is takes
+    assert clients_can_write_raft(version) is takes
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,14 @@ import pytest
 
 from swarmbook.components.host import packages as added
 from swarmbook.components.host.distros import FAMILIES
-from swarmbook.components.host.packages import AddedPackages, held_back, noted, noted_file, removal, what_stays
+from swarmbook.components.host.packages import (
+    AddedPackages,
+    held_back,
+    record_file,
+    recording_install,
+    removal,
+    what_stays,
+)
 from swarmbook.ssh.commands import Script
 
 #: A package manager that knows a few packages and what each needs: `installed` and `needs` are its data.
@@ -62,14 +69,14 @@ def host(tmp_path: Path) -> Callable[[Script], subprocess.CompletedProcess[str]]
     env = {**os.environ, "PATH": f"{tmp_path / 'bin'}:{os.environ['PATH']}", "DATA": str(tmp_path)}
 
     def run(script: Script) -> subprocess.CompletedProcess[str]:
-        script_here = f"echo $$ > {tmp_path}/shell\n{script}".replace(added.NOTE, str(tmp_path / "note"))
+        script_here = f"echo $$ > {tmp_path}/shell\n{script}".replace(added.RECORD_FOLDER, str(tmp_path / "note"))
         return subprocess.run(["sh", "-c", script_here], env=env, capture_output=True, text=True, check=False)
 
     return run
 
 
 def install(*packages: str) -> Script:
-    return noted("debian", packages, FAMILIES["debian"].install)
+    return recording_install("debian", packages, FAMILIES["debian"].install)
 
 
 def note(tmp_path: Path) -> list[str]:
@@ -92,8 +99,8 @@ def test_what_is_added_is_noted_and_what_was_there_is_not(
     assert host(install("lvm2")).returncode == 0
     assert [each for each in note(tmp_path) if "docker" not in each] == ["purge containerd", "purge dmsetup", "purge iptables", "purge runc", "remove lvm2"]  # fmt: skip
     assert sorted(path.name for path in (tmp_path / "note").iterdir()) == ["added", "asked"]
-    host(noted_file(str(tmp_path / "absent")))
-    host(noted_file(str(tmp_path / "needs")))
+    host(record_file(str(tmp_path / "absent")))
+    host(record_file(str(tmp_path / "needs")))
     assert note(tmp_path)[-1] == f"file {tmp_path / 'absent'}" and not any("needs" in each for each in note(tmp_path))
     (tmp_path / "manual").write_text("runc\nlvm2\n")
     found = seen(host)
@@ -203,9 +210,9 @@ echo "installed slirp4netns" >> "$DATA/installed"
     for name in ("rpm", "dnf"):
         (tmp_path / "bin" / name).chmod(0o755)
     (tmp_path / "installed").write_text("installed bash\n")
-    rpm = noted("rhel", ["docker-ce", "bash"], FAMILIES["rhel"].install)
+    rpm = recording_install("rhel", ["docker-ce", "bash"], FAMILIES["rhel"].install)
     (tmp_path / "kill").touch()
     assert host(rpm).returncode == -signal.SIGKILL
     # Of an installation that was killed only what was asked for is known to be the book's.
-    assert host(noted("rhel", ["lvm2"], FAMILIES["rhel"].install)).returncode == 0
+    assert host(recording_install("rhel", ["lvm2"], FAMILIES["rhel"].install)).returncode == 0
     assert note(tmp_path) == ["purge docker-ce", "purge lvm2"]
