@@ -11,56 +11,40 @@ from swarmbook.state.pki import Purpose, Stage, forget_first
 
 
 def alarm_days(params: Params) -> int:
-    """Return from how many days on a certificate wakes someone: a run renews it before that.
-
-    Args:
-        params: The parameters.
-    """
+    """Return the remaining validity, in days, at which a certificate raises an alert. A run renews it earlier."""
     return min(14, params.certificate_renew_days // 2)
 
 
 def replacing(book: Book, *purposes: Purpose) -> tuple[Purpose, ...]:
-    """List those of some purposes whose authorities are being replaced, and go on by themselves.
+    """List the purposes whose CA is being rotated and can advance automatically.
 
-    The database's waits in its first stage: a person has to give its clients the next generation (``swarmbook
+    The database CA waits in its first stage, because an operator must distribute the new CA to the clients (``swarmbook
     rotate``).
-
-    Args:
-        book: The open book.
-        purposes: Which.
     """
 
-    def goes_on(purpose: Purpose) -> bool:
+    def can_advance(purpose: Purpose) -> bool:
         stage = book.authority(purpose).stage
         return stage is Stage.ISSUING or (stage is Stage.INTRODUCED and purpose is not Purpose.DATABASE)
 
-    return tuple(filter(goes_on, purposes))
+    return tuple(filter(can_advance, purposes))
 
 
 def replacements(purposes: Iterable[Purpose]) -> list[Change]:
-    """Plan the rest of some replacements.
-
-    Args:
-        purposes: What :func:`replacing` gave.
-    """
+    """Plan the remaining stages of the rotations that :func:`replacing` returned."""
     return [Change("cluster", Action.REPLACE_AUTHORITY, (purpose.value,)) for purpose in purposes]
 
 
 def advance(book: Book, *purposes: Purpose) -> bool:
-    """Take the replacements that go on to their next stage, under the cluster's lock.
-
-    Args:
-        book: The open book.
-        purposes: Which to look at.
+    """Advance the automatic CA rotations by one stage, under the cluster's lock.
 
     Returns:
-        Whether there was one; then it has to reach the nodes.
+        Whether any rotation advanced. If so, the caller must deploy the result to the nodes.
     """
-    going_on = replacing(book, *purposes)
-    if not going_on:
+    rotating = replacing(book, *purposes)
+    if not rotating:
         return False
-    with book.cluster.lock(f"{book.phase}: {', '.join(purpose.value for purpose in going_on)} CA"):
-        for purpose in going_on:
+    with book.cluster.lock(f"{book.phase}: {', '.join(purpose.value for purpose in rotating)} CA"):
+        for purpose in rotating:
             book.authority(purpose).advance()
         forget_first(book.cluster.pki_folder)
     return True

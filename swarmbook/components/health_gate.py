@@ -19,8 +19,8 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
 
 
-def _short(cluster: str) -> Probe[list[str]]:
-    """Ask which services lack a task: also those of another database, whose member may be the one too many."""
+def _incomplete_services(cluster: str) -> Probe[list[str]]:
+    """Return the probe for services that lack a task, including those of other databases in the swarm."""
     script = sh(
         """found=$(docker service ls --filter @{label} --format '{{.Replicas}} {{.Name}}') || echo yes | as failed
 echo "$found" | as services""",
@@ -30,8 +30,8 @@ echo "$found" | as services""",
     def read(facts: Mapping[str, Sequence[str]]) -> list[str]:
         if "failed" in facts:
             return ["the manager cannot list the services"]
-        found = [line(each) for each in facts["services"] if each]
-        return [each for each in found if len(set(each.split()[0].split("/"))) > 1]
+        services = [line(each) for each in facts["services"] if each]
+        return [each for each in services if len(set(each.split()[0].split("/"))) > 1]
 
     return Probe(script, read)
 
@@ -41,35 +41,28 @@ def wait_until_whole(book: Book, where: str) -> None:
 
     Every swarm node must be ready, every service complete, and every member Synced and keeping up. The Raft groups of
     the swarm and of Consul must be complete.
-
-    Args:
-        book: The open book.
-        where: For the message.
-
-    Raises:
-        WaitTimeout: It takes too long; carries the last thing seen.
     """
     manager = require_swarm(book)
     members = book.params.members()
     managers: set[str | None] = set()
 
-    def look() -> tuple[bool, str]:
+    def is_healthy() -> tuple[bool, str]:
         swarm = observe(book).nodes.values()
         managers.clear()
         managers.update(node.labels.get("name") for node in swarm if node.role is Role.MANAGER)
-        behind = [
+        not_ready = [
             f"{node.hostname}: {node.state} {node.availability}"
             for node in swarm
             if late(node) or node.availability != "active"
         ]
-        if behind:
-            return False, "; ".join(behind)
-        short = book.fleet[manager].ask(_short(book.cluster.name), quiet=True)
-        return (False, "; ".join(short)) if short else at_ease(book, members, len(members))
+        if not_ready:
+            return False, "; ".join(not_ready)
+        incomplete = book.fleet[manager].ask(_incomplete_services(book.cluster.name), quiet=True)
+        return (False, "; ".join(incomplete)) if incomplete else at_ease(book, members, len(members))
 
     wait_for(
         "all nodes are ready, and all members are Synced and free of flow control",
-        look,
+        is_healthy,
         timeout_s=book.params.wait_timeout,
         where=where,
         next="swarmbook status PARAMS",
@@ -79,14 +72,10 @@ def wait_until_whole(book: Book, where: str) -> None:
 
 
 def pass_gate(book: Book, before: str) -> None:
-    """Hold a node's turn back until the cluster is whole.
-
-    Args:
-        book: The open book.
-        before: Whose turn it is, for the message.
+    """Wait until the cluster is healthy before the operation continues with the node named in ``before``.
 
     Raises:
-        WaitTimeout: The gate does not open in time; carries the last thing seen.
+        WaitTimeout: The cluster does not become healthy in time. The error includes the last observed state.
     """
     try:
         wait_until_whole(book, before)
@@ -102,11 +91,6 @@ def pass_gate(book: Book, before: str) -> None:
 
 
 def swarm_manager(book: Book, not_on: str) -> str:
-    """Return a manager that takes commands while another node has its turn.
-
-    Args:
-        book: The open book.
-        not_on: That node.
-    """
+    """Return a manager that can take commands while the node ``not_on`` is down."""
     others = [name for name in book.params.managers() if name != not_on]
     return next((name for name in others if name in book.params.nodes), "") or require_swarm(book)

@@ -17,28 +17,29 @@ from swarmbook.ssh.probe import Facts, Probe, container_id, line
 T = TypeVar("T")
 
 
-def _part(facts: Facts) -> tuple[SwarmState, bool]:
-    state, _, manages = "".join(facts["part"]).strip().partition(" ")
-    return SwarmState.read(state or "none"), manages == "true"
+def _read_membership(facts: Facts) -> tuple[SwarmState, bool]:
+    state, _, is_manager = "".join(facts["part"]).strip().partition(" ")
+    return SwarmState.read(state or "none"), is_manager == "true"
 
 
-#: A node's part in a swarm, and whether it manages it.
-_PART: Probe[tuple[SwarmState, bool]] = Probe(
-    sh("docker info --format '{{.Swarm.LocalNodeState}} {{.Swarm.ControlAvailable}}' 2>/dev/null | as part"), _part
+#: Probes a node's swarm state, and whether it is a manager.
+_MEMBERSHIP: Probe[tuple[SwarmState, bool]] = Probe(
+    sh("docker info --format '{{.Swarm.LocalNodeState}} {{.Swarm.ControlAvailable}}' 2>/dev/null | as part"),
+    _read_membership,
 )
-#: What a manager says if it cannot list the swarm's nodes; None if it can.
-_LEADERLESS: Probe[str | None] = Probe(
+#: Probes a manager's error from listing the swarm's nodes; None on success.
+_LEADER_ERROR: Probe[str | None] = Probe(
     sh('said=$(docker node ls -q 2>&1) || echo "$said" | as failed'),
     lambda facts: line(" ".join(facts["failed"])) if "failed" in facts else None,
 )
-#: Ids of the containers of Consul's stack on a node.
+#: Probes the IDs of the Consul stack's containers on a node.
 _AGENTS: Probe[tuple[str, ...]] = Probe(
     sh("docker ps -q --filter label=com.docker.stack.namespace=consul | as agents"),
     lambda facts: tuple(container_id(each) for each in facts["agents"] if each),
 )
 
 
-_IN_WORDS = {
+_STATE_DESCRIPTIONS = {
     SwarmState.NONE: "Docker does not respond",
     SwarmState.INACTIVE: "not in a swarm",
     SwarmState.ACTIVE: "a worker",
@@ -47,14 +48,7 @@ _IN_WORDS = {
 
 
 def labs_only(params: Params) -> None:
-    """Refuse to break machines that were not made for that.
-
-    Args:
-        params: The parameters.
-
-    Raises:
-        UsageError: They are no lab.
-    """
+    """Refuse to inject faults unless the cluster is a lab."""
     if params.provider != "lab":
         raise UsageError(
             "a drill injects faults, so it runs only on lab clusters; nothing was changed",
@@ -67,16 +61,12 @@ def labs_only(params: Params) -> None:
 
 
 def believed_manager(params: Params, claiming: Sequence[str]) -> str | None:
-    """Return the first manager by the parameters among the nodes that call themselves one; None if no node does.
+    """Return the first node that reports being a manager and is one in the parameters; None if no node reports it.
 
-    A manager is sent secrets and lets other nodes join, and a stolen worker can say of itself what it likes.
-
-    Args:
-        params: The parameters.
-        claiming: Names of the nodes that say that they manage a swarm.
+    A manager receives secrets and admits nodes, so the claim of a worker, which may be compromised, is not trusted.
 
     Raises:
-        WorldError: Only workers say so.
+        WorldError: Only workers report being managers.
     """
     managers = params.managers()
     manager = next((name for name in claiming if name in managers), None)
@@ -96,72 +86,52 @@ def believed_manager(params: Params, claiming: Sequence[str]) -> str | None:
 
 
 def require_swarm(book: Book) -> str:
-    """Return the first manager by the parameters that answers as one.
-
-    Args:
-        book: The open book.
+    """Return the first manager in the parameters that confirms that it is a manager.
 
     Raises:
         OutOfOrder: There is no swarm.
-        WorldError: Only workers call themselves managers.
+        WorldError: Only workers report being managers.
     """
     first, *rest = book.ready()
-    seen = {first: ask_lately(book, book.fleet[first], _PART, quiet=True)}
-    if not (seen[first][1] and first in book.params.managers()):
-        seen |= book.fleet.each(lambda host: host.ask(_PART, quiet=True), rest)
-    manager = believed_manager(book.params, [name for name, (_, manages) in seen.items() if manages])
+    states = {first: ask_lately(book, book.fleet[first], _MEMBERSHIP, quiet=True)}
+    if not (states[first][1] and first in book.params.managers()):
+        states |= book.fleet.each(lambda host: host.ask(_MEMBERSHIP, quiet=True), rest)
+    manager = believed_manager(book.params, [name for name, (_, is_manager) in states.items() if is_manager])
     if manager is None:
         raise OutOfOrder(
             f"{first} is not a swarm manager; run notebook 03 first",
-            where=", ".join(seen),
+            where=", ".join(states),
             wanted="a swarm manager",
-            seen="; ".join(f"{name}: {_IN_WORDS.get(state, state)}" for name, (state, _) in seen.items()),
+            seen="; ".join(f"{name}: {_STATE_DESCRIPTIONS.get(state, state)}" for name, (state, _) in states.items()),
             next="swarmbook run PARAMS --from 03",
         )
     return manager
 
 
-def no_leader(manager: str, said: str) -> WorldError:
-    """Return the error for a manager that cannot list the swarm's nodes.
-
-    Args:
-        manager: Its name.
-        said: What its engine answered.
-    """
+def no_leader(manager: str, output: str) -> WorldError:
+    """Build the error for a manager that cannot list the swarm's nodes, given its engine's output."""
     return WorldError(
         "the swarm has no leader, because too many managers are down",
         where=manager,
         wanted="a majority of the managers",
-        seen=said,
+        seen=output,
         next="start the managers that are down: swarmbook run PARAMS --to 03; then: swarmbook status PARAMS",
     )
 
 
 def ask_with_leader(book: Book, manager: str, probe: Probe[T]) -> T:
-    """Make sure that the swarm has a leader, then ask a manager: without one, it finds no network and no service.
+    """Check that the swarm has a leader, then run a probe on a manager.
 
-    Args:
-        book: The open book.
-        manager: Its name.
-        probe: The question. An earlier answer to it may be from before an election ended.
-
-    Raises:
-        WorldError: It has no leader.
+    Without a leader, a manager finds no networks or services. The probe is run afresh, because a cached answer may
+    predate the end of an election.
     """
-    if (said := book.fleet[manager].ask(_LEADERLESS, quiet=True)) is not None:
-        raise no_leader(manager, said)
+    if (output := book.fleet[manager].ask(_LEADER_ERROR, quiet=True)) is not None:
+        raise no_leader(manager, output)
     return book.fleet[manager].ask(probe)
 
 
 def require_consul(book: Book) -> None:
-    """Make sure that every node runs a Consul agent.
-
-    Args:
-        book: The open book.
-
-    Raises:
-        OutOfOrder: One does not.
-    """
+    """Raise :class:`OutOfOrder` unless every node runs a Consul agent."""
     agents = book.fleet.each(lambda host: ask_lately(book, host, _AGENTS, quiet=True))
     without = [name for name, ids in agents.items() if not ids]
     if without:

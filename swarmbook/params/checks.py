@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, order=True)
 class Mistake:
-    """One thing wrong in a parameter file."""
+    """One error in a parameter file."""
 
     line: int
     key: str
@@ -28,18 +28,18 @@ class Mistake:
     fix: str
 
 
-#: Folders of a system and of an engine: no data lies there nor below them.
-_SYSTEM = (
+#: System and Docker directories. The data path may not be one of them or below them.
+_SYSTEM_FOLDERS = (
     "/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/proc", "/root", "/run", "/sbin", "/sys", "/tmp", "/usr",  # noqa: S108
     "/var/cache", "/var/lib/containerd", "/var/lib/docker", "/var/lib/dpkg", "/var/lib/rpm", "/var/lib/swarmbook", "/var/log", "/var/run",
     "/var/spool", "/var/tmp",  # noqa: S108
 )  # fmt: skip
-#: Folders that hold others' folders; data may lie below them.
-_SHARED = ("/", "/home", "/media", "/mnt", "/opt", "/var", "/var/lib")
+#: Shared parent directories. The data path may be below them, but may not be one of them.
+_SHARED_FOLDERS = ("/", "/home", "/media", "/mnt", "/opt", "/var", "/var/lib")
 
-#: Of MariaDB itself, and of the book, which verifies by a login and in a schema of its own.
+#: Accounts of MariaDB, and of swarmbook, which has its own login and schema for verification.
 _RESERVED_USERS = ("root", "mysql", "swarmbook", "public", "mariadb")
-#: `test` is dropped when a cluster is founded.
+#: `test` is dropped when a cluster is bootstrapped.
 _RESERVED_SCHEMAS = (
     "mysql",
     "sys",
@@ -52,7 +52,7 @@ _RESERVED_SCHEMAS = (
 )
 
 
-#: Ports of a node that no parameter moves.
+#: The ports that are fixed on every node.
 _PORTS = {
     22: "SSH", 53: "Consul's DNS", 2377: "the swarm's managers", 4789: "the overlay (VXLAN)", 7946: "the swarm's gossip", 8300: "Consul's servers",
     8301: "Consul's gossip", 8302: "Consul's gossip between datacenters",
@@ -74,18 +74,18 @@ _SPECIAL_RANGES = {
 def _may_hold_data(path: str) -> bool:
     plain = PurePosixPath(path)
     above = {str(folder) for folder in (plain, *plain.parents)}
-    return ".." not in plain.parts and str(plain) not in _SHARED and not above & set(_SYSTEM)
+    return ".." not in plain.parts and str(plain) not in _SHARED_FOLDERS and not above & set(_SYSTEM_FOLDERS)
 
 
 def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
-    """Check values against each other; those in ``bad`` are defaults in place of unknown values, and prove nothing."""
+    """Check values against each other. The names in ``bad`` hold placeholder defaults, so their checks are skipped."""
     for key in ("nodes", "galera_nodes", "wipe_disks"):
         names: list[str] = getattr(p, key)
-        for twice in sorted({n for n in names if names.count(n) > 1}):
-            yield Mistake(0, key, f"{twice} is listed twice", "list each node once")
+        for duplicate in sorted({n for n in names if names.count(n) > 1}):
+            yield Mistake(0, key, f"{duplicate} is listed twice", "list each node once")
     for key in ("galera_nodes", "wipe_disks"):
-        for stranger in [n for n in getattr(p, key) if n not in p.nodes and "nodes" not in bad]:
-            yield Mistake(0, key, f"{stranger} is not in nodes ({', '.join(p.nodes)})", "use a name from nodes")
+        for node in [n for n in getattr(p, key) if n not in p.nodes and "nodes" not in bad]:
+            yield Mistake(0, key, f"{node} is not in nodes ({', '.join(p.nodes)})", "use a name from nodes")
     if p.consul_version and p.consul_source == "debian":
         yield Mistake(
             0,
@@ -137,7 +137,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             "the btrfs driver requires a btrfs file system, but the layout is lvm-xfs",
             "set storage_driver: overlay2, or storage_layout: lvm-btrfs",
         )
-    if p.without:  # what is left of an odd number may be even
+    if p.without:  # skipping nodes may leave an even number of managers
         pass
     elif p.swarm_managers not in (1, 3, 5, 7):
         lower = max(n for n in (1, 3, 5, 7) if n <= max(p.swarm_managers, 1))
@@ -220,7 +220,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
     yield from _check_ports(p, bad)
     yield from _check_settings(p, bad)
     if "overlay_subnet" in subnets and "overlay_subnet" not in bad and not bad & {"nodes", "galera_nodes"}:
-        yield from _check_size(p, subnets["overlay_subnet"])
+        yield from _check_subnet_size(p, subnets["overlay_subnet"])
     for key in ("dns_primary", "dns_secondary"):
         value = getattr(p, key)
         if value:
@@ -243,7 +243,7 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             "'consul' is reserved for the Consul stack",
             "choose another name, such as galera",
         )
-    yield from _check_moment(p, bad)
+    yield from _check_restore_target(p, bad)
     yield from _check_standby(p, bad)
     yield from _check_unattended(p, bad)
     yield from _check_names(p, bad)
@@ -321,8 +321,8 @@ def _check_ec2(p: Params, bad: set[str]) -> Iterator[Mistake]:
         )
 
 
-def _check_moment(p: Params, bad: set[str]) -> Iterator[Mistake]:
-    """Refuse a moment that is none, and two of them."""
+def _check_restore_target(p: Params, bad: set[str]) -> Iterator[Mistake]:
+    """Refuse an invalid ``restore_to``, and one that is combined with ``restore_snapshot``."""
     if not p.restore_to or "restore_to" in bad:
         return
     try:
@@ -339,7 +339,7 @@ def _check_moment(p: Params, bad: set[str]) -> Iterator[Mistake]:
 
 
 def _check_standby(p: Params, bad: set[str]) -> Iterator[Mistake]:
-    """Refuse a standby that could not follow: it counts GTIDs in its binary log, and its agents hold the writer's place."""
+    """Refuse a standby without binary logs, which track its GTIDs, or without the endpoint, which elects its writer."""
     if not p.standby_of or "standby_of" in bad:
         return
     if not p.mariadb_binlog_days and "mariadb_binlog_days" not in bad:
@@ -379,18 +379,17 @@ def _check_unattended(p: Params, bad: set[str]) -> Iterator[Mistake]:
 
 
 def _check_names(p: Params, bad: set[str]) -> Iterator[Mistake]:
-    """Refuse what would be known by a name of the endpoint's: a member is called by its cluster and its node."""
+    """Refuse names that collide with the endpoint or monitoring services. A member is named CLUSTER-NODE."""
     roles = ("writer", "reader")
-    for stranger in [
-        name for name in dict.fromkeys(p.members()) if name in roles and not bad & {"nodes", "galera_nodes"}
-    ]:
+    for node in [name for name in dict.fromkeys(p.members()) if name in roles and not bad & {"nodes", "galera_nodes"}]:
         yield Mistake(
-            0, "galera_nodes" if p.galera_nodes else "nodes", f"the member on {stranger} would have the same name as the endpoint, {p.mariadb_cluster_name}-{stranger}", "rename the node"
+            0, "galera_nodes" if p.galera_nodes else "nodes", f"the member on {node} would have the same name as the endpoint, {p.mariadb_cluster_name}-{node}", "rename the node"
         )  # fmt: skip
-    # What watches has services of these names in its stack, and a member is found by the end of its service's name.
-    watchers = ("prometheus", "node-exporter", "mysqld-exporter")
-    for stranger in [name for name in dict.fromkeys(p.nodes) if name in watchers and "nodes" not in bad]:
-        yield Mistake(0, "nodes", f"{stranger} is reserved for a monitoring service", "rename the node")
+    # The monitoring stack has services with these names, and members are identified by the suffix of their service
+    # name.
+    monitoring_services = ("prometheus", "node-exporter", "mysqld-exporter")
+    for node in [name for name in dict.fromkeys(p.nodes) if name in monitoring_services and "nodes" not in bad]:
+        yield Mistake(0, "nodes", f"{node} is reserved for a monitoring service", "rename the node")
     if p.mariadb_cluster_name.endswith(tuple(f"-{each}" for each in (*roles, "endpoint", "watch"))):
         yield Mistake(
             0, "mariadb_cluster_name", f"{p.mariadb_cluster_name} could conflict with the endpoint or monitoring services of another database", "choose another name, such as galera"
@@ -398,7 +397,7 @@ def _check_names(p: Params, bad: set[str]) -> Iterator[Mistake]:
 
 
 def _check_settings(p: Params, bad: set[str]) -> Iterator[Mistake]:
-    """Refuse settings that would break the cluster; those in a file are refused by 07, before it changes anything."""
+    """Refuse settings that would break the cluster. Phase 07 checks those in a file before it changes anything."""
     if "mariadb_settings" in bad:
         return
     names = [entry for entry in p.mariadb_settings if not entry.startswith("file:")]
@@ -407,7 +406,7 @@ def _check_settings(p: Params, bad: set[str]) -> Iterator[Mistake]:
 
 
 def _check_ports(p: Params, bad: set[str]) -> Iterator[Mistake]:
-    """Two that want one port of a node: the first of them would have it."""
+    """Refuse two parameters, or a parameter and a fixed service, that use the same port."""
     taken = dict(_PORTS)
     for key in ("docker_api_port", "consul_https_port", "mariadb_port", "endpoint_writer_port", "endpoint_reader_port"):
         port: int = getattr(p, key)
@@ -419,18 +418,18 @@ def _check_ports(p: Params, bad: set[str]) -> Iterator[Mistake]:
             taken[port] = key
 
 
-def _check_size(p: Params, subnet: ipaddress.IPv4Network) -> Iterator[Mistake]:
-    """Refuse a network without an address for each member, for what 06 tries on each node, and for the engine of each node."""
-    # Two more for each node where the endpoint is wanted, one where it is watched: whether 20 and 24 are run by hand,
-    # no parameter says.
-    each = 2 + 2 * p.with_endpoint + p.with_watch
-    wanted = (1 + p.with_backups) * len(set(p.members())) + each * len(set(p.nodes)) + 1 + 2 * p.with_watch
-    if subnet.num_addresses - 2 < wanted:
-        fitting = next(bits for bits in range(30, 0, -1) if 2 ** (32 - bits) - 2 >= wanted)
+def _check_subnet_size(p: Params, subnet: ipaddress.IPv4Network) -> Iterator[Mistake]:
+    """Refuse a subnet without enough addresses for the members, and for each node's engine and phase 06 test."""
+    # Each node needs two more addresses with the endpoint, and one more with monitoring. Running phases 20 and 24
+    # manually is not visible in the parameters, and is not counted.
+    per_node = 2 + 2 * p.with_endpoint + p.with_watch
+    required = (1 + p.with_backups) * len(set(p.members())) + per_node * len(set(p.nodes)) + 1 + 2 * p.with_watch
+    if subnet.num_addresses - 2 < required:
+        fitting = next(bits for bits in range(30, 0, -1) if 2 ** (32 - bits) - 2 >= required)
         yield Mistake(
             0,
             "overlay_subnet",
-            f"{subnet} has {max(subnet.num_addresses - 2, 0)} addresses, but {wanted} are required: {'two' if p.with_backups else 'one'} for each member, {('two', 'three', 'four', 'five')[each - 2]} for each node, one for the gateway{', two for monitoring' if p.with_watch else ''}",
+            f"{subnet} has {max(subnet.num_addresses - 2, 0)} addresses, but {required} are required: {'two' if p.with_backups else 'one'} for each member, {('two', 'three', 'four', 'five')[per_node - 2]} for each node, one for the gateway{', two for monitoring' if p.with_watch else ''}",
             f"use a /{fitting} or larger",
         )
 
@@ -439,26 +438,26 @@ def _check_hosts(p: Params, bad: set[str]) -> Iterator[Mistake]:
     for key in ("hosts", "private_addresses"):
         entries: list[str] = getattr(p, key)
         names = [entry.partition("=")[0] for entry in entries]
-        ends = [entry.partition("=")[2] for entry in entries]
-        for twice in sorted({n for n in names if names.count(n) > 1}):
-            yield Mistake(0, key, f"{twice} is listed twice", "use one entry for each node")
-        for twice in sorted({end for end in ends if ends.count(end) > 1}):
+        addresses = [entry.partition("=")[2] for entry in entries]
+        for duplicate in sorted({n for n in names if names.count(n) > 1}):
+            yield Mistake(0, key, f"{duplicate} is listed twice", "use one entry for each node")
+        for duplicate in sorted({end for end in addresses if addresses.count(end) > 1}):
             yield Mistake(
                 0,
                 key,
-                f"{' and '.join(n for n, end in zip(names, ends) if end == twice)} are both {twice}",
+                f"{' and '.join(n for n, end in zip(names, addresses) if end == duplicate)} are both {duplicate}",
                 "use a separate host for each node",
             )
         if "nodes" not in bad:
-            for stranger in [n for n in names if n not in (*p.nodes, *p.without)]:
-                yield Mistake(0, key, f"{stranger} is not in nodes ({', '.join(p.nodes)})", "use a name from nodes")
-            lacking = [n for n in p.nodes if n not in names]
-            if key == "hosts" and lacking and "hosts" not in bad:
+            for node in [n for n in names if n not in (*p.nodes, *p.without)]:
+                yield Mistake(0, key, f"{node} is not in nodes ({', '.join(p.nodes)})", "use a name from nodes")
+            missing = [n for n in p.nodes if n not in names]
+            if key == "hosts" and missing and "hosts" not in bad:
                 yield Mistake(
                     0,
                     key,
-                    f"no host for {', '.join(lacking)}",
-                    f"add {', '.join(f'{n}=USER@ADDRESS' for n in lacking)}, or remove the name from nodes",
+                    f"no host for {', '.join(missing)}",
+                    f"add {', '.join(f'{n}=USER@ADDRESS' for n in missing)}, or remove the name from nodes",
                 )
     for entry in p.private_addresses:
         try:

@@ -10,7 +10,7 @@ import yaml
 from swarmbook.base.inputs import BadInput, compose_yaml
 from swarmbook.params.checks import Mistake
 
-#: Parameters of earlier versions: what to do about them. In a record they are passed over.
+#: Removed parameters, each with advice for the user. They are ignored in a run record.
 RETIRED = {
     "mariadb_root_password": "remove the line: root can log in only through the member's local socket (swarmbook ssh NODE docker exec ...); for remote administration, set mariadb_admin. If this is an unchanged sample file, run: swarmbook init --upgrade",
 }
@@ -18,15 +18,15 @@ _FORM = "write one 'name: value' per line"
 
 
 def read_flat(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mistake]]:
-    """Read a flat YAML mapping's values and line numbers; PyYAML alone keeps the last of two equal keys, silently."""
+    """Read a flat YAML mapping's values and line numbers, and report duplicate keys, which PyYAML ignores."""
     try:
         root = compose_yaml(text)
     except BadInput as error:
         return {}, {}, [Mistake(error.problem.line, error.key or "(file)", error.problem.what, error.problem.fix)]
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
-        # What it quotes may be a secret that was put where a reference belongs: an alias, to YAML, when it begins with
-        # `*`.
+        # Remove the text that the error quotes. It may be a literal secret, which YAML reads as an alias if it begins
+        # with `*`.
         problem = re.sub(r" '..+'", "", getattr(error, "problem", None) or "syntax error")
         return {}, {}, [Mistake((mark.line + 1) if mark else 1, "(file)", f"not YAML: {problem}", _FORM)]
     if root is None:

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from pydantic import BaseModel
 
-#: Methods of the parameters, and the parameter that each reads.
+#: The parameter that each method of ``Params`` reads.
 _READS = {
     "managers": "swarm_managers",
     "members": "galera_nodes",
@@ -16,12 +16,12 @@ _READS = {
 
 
 class Guarded:
-    """The parameters of one phase: reading one that its notebook does not declare is an error of the library.
+    """A view of the parameters that raises if a phase reads one that its notebook does not declare.
 
     Args:
-        params: All of them.
-        phase: The phase's number; empty: none.
-        allowed: Names of those that it declares.
+        params: All parameters.
+        phase: The phase's number; empty outside a phase.
+        allowed: The names that the phase declares.
     """
 
     def __init__(self, params: BaseModel, phase: str, allowed: Collection[str]) -> None:

@@ -1,9 +1,8 @@
 r"""The pattern and description of each kind of string parameter.
 
-No pattern lets in what a shell, SQL, YAML or a terminal would take for more than a text, and none lets in a second
-line. Texts are quoted wherever they go all the same; this is the first of two walls. The patterns are pydantic's, of
-Rust's regular expressions: there ``$`` is the end of the text, and not, as in Python, also the place before a newline
-at its end.
+No pattern admits a newline, or a character that is special to a shell, SQL, YAML or a terminal. Values are still quoted
+wherever they are used, as a second line of defence. pydantic evaluates the patterns with Rust's regular expressions, in
+which ``$`` matches only at the end of the text, and not before a final newline as in Python.
 """
 
 from __future__ import annotations
@@ -16,25 +15,25 @@ from pydantic import BeforeValidator, Field, StringConstraints
 from swarmbook.base.secrets import REFERENCE
 from swarmbook.model.pitr import PATTERN as MOMENT
 
-#: What is wanted, by the pattern that says so to a program.
-WORDS: dict[str, str] = {}
+#: The description of each pattern, for error messages.
+DESCRIPTIONS: dict[str, str] = {}
 
 
-def kind(pattern: str, words: str, most: int = 255) -> Any:
-    """Return the constraints of a kind of text.
+def kind(pattern: str, description: str, max_length: int = 255) -> Any:
+    """Return the constraints for a kind of string.
 
     Args:
-        pattern: Of the whole text, from ``^`` to ``$``.
-        words: What is wanted, for a person: goes on after "not".
-        most: Characters at most.
+        pattern: A pattern for the whole value, from ``^`` to ``$``.
+        description: The expected value in words. It follows "not" in error messages.
+        max_length: The maximum number of characters.
     """
-    WORDS[pattern] = words
-    return StringConstraints(pattern=pattern, max_length=most)
+    DESCRIPTIONS[pattern] = description
+    return StringConstraints(pattern=pattern, max_length=max_length)
 
 
 def near_name(text: str) -> str:
-    """Return the name that a node may have in the parameters, for one that its owner gave it: DB_1.example.com is db-1."""
-    short = text if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else text.partition(".")[0]  # an address stays whole
+    """Derive a valid node name from a host name: DB_1.example.com becomes db-1."""
+    short = text if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else text.partition(".")[0]  # keep all of an IP address
     label = re.sub("[^a-z0-9-]+", "-", short.lower()).strip("-")
     if not label[:1].isalpha():
         label = f"n{label}"
@@ -43,7 +42,7 @@ def near_name(text: str) -> str:
 
 _LABEL = "[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?"
 _LOGIN = r"([A-Za-z_][A-Za-z0-9_.-]*@)?(\[[0-9a-fA-F:]+\]|[A-Za-z0-9][A-Za-z0-9._-]*)(:[0-9]{1,5})?"
-_WANTED_LOGIN = "[USER@]ADDRESS[:PORT]"
+_LOGIN_SYNTAX = "[USER@]ADDRESS[:PORT]"
 
 Name = Annotated[
     str, kind("^[a-z][a-z0-9-]{0,30}[a-z0-9]$", "a name of 2 to 32 lowercase letters, digits and hyphens", 32)
@@ -56,10 +55,10 @@ Port = Annotated[int, Field(ge=1, le=65535)]
 Size = Annotated[str, kind("^[1-9][0-9]*[kKmMgG]$", "a size such as 10m or 2G", 20)]
 Address = Annotated[str, kind("^([0-9a-fA-F:.]+)?$", "an address such as 9.9.9.9, or empty", 45)]
 Network = Annotated[str, kind(r"^[0-9]{1,3}(\.[0-9]{1,3}){3}/[0-9]{1,2}$", "an IPv4 network such as 10.200.0.0/24", 18)]
-HostEntry = Annotated[str, kind(rf"^[a-z][a-z0-9-]*={_LOGIN}$", f"NAME={_WANTED_LOGIN}", 400)]
-HostLogin = Annotated[str, kind(rf"^({_LOGIN})?$", f"{_WANTED_LOGIN}, or empty", 400)]
+HostEntry = Annotated[str, kind(rf"^[a-z][a-z0-9-]*={_LOGIN}$", f"NAME={_LOGIN_SYNTAX}", 400)]
+HostLogin = Annotated[str, kind(rf"^({_LOGIN})?$", f"{_LOGIN_SYNTAX}, or empty", 400)]
 AddressEntry = Annotated[str, kind("^[a-z][a-z0-9-]*=[0-9.]+$", "NAME=ADDRESS, such as sw1=10.0.0.11", 50)]
-#: Of this computer: letters of any language, and no character that a shell takes for more than itself.
+#: A path on this computer. It may contain letters of any language, but no shell metacharacters.
 LocalPath = Annotated[
     str,
     kind(
@@ -68,7 +67,7 @@ LocalPath = Annotated[
         4096,
     ),
 ]
-#: As restic names it; credentials of a place come from restic's own environment, so none may stand in its address.
+#: A restic repository address, without credentials. restic reads those from its environment.
 Repository = Annotated[
     str,
     kind(
@@ -77,7 +76,7 @@ Repository = Annotated[
         1024,
     ),
 ]
-#: As fsspec names it; credentials come from where each kind of store has them, so none may stand in its address.
+#: An fsspec URL, without credentials. Each store reads those from its usual configuration.
 StoreAddress = Annotated[
     str,
     kind(
@@ -86,7 +85,7 @@ StoreAddress = Annotated[
         1024,
     ),
 ]
-Kept = Annotated[
+RetentionPolicy = Annotated[
     str,
     kind(
         "^([1-9][0-9]{0,3} (last|hourly|daily|weekly|monthly|yearly)(, [1-9][0-9]{0,3} (last|hourly|daily|weekly|monthly|yearly)){0,5})?$",
@@ -96,7 +95,7 @@ Kept = Annotated[
 ]
 SnapshotId = Annotated[str, kind("^(latest|[0-9a-f]{8,64})$", "latest, or the id of a snapshot", 64)]
 #: The target of a point-in-time restore.
-Moment = Annotated[
+RestoreTarget = Annotated[
     str,
     kind(
         f"^{MOMENT}?$",
@@ -109,7 +108,7 @@ ConsulVersion = Annotated[
     kind(r"^((1\.22|2\.[1-9]?[0-9])\.[1-9]?[0-9])?$", "a Consul version such as 2.0.4 (1.22.0 or later), or empty", 8),
 ]
 SecretReference = Annotated[str, kind(REFERENCE, "a reference: generate, env:NAME or file:PATH", 4096)]
-#: Of a node: absolute, without `..`, and nothing in it that mount, sed or a shell would see.
+#: An absolute path on a node, without `..` or characters that are special to mount, sed or a shell.
 HostFolder = Annotated[
     str,
     kind(r"^((/[A-Za-z0-9_-][A-Za-z0-9_.-]*)+/?)?$", "an absolute path such as /srv/mariadb, or empty", 1024),
@@ -123,10 +122,10 @@ Image = Annotated[
     kind(r"^[A-Za-z0-9][A-Za-z0-9._-]*(:[0-9]+)?(/[A-Za-z0-9][A-Za-z0-9._-]*)*(:[A-Za-z0-9_][A-Za-z0-9._-]*)?(@sha256:[0-9a-f]{64})?$",
          "the name of an image, such as debian:trixie-slim", 400),
 ]  # fmt: skip
-#: A hyphen at the end would have apt remove the package, one at the beginning be an option.
+#: apt would treat a trailing hyphen as a removal, and a leading one as an option.
 Package = Annotated[str, kind("^[A-Za-z0-9]([A-Za-z0-9+._-]*[A-Za-z0-9+])?$", "the name of a package", 128)]
 Domain = Annotated[str, kind(rf"^({_LABEL}(\.{_LABEL})*)?$", "a domain such as service.consul, or empty", 253)]
-RentedDomain = Annotated[
+CloudDomain = Annotated[
     str,
     kind(
         r"^([a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)+)?$",
@@ -142,7 +141,7 @@ Endpoint = Annotated[
         1024,
     ),
 ]
-#: Of this computer, or of a service: who hears how a run ended.
+#: A local program or a webhook that receives the outcome of a run.
 HookTarget = Annotated[
     str,
     kind(
@@ -151,7 +150,7 @@ HookTarget = Annotated[
         4096,
     ),
 ]
-#: Without credentials; each service has a kind of its own for more than that.
+#: A URL without credentials. A service that needs more has its own kind.
 ServiceUrl = Annotated[
     str,
     kind(
@@ -203,7 +202,7 @@ Label = Annotated[
 Database = Annotated[
     str, kind("^([A-Za-z][A-Za-z0-9_]{0,63})?$", "a database name of letters, digits and underscores, or empty", 64)
 ]
-#: As a server lists it; what its own words for a table may hold besides is rare.
+#: A table name as the server lists it. MariaDB allows more characters, but they are rare.
 Table = Annotated[
     str, kind(r"^[A-Za-z0-9_][A-Za-z0-9_-]{0,63}\.[A-Za-z0-9_][A-Za-z0-9_-]{0,63}$", "a table as DATABASE.TABLE", 129)
 ]
@@ -234,12 +233,12 @@ Grant = Annotated[
         400,
     ),
 ]
-#: What can be replaced; see :data:`swarmbook.model.phases.ROTATIONS`.
-#: YAML takes what is not quoted for a number.
+#: A MariaDB series. YAML reads an unquoted one as a number.
 Series = Annotated[
     Literal["11.8", "10.11"], BeforeValidator(lambda value: str(value) if isinstance(value, float) else value)
 ]
-Rotates = Literal[
+#: The items that can be rotated; see :data:`swarmbook.model.phases.ROTATIONS`.
+RotationItem = Literal[
     "all",
     "engine",
     "consul",
@@ -253,4 +252,6 @@ Rotates = Literal[
     "join-tokens",
     "unlock-key",
 ]
-Word = Annotated[str, kind("^([A-Za-z]+( [A-Za-z0-9]+)?)?$", "a confirmation such as DESTROY or LOSE 3, or empty", 40)]
+Confirmation = Annotated[
+    str, kind("^([A-Za-z]+( [A-Za-z0-9]+)?)?$", "a confirmation such as DESTROY or LOSE 3, or empty", 40)
+]

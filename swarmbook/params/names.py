@@ -11,7 +11,7 @@ from swarmbook.params.schema import Params
 #: The parameter file of the cluster that the notebooks were written for.
 FILE = "params/lab.yaml"
 _LAB = Params()
-#: A block of code, or code within a line.
+#: A fenced code block or inline code.
 _CODE = re.compile(r"```.*?```|`[^`\n]+`", re.DOTALL)
 _NAMES = re.compile(
     r"(?P<file>\bparams/lab\.yaml\b)"
@@ -23,12 +23,11 @@ _NAMES = re.compile(
 
 
 def for_cluster(text: str, parameters: Mapping[str, Any], file: str) -> str:
-    """Return a text whose commands name another cluster's file, nodes, folders and services; its other words stay.
+    """Replace the lab's file, node, folder and service names in the code of a notebook's Markdown.
 
     Args:
-        text: Markdown of a notebook.
-        parameters: The cluster's, by their names.
-        file: Its parameter file, as one types it; empty where none was named: what it is called after its cluster.
+        parameters: The target cluster's parameters, by name.
+        file: The path of its parameter file as the user types it; empty for ``params/CLUSTER.yaml``.
     """
     nodes: Sequence[str] = parameters.get("nodes") or _LAB.nodes
     cluster = str(parameters.get("cluster", _LAB.cluster))
@@ -39,9 +38,9 @@ def for_cluster(text: str, parameters: Mapping[str, Any], file: str) -> str:
         "database": str(parameters.get("mariadb_cluster_name", _LAB.mariadb_cluster_name)),
     }
 
-    def one(found: re.Match[str]) -> str:
-        if found["node"]:  # a cluster of two has no third: its last one will do
-            return nodes[min(_LAB.nodes.index(found["node"]), len(nodes) - 1)]
-        return names[str(found.lastgroup)]
+    def substitute(match: re.Match[str]) -> str:
+        if match["node"]:  # in a smaller cluster, fall back to the last node
+            return nodes[min(_LAB.nodes.index(match["node"]), len(nodes) - 1)]
+        return names[str(match.lastgroup)]
 
-    return _CODE.sub(lambda code: _NAMES.sub(one, code[0]), text)
+    return _CODE.sub(lambda code: _NAMES.sub(substitute, code[0]), text)

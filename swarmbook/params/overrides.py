@@ -12,28 +12,25 @@ from swarmbook.params.checks import Mistake
 from swarmbook.params.flat import value_of
 from swarmbook.params.schema import Params
 
-#: How they are given on the command line.
+#: The command-line option for an override.
 OPTION = "-p"
 
 
 def read_given(given: Iterable[str]) -> tuple[dict[str, Any], list[Mistake]]:
-    """Read parameters that were given as texts.
+    """Parse ``NAME=VALUE`` overrides.
 
-    A parameter that is a text takes the value as it stands, so nothing needs quotes of its own:
-    ``mariadb_version=10.11`` is no number. Any other is read as in a file.
-
-    Args:
-        given: ``NAME=VALUE`` each.
+    A string parameter takes the value literally, so ``mariadb_version=10.11`` needs no quotes. Other values are parsed
+    as YAML.
 
     Returns:
-        The values by name, and what is wrong with them. No mistake repeats a value, which may be a secret.
+        The values by name, and the mistakes. A mistake never includes the value, which may be a secret.
     """
     values: dict[str, Any] = {}
     mistakes: list[Mistake] = []
-    for one in given:
-        name, equals, text = one.partition("=")
+    for override in given:
+        name, equals, text = override.partition("=")
         if not equals:
-            shown = name if name in Params.model_fields else "NAME=VALUE"  # else it may be any text, a secret too
+            shown = name if name in Params.model_fields else "NAME=VALUE"  # unknown text may be a secret
             mistakes.append(_mistake(shown, "no value was given", f"use NAME=VALUE, such as {OPTION} wait_timeout=600"))
         elif name in values:
             mistakes.append(_mistake(name, "given twice", "keep one of the two"))

@@ -20,7 +20,7 @@ from swarmbook.model.phases import PHASES
 from swarmbook.params.checks import Mistake, cross_checks
 from swarmbook.params.flat import RETIRED, read_flat
 from swarmbook.params.kinds import (
-    WORDS,
+    DESCRIPTIONS,
     near_name,
 )  # fmt: skip
 from swarmbook.params.overrides import OPTION, read_given
@@ -28,7 +28,7 @@ from swarmbook.params.own import ExtendedParams, declarations, own_mistakes
 from swarmbook.params.schema import Params, phase_params
 from swarmbook.params.server_settings import as_entries
 
-_OF_ONE_RUN = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
+_PER_RUN = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
 
 
 def load_params(
@@ -46,15 +46,15 @@ def load_params(
 
     Args:
         path: A flat YAML file.
-        names_cluster: Refuse one that leaves the cluster's name to its default: what destroys is meant for one by name.
-        given: Parameters that count in the place of the file's, ``NAME=VALUE`` each.
+        names_cluster: Require the file to name its cluster, as destructive commands do.
+        given: Overrides for the file's values, each as ``NAME=VALUE``.
         notebook: A notebook without a number whose parameters are accepted too.
 
     Returns:
-        The parameters, defaults filled in.
+        The parameters, with defaults filled in.
 
     Raises:
-        ParameterError: Everything that is wrong with the file and with what was given, in one message.
+        ParameterError: The file or the overrides are invalid. One message lists all mistakes.
     """
     path = Path(path)
     try:
@@ -74,9 +74,9 @@ def load_params(
             code=Code.PARAMETERS_NOT_READ,
         ) from None
     values, lines, mistakes = read_flat(text)
-    beside, wrong = read_given(given)
-    values |= beside
-    mistakes += wrong
+    overrides, override_mistakes = read_given(given)
+    values |= overrides
+    mistakes += override_mistakes
     if "mariadb_settings" in values:
         values["mariadb_settings"] = as_entries(values["mariadb_settings"])
     if not values and not mistakes:
@@ -94,9 +94,10 @@ def load_params(
                 "set the cluster name, such as cluster: lab",
             )
         )
-    params, more = _validate_all(values, [reference(notebook)] if notebook else [], beside)
+    params, more = _validate_all(values, [reference(notebook)] if notebook else [], overrides)
     mistakes += [
-        replace(m, key=f"{OPTION} {m.key}") if m.key in beside else replace(m, line=lines.get(m.key, 1)) for m in more
+        replace(m, key=f"{OPTION} {m.key}") if m.key in overrides else replace(m, line=lines.get(m.key, 1))
+        for m in more
     ]
     _raise(mistakes, str(path))
     assert params is not None
@@ -104,7 +105,7 @@ def load_params(
 
 
 def changed_in(phase: str, namespace: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the parameters that a notebook's cell sets to something else than their defaults.
+    """Return the parameters that a notebook's cell sets to values other than their defaults.
 
     Args:
         phase: Number of the notebook, such as ``"04"``.
@@ -124,10 +125,10 @@ def params_from_namespace(phase: str, namespace: Mapping[str, Any], file: Params
     Args:
         phase: Number of the notebook, such as ``"04"``.
         namespace: The notebook's variables (``globals()``).
-        file: What counts where the cell has the default.
+        file: The parameters to use wherever the cell has the default value.
 
     Raises:
-        ParameterError: Everything that is wrong with the values.
+        ParameterError: The values are invalid. One message lists all mistakes.
     """
     names = phase_params(phase)
     values = {name: namespace[name] for name in names if name in namespace}
@@ -140,20 +141,20 @@ def params_from_namespace(phase: str, namespace: Mapping[str, Any], file: Params
 
 
 def mistakes_in(values: Mapping[str, Any]) -> list[Mistake]:
-    """List everything that is wrong with parameters, given by name; what is not among them has its default."""
+    """List all mistakes in parameter values, given by name. Omitted parameters have their defaults."""
     return _validate_all(values, ())[1]
 
 
 def params_from_record(values: Mapping[str, Any], source: str, notebooks: Iterable[str] = ()) -> Params:
-    """Read parameters as a run or a plan has kept them.
+    """Read the parameters that a run record or a plan has stored.
 
     Args:
-        values: By name.
-        source: Where they were kept, for the message.
+        values: The stored values, by name.
+        source: Where they were stored, for the error message.
         notebooks: The notebooks that they are for.
 
     Raises:
-        ParameterError: This swarmbook does not take them.
+        ParameterError: This version of swarmbook does not accept the values.
     """
     params, mistakes = _validate_all({name: value for name, value in values.items() if name not in RETIRED}, notebooks)
     _raise(mistakes, source)
@@ -162,9 +163,12 @@ def params_from_record(values: Mapping[str, Any], source: str, notebooks: Iterab
 
 
 def differing(kept: Params, given: Params, named: Iterable[str] = ()) -> str:
-    """List what two sets of parameters differ in, a line each; what is of one run alone is compared only if it is ``named``."""
-    passed_over = _OF_ONE_RUN - set(named)
-    old, new = kept.model_dump(exclude=passed_over), given.model_dump(exclude=passed_over)
+    """Describe the differences between two sets of parameters, one per line.
+
+    Parameters that apply to a single run, such as ``confirm``, are compared only if they are in ``named``.
+    """
+    ignored = _PER_RUN - set(named)
+    old, new = kept.model_dump(exclude=ignored), given.model_dump(exclude=ignored)
     return "\n".join(
         f"{name}: was {old.get(name, 'the default')!r}, now {new.get(name, 'the default')!r}"
         for name in old | new
@@ -193,34 +197,34 @@ def _validate_all(
 def _raise(mistakes: list[Mistake], source: str) -> None:
     if not mistakes:
         return
-    found = listed([f"{_place(m)}: {m.what}\n    fix: {m.fix}" for m in sorted(mistakes)])
+    listing = listed([f"{_location(m)}: {m.what}\n    fix: {m.fix}" for m in sorted(mistakes)])
     raise ParameterError(
         f"{many(len(mistakes), 'mistake')} in the parameters; nothing was changed",
         where=source,
-        seen=found,
+        seen=listing,
         next="correct the errors listed above and run again",
     )
 
 
-def _place(mistake: Mistake) -> str:
+def _location(mistake: Mistake) -> str:
     return f"line {mistake.line}: {mistake.key}" if mistake.line else mistake.key
 
 
 def _validate(
     values: Mapping[str, Any], names: Iterable[str] = Params.model_fields
 ) -> tuple[Params | None, list[Mistake]]:
-    """Return the parameters, or what is wrong with ``names``: a notebook leaves the others at their defaults."""
+    """Validate the parameters in ``names``. The others are at their defaults, as in a notebook's cell."""
     mistakes: list[Mistake] = []
-    good = dict(values)
+    valid = dict(values)
     try:
-        params = Params.model_validate(good)
+        params = Params.model_validate(valid)
     except ValidationError as error:
         for item in error.errors():
             key = str(item["loc"][0])
-            good.pop(key, None)
+            valid.pop(key, None)
             mistakes.append(_mistake(key, item))
-        try:  # what is left can still be held against itself, so that all mistakes are reported at once
-            params = Params.model_validate(good)
+        try:  # cross-check the remaining values, so that all mistakes are reported at once
+            params = Params.model_validate(valid)
         except ValidationError:
             return None, mistakes
     reported = {m.key for m in mistakes}
@@ -232,14 +236,14 @@ def _validate(
     return (None if mistakes else params), mistakes
 
 
-def _near(key: str, given: str) -> str:
-    """Say which name to use for a node whose owner calls it otherwise; empty where that is not what is wrong."""
+def _name_suggestion(key: str, given: str) -> str:
+    """Suggest a valid node name in place of a host name; empty if the name is not the problem."""
     name, equals, rest = given.partition("=") if key in ("hosts", "private_addresses") else (given, "", "")
     if key not in ("nodes", "galera_nodes", "wipe_disks", "without", "hosts", "private_addresses") or not name:
         return ""
-    if (near := near_name(name)) == name or (key in ("hosts", "private_addresses") and not rest):
+    if (suggestion := near_name(name)) == name or (key in ("hosts", "private_addresses") and not rest):
         return ""
-    return f"{near}{equals}{rest}; this name is used only by swarmbook, so the host can keep its hostname"
+    return f"{suggestion}{equals}{rest}; this name is used only by swarmbook, so the host can keep its hostname"
 
 
 def _mistake(key: str, item: Any) -> Mistake:
@@ -253,11 +257,11 @@ def _mistake(key: str, item: Any) -> Mistake:
     field = Params.model_fields[key]
     at = "".join(f"[{part}]" for part in item["loc"][1:])
     secret = key == "mariadb_users" or any(getattr(limit, "pattern", "") == REFERENCE for limit in field.metadata)
-    # A value that should have been a reference may well be the secret itself: it is not repeated.
-    seen = "" if secret else f" (seen: {cut(repr(item['input']), 200)})"
+    # An invalid reference may be the secret itself, so it is not shown.
+    actual = "" if secret else f" (seen: {cut(repr(item['input']), 200)})"
     fix = f"{field.description}; default {field.default!r}"
     if isinstance(item["input"], str) and "pattern" in item.get("ctx", {}):
-        fix = _near(key, item["input"]) or fix
-    wanted = WORDS.get(item.get("ctx", {}).get("pattern", ""))
-    what = f"not {wanted}" if wanted else item["msg"].lower()
-    return Mistake(0, key, f"{at}{' ' if at else ''}{what}{seen}", fix)
+        fix = _name_suggestion(key, item["input"]) or fix
+    expected = DESCRIPTIONS.get(item.get("ctx", {}).get("pattern", ""))
+    what = f"not {expected}" if expected else item["msg"].lower()
+    return Mistake(0, key, f"{at}{' ' if at else ''}{what}{actual}", fix)

@@ -1,8 +1,8 @@
 """Each parameter's name, type, default, help and phases.
 
-Parameters live in flat YAML (so that ``papermill -f`` takes the same file) and are strict: an unknown key, a wrong
-type, a key given twice and two values that contradict each other are all reported at once, each with file, line and
-fix. A parameter never holds a secret, only a reference to one (see :mod:`swarmbook.base.secrets`).
+Parameters are stored as flat YAML, so that ``papermill -f`` accepts the same file. Validation is strict: unknown keys,
+wrong types, duplicate keys and contradictory values are all reported at once, each with its file, line and fix. A
+parameter never holds a secret, only a reference to one (see :mod:`swarmbook.base.secrets`).
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from swarmbook.params.guarded import Guarded
 
 # isort: off
 from swarmbook.params.kinds import (
-    Address, AddressEntry, ConsulVersion, Database, DatabaseName, DeclaredUser, DiskDevice, Domain, Endpoint, Grant, HookTarget, HostEntry, HostFolder, HostLogin, Image, Kept, Label, LocalPath, MachineImage, MachineType,
-    Moment, Name, NameOrNone, Network, Package, Port, RentedDomain, Repository, Rotates, SecretReference, SecurityGroup, Series, ServiceUrl, Setting, Size, SnapshotId,
-    StoreAddress, Subnet, SubnetId, SystemCode, SystemUser, Table, User, UserName, Word,
+    Address, AddressEntry, ConsulVersion, Database, DatabaseName, DeclaredUser, DiskDevice, Domain, Endpoint, Grant, HookTarget, HostEntry, HostFolder, HostLogin, Image, RetentionPolicy, Label, LocalPath, MachineImage, MachineType,
+    RestoreTarget, Name, NameOrNone, Network, Package, Port, CloudDomain, Repository, RotationItem, SecretReference, SecurityGroup, Series, ServiceUrl, Setting, Size, SnapshotId,
+    StoreAddress, Subnet, SubnetId, SystemCode, SystemUser, Table, User, UserName, Confirmation,
 )  # fmt: skip
 from swarmbook.params.kinds import DatabaseOrTable, Email, GivenSecret, SmtpServer, UrlOrSecret
 # isort: on
@@ -93,10 +93,10 @@ class Params(BaseModel):
     ssh_agent: LocalPath = _p(
         "", "00 01", "SSH agent for your own hosts: SSH_AUTH_SOCK or a socket path; empty: no agent"
     )
-    # Of rented machines, a line each.
+    # Cloud provider parameters, one per line.
     # fmt: off
     sl_endpoint: Endpoint = _p("", "00 01 21 22 23 91", "URL of the SoftLayer API, or the word rehearsal to use a local simulator; empty: the URL in ~/.softlayer, or the public API")
-    sl_domain: RentedDomain = _p("", "01 21 22 23 91", "domain of the instances, such as example.com")
+    sl_domain: CloudDomain = _p("", "01 21 22 23 91", "domain of the instances, such as example.com")
     sl_region: Name = _p("dal10", "01", "datacenter for new instances")
     sl_cpu: int = _p(2, "01", "number of cores per instance", ge=1, le=64)
     sl_memory: int = _p(4096, "01", "memory per instance, in MB", ge=1024, le=262144)
@@ -328,7 +328,7 @@ class Params(BaseModel):
         "11 12 13 26 27",
         "repository password, required to read any backup: generate, env:NAME or file:PATH",
     )
-    backup_keep: Kept = _p(
+    backup_keep: RetentionPolicy = _p(
         "3 last, 7 daily, 4 weekly, 6 monthly",
         "26",
         "retention policy, applied after each backup; empty: keep all backups",
@@ -371,7 +371,7 @@ class Params(BaseModel):
         0, "13", "time at which a disaster recovery started, in seconds since 1970; set by swarmbook restore-kit", ge=0
     )
     restore_snapshot: SnapshotId = _p("latest", "12 27", "snapshot to restore: latest, or a prefix of its ID")
-    restore_to: Moment = _p(
+    restore_to: RestoreTarget = _p(
         "",
         "12 13 27",
         "point in time to restore to, as an ISO 8601 time (UTC unless it has an offset) or a GTID; empty: restore the backup without replaying binary logs",
@@ -389,7 +389,7 @@ class Params(BaseModel):
         "28",
         "whether to promote this standby cluster: no, switch (planned switchover), or lost (failover when the source cluster is down)",
     )
-    rotate: list[Rotates] = _p(
+    rotate: list[RotationItem] = _p(
         [],
         "29",
         "what to rotate: a CA (engine, consul, replication, database, swarm), gossip-key, consul-tokens, password, watch-password, join-tokens, unlock-key, or all",
@@ -477,7 +477,7 @@ class Params(BaseModel):
         "90",
         "whether destroy removes the packages that swarmbook installed: always, never, or auto (only on your own hosts); a package is kept if another package depends on it",
     )
-    confirm: Word = _p(
+    confirm: Confirmation = _p(
         "",
         "01 02 21 23 25 27 28 90 91",
         "word that confirms a costly or destructive step: ORDER (notebook 01), DESTROY (02, 90), CANCEL (21, 23, 91), LOSE followed by the number of lost transactions (25), RESTORE (27), PROMOTE (28)",
@@ -488,11 +488,11 @@ class Params(BaseModel):
         return self.nodes[: self.swarm_managers]
 
     def members(self) -> list[str]:
-        """Return the nodes that carry a Galera member, first the one that bootstraps."""
+        """Return the nodes that run a Galera member, starting with the one that bootstraps the cluster."""
         return list(self.galera_nodes or self.nodes)
 
     def names(self) -> list[str]:
-        """Return what the cluster's parts are called: such a name is shown everywhere, and no secret may be one."""
+        """Return the names of the cluster's components. They are displayed everywhere, so no secret may equal one."""
         fields = type(self).model_fields
         return [
             *self.nodes,
@@ -504,18 +504,18 @@ class Params(BaseModel):
         ]  # fmt: skip
 
     def walled(self) -> bool:
-        """Tell whether the nodes get a wall."""
+        """Tell whether the nodes get swarmbook's firewall."""
         return self.firewall == "always" or (self.firewall == "auto" and self.provider != "lab")
 
     def packages_go(self) -> bool:
-        """Tell whether 90 removes the packages that the book has installed."""
+        """Tell whether phase 90 removes the packages that swarmbook installed."""
         return self.undo_packages == "always" or (self.undo_packages == "auto" and self.provider == "generic")
 
     def view(self, phase: str) -> Params:
-        """Return these parameters as one phase may see them: all of them unless it is a built-in phase.
+        """Return a view of the parameters for one phase.
 
-        What the type says is :class:`Params`; what it is refuses, at once, a parameter that the phase's notebook does
-        not declare.
+        For a built-in phase, reading a parameter that its notebook does not declare raises ``AttributeError``. Other
+        phases can read all parameters. The view is typed as :class:`Params`, but is a proxy.
         """
         return cast("Params", Guarded(self, phase, phase_params(phase) if phase in PHASES else Params.model_fields))
 

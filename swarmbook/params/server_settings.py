@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 _ON = "|on|true|1"
-#: The settings that swarmbook manages but accepts with some values, as regular expressions, and how to say that.
+#: The managed settings that accept some values: a regular expression for the values, and its description.
 _VALUES = {
     "wsrep_on": (_ON, "ON"),
     "binlog_format": ("row", "ROW"),
@@ -56,58 +56,51 @@ _MANAGED = (
 
 
 def normal(name: str) -> str:
-    """Return a setting's name as the server knows it.
+    """Return a setting's canonical name, with underscores and without an option prefix such as ``loose``.
 
     Example:
         >>> normal("Max-Connections"), normal("loose_skip-name-resolve")
         ('max_connections', 'skip_name_resolve')
-
-    Args:
-        name: As it is written: with hyphens or underscores, and perhaps a prefix by which the server forgives what it
-            does not know.
     """
     plain = name.strip().lower().replace("-", "_")
     return re.sub(r"^(loose|maximum|enable|disable)_", "", plain)
 
 
 def refusals(names: Iterable[str]) -> list[str]:
-    """Say of each setting that may not be given why not; also of one that is given twice.
-
-    Args:
-        names: As they are written, each as ``NAME`` or ``NAME=VALUE``.
-    """
-    found, seen = [], set[str]()
+    """Explain each forbidden or duplicate setting among entries of the form ``NAME`` or ``NAME=VALUE``."""
+    problems, seen = [], set[str]()
     for entry in names:
         name, _, value = (part.strip() for part in entry.partition("="))
         plain = normal(name)
         bare = plain.removeprefix("skip_")
-        why = next(
-            (why for pattern, why in _MANAGED if re.fullmatch(pattern, plain) or re.fullmatch(pattern, bare)), ""
+        reason = next(
+            (reason for pattern, reason in _MANAGED if re.fullmatch(pattern, plain) or re.fullmatch(pattern, bare)), ""
         )
         if plain in _VALUES and not name.lower().removeprefix("loose").lstrip("-_").startswith("disable"):
-            pattern, words = _VALUES[plain]
-            why = "" if re.fullmatch(pattern, value.strip("\"'").lower()) else f"{why}; it accepts only {words}"
+            pattern, accepted = _VALUES[plain]
+            reason = (
+                "" if re.fullmatch(pattern, value.strip("\"'").lower()) else f"{reason}; it accepts only {accepted}"
+            )
         if plain in seen:
-            why = "it is given twice"
+            reason = "it is given twice"
         seen.add(plain)
-        if why:
-            found.append(f"{name}: {why}")
-    return found
+        if reason:
+            problems.append(f"{name}: {reason}")
+    return problems
 
 
 def as_entries(given: Any) -> Any:
-    """Return settings as a list of ``NAME=VALUE``, where a file has a mapping of them, or one file's name alone.
+    """Convert a mapping of settings, or a single entry, to a list of entries. Other values are returned unchanged.
 
     Example:
         >>> as_entries({"max_connections": 500, "log_warnings": 2, "event_scheduler": True})
         ['max_connections=500', 'log_warnings=2', 'event_scheduler=ON']
         >>> as_entries("file:my.cnf")
         ['file:my.cnf']
-
-    Args:
-        given: As it was read; what is neither comes back as it is.
     """
-    words = {True: "ON", False: "OFF", None: ""}
+    literals = {True: "ON", False: "OFF", None: ""}
     if isinstance(given, Mapping):
-        return [f"{name}={words[value] if isinstance(value, bool | None) else value}" for name, value in given.items()]
+        return [
+            f"{name}={literals[value] if isinstance(value, bool | None) else value}" for name, value in given.items()
+        ]
     return [given] if isinstance(given, str) else given

@@ -19,7 +19,7 @@ _EXPANSION = re.compile(r"\\(?P<escaped>.)|\$\{(?P<braced>\w+)\}|\$(?P<name>\w+)
 _MAX_VALUE = 4096
 _NO_SETTING = "not a setting"
 
-#: Settings that are parameters, under another name or the same.
+#: The parameter that corresponds to each setting.
 _NAMES = {
     "datacenter": "datacenter",
     "dns_search_domain": "dns_search_domain",
@@ -51,11 +51,12 @@ _LEFT_OUT = {
 
 @dataclass(frozen=True)
 class ImportedSettings:
-    """What a file says.
+    """The result of converting a file.
 
     Args:
         values: The parameters.
-        notes: What has no counterpart, in words, with its line. No value of it is repeated: it may be a secret.
+        notes: A note, with the line number, for each setting that was not converted. Values are omitted because they
+            may be secrets.
     """
 
     values: Mapping[str, Any]
@@ -63,24 +64,20 @@ class ImportedSettings:
 
 
 def parameters_of(text: str, cluster: str) -> ImportedSettings:
-    """Read the file.
+    """Convert the text of ``swarm.conf`` or ``swarm.local``. The file has no cluster name, so the caller gives one.
 
     Example:
         >>> dict(parameters_of("nodelist=( sw0 sw1 sw2 )\\nsl_domain=example.com", "mine").values)["nodes"]
         ['sw0', 'sw1', 'sw2']
 
-    Args:
-        text: Of ``swarm.conf`` or ``swarm.local``.
-        cluster: Name for the cluster; the file has none.
-
     Raises:
         BadInput: A parenthesis is not closed, or a value is too long.
     """
-    said: dict[str, str | list[str]] = {}
+    variables: dict[str, str | list[str]] = {}
     notes = []
     for number, tokens in _statements(text):
         try:
-            assigned = _assignments(tokens, said, number)
+            assigned = _assignments(tokens, variables, number)
         except LookupError as error:
             notes.append(f"line {number}: {error.args[0]}; ignored")
             continue
@@ -89,16 +86,16 @@ def parameters_of(text: str, cluster: str) -> ImportedSettings:
                 notes.append(f"line {number}: {name}: {_LEFT_OUT[name]}")
             elif name not in _NAMES and name not in ("nodelist", "sl_disk_type"):
                 notes.append(f"line {number}: {name}: no equivalent parameter")
-        said |= assigned
+        variables |= assigned
     values: dict[str, Any] = {"cluster": cluster, "provider": "softlayer"}
-    names = said.get("nodelist", "")
+    names = variables.get("nodelist", "")
     if nodes := (names if isinstance(names, str) else " ".join(names)).split():
         values |= {"nodes": nodes, "swarm_managers": 3 if len(nodes) >= 3 else 1}
     for name, parameter in _NAMES.items():
-        if value := _text(said.get(name, "")):
+        if value := _text(variables.get(name, "")):
             values[parameter] = int(value) if parameter in _NUMBERS and value.isdecimal() else value
-    if "sl_disk_type" in said:
-        values["sl_local_disk"] = said["sl_disk_type"] != "--san"
+    if "sl_disk_type" in variables:
+        values["sl_local_disk"] = variables["sl_disk_type"] != "--san"
     return ImportedSettings(values, tuple(notes))
 
 
@@ -121,10 +118,10 @@ def _statements(text: str) -> Iterator[tuple[int, list[str]]]:
         raise BadInput(first, "a parenthesis is not closed", "add the missing )")
 
 
-def _assignments(tokens: list[str], said: dict[str, str | list[str]], line: int) -> dict[str, str | list[str]]:
-    """Evaluate a statement that consists of assignments; raise LookupError with the reason for any other statement."""
-    found: dict[str, str | list[str]] = {}
-    known = ChainMap(found, said)
+def _assignments(tokens: list[str], variables: dict[str, str | list[str]], line: int) -> dict[str, str | list[str]]:
+    """Evaluate a statement of assignments. For any other statement, raise LookupError with the reason."""
+    assigned: dict[str, str | list[str]] = {}
+    known = ChainMap(assigned, variables)
     exported = tokens[0] == "export"
     rest = deque(tokens[exported:])
     while rest:
@@ -135,13 +132,13 @@ def _assignments(tokens: list[str], said: dict[str, str | list[str]], line: int)
                 raise LookupError(_NO_SETTING)
         elif not match[2] and rest and rest[0] == "(":
             rest.popleft()
-            found[match[1]] = [_expanded(each, known, line) for each in iter(rest.popleft, ")")]
+            assigned[match[1]] = [_expand(each, known, line) for each in iter(rest.popleft, ")")]
         else:
-            found[match[1]] = _expanded(match[2], known, line)
-    return found
+            assigned[match[1]] = _expand(match[2], known, line)
+    return assigned
 
 
-def _expanded(word: str, said: Mapping[str, str | list[str]], line: int) -> str:
+def _expand(word: str, variables: Mapping[str, str | list[str]], line: int) -> str:
     """Remove a word's quotes and substitute its variables, as bash does."""
     size = len(word)
 
@@ -151,10 +148,10 @@ def _expanded(word: str, said: Mapping[str, str | list[str]], line: int) -> str:
             return match[0] if match.string[0] == '"' and escaped not in '$`"\\\n' else escaped.strip("\n")
         if not (name := match["braced"] or match["name"]):
             raise LookupError(_NO_SETTING)
-        if name not in said:
+        if name not in variables:
             raise LookupError("uses a variable that the file does not set")
-        size += len(_text(said[name]))
-        return _text(said[name]) if size <= _MAX_VALUE else ""
+        size += len(_text(variables[name]))
+        return _text(variables[name]) if size <= _MAX_VALUE else ""
 
     value = ""
     for part in re.findall(_PART, word, re.DOTALL):
@@ -170,16 +167,11 @@ def _text(value: str | list[str]) -> str:
     return value if isinstance(value, str) else "".join(value[:1])
 
 
-def rendered(taken: ImportedSettings, source: str) -> str:
-    """Render a parameter file.
-
-    Args:
-        taken: What was read.
-        source: Name of the file that it came from.
-    """
+def rendered(settings: ImportedSettings, source: str) -> str:
+    """Render imported settings as a parameter file. ``source`` is the name of the original file."""
     head = [
         f"# Converted from {source}, the settings of the 2016 walkthrough. Review this file, then run swarmbook plan on it.",
         "# To list all parameters with their defaults and descriptions: swarmbook params",
-        *(f"# {source}, {note}" for note in taken.notes),
+        *(f"# {source}, {note}" for note in settings.notes),
     ]
-    return "\n".join(head) + "\n" + yaml.safe_dump(dict(taken.values), sort_keys=False, allow_unicode=True)
+    return "\n".join(head) + "\n" + yaml.safe_dump(dict(settings.values), sort_keys=False, allow_unicode=True)

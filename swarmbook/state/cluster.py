@@ -3,15 +3,16 @@
 ::
 
     clusters/NAME/
-      cluster.json     what was provisioned: provider and nodes (no secret in it)
-      id_ed25519(.pub) the operator's key to the nodes
-      known_hosts      host keys pinned when the machines were made
-      ssh_config       both of them for OpenSSH: ssh -F clusters/NAME/ssh_config sw1
-      agent-keys/      public parts of keys that an agent holds, by which ssh_config names them
+      cluster.json     the provider and the provisioned nodes (no secrets)
+      id_ed25519(.pub) the operator's SSH key for the nodes
+      known_hosts      host keys, pinned when the machines were created
+      ssh_config       an OpenSSH configuration that uses both: ssh -F clusters/NAME/ssh_config sw1
+      agent-keys/      public keys by which ssh_config selects keys in an SSH agent
       pki/             CA and leaf certificates with their keys
-      secrets/         generated secrets, one a file
+      secrets/         generated secrets, one per file
       allowed_signers  the keys that signed the cluster's runs
-      lock, lock.json  who works on the cluster now; repository.lock: who works on the repository of its backups
+      lock, lock.json  the cluster's lock and its current owner
+      repository.lock  the lock for the backup repository
 """
 
 from __future__ import annotations
@@ -49,20 +50,20 @@ _IRREPLACEABLE, _GENERATED = ("pki/*/authority.json", "secrets/*-password", "sec
 #: Format of a cluster's folder. A newer one is refused.
 FORMAT = 1
 _FORMAT = Format("the cluster directory", FORMAT)
-#: Ends the name of the file of a secret that was replaced and still holds.
+#: The file name suffix of a replaced secret that is still valid.
 _EARLIER = ".earlier"
 _LOCK_ENV = "SWARMBOOK_LOCK_OWNER"
 
 
 class Cluster:
-    """A cluster by name; what is known of it lies in its folder."""
+    """A named cluster, whose state is stored in its folder."""
 
     def __init__(self, name: str, root: Path | None = None) -> None:
         self.name = name
         self.root = root or home()
         self.folder = self.root / "clusters" / name
-        self._aside: Path | None = None
-        self._held: filelock.FileLock | None = None
+        self._staging: Path | None = None
+        self._lock: filelock.FileLock | None = None
 
     # -- inventory ---------------------------------------------------------------------------------------------
 
@@ -86,11 +87,11 @@ class Cluster:
         _FORMAT.require(data["format"], str(self.file), WorldError, Code.INVENTORY_NOT_READ)
         return data
 
-    def _unreadable(self, seen: str) -> WorldError:
+    def _unreadable(self, reason: str) -> WorldError:
         return WorldError(
             "the cluster's inventory cannot be read",
             where=str(self.file),
-            seen=seen,
+            seen=reason,
             next="restore the file from a copy; or delete the cluster directory, then: swarmbook run PARAMS --only 01",
             code=Code.INVENTORY_NOT_READ,
         )
@@ -119,7 +120,7 @@ class Cluster:
         return f"{known_name(node.ssh)} {node.host_key}\n"
 
     def pins_of(self, node: Node | Jump) -> str:
-        """Return a node's lines: those of its jump hosts, if it has any, and its own."""
+        """Return the known_hosts lines of a node and its jump hosts."""
         return (self.pins_of(node.jump) if node.jump is not None else "") + self.pin(node)
 
     def pinned(self) -> str:
@@ -129,7 +130,7 @@ class Cluster:
     def pins(self, node: Node | Jump) -> bool:
         """Tell whether a node's host key is still pinned.
 
-        A person removes a pin (``ssh-keygen -R``) so that the key is asked for again.
+        An operator removes a pin (``ssh-keygen -R``) to have the key fetched again.
         """
         return self.pin(node) in self.pinned()
 
@@ -140,53 +141,49 @@ class Cluster:
         The file refers to paths in the cluster's folder, so it is rewritten if the folder has moved.
         """
         file = self.folder / "ssh_config"
-        wanted = ssh_config_of(self.nodes, self.identity_file, self.known_hosts)
-        with contextlib.suppress(OSError):  # a folder that may only be read
-            if wanted and (not file.exists() or file.read_text(encoding="utf-8") != wanted):
-                write_private(file, wanted)
+        content = ssh_config_of(self.nodes, self.identity_file, self.known_hosts)
+        with contextlib.suppress(OSError):  # the folder may be read-only
+            if content and (not file.exists() or file.read_text(encoding="utf-8") != content):
+                write_private(file, content)
         return file
 
-    def require_nodes(self, wanted: list[str], phase: str, without: list[str] | None = None) -> list[Node]:
-        """Return the nodes that the parameters name, from the inventory.
+    def require_nodes(self, listed: list[str], phase: str, without: list[str] | None = None) -> list[Node]:
+        """Return the named nodes from the inventory.
 
         Args:
-            wanted: Their names.
-            phase: Number of the notebook that wants them.
-            without: Nodes that are left out on purpose.
+            phase: The number of the notebook that needs them.
+            without: The nodes that the run deliberately skips.
 
         Raises:
-            OutOfOrder: 01 has not provisioned one of them.
-            WorldError: The inventory has one that the parameters no longer name.
+            OutOfOrder: Phase 01 has not provisioned one of the nodes.
+            WorldError: The inventory has a node that the parameters no longer list.
         """
-        have = {node.name: node for node in self.nodes}
-        missing = [name for name in wanted if name not in have]
+        inventory = {node.name: node for node in self.nodes}
+        missing = [name for name in listed if name not in inventory]
         if missing:
             raise OutOfOrder(
                 f"no machine exists for {', '.join(missing)}; run notebook 01 first",
                 where=str(self.file),
-                wanted=f"a machine for each of {', '.join(wanted)}",
-                seen=", ".join(have) or "no nodes",
+                wanted=f"a machine for each of {', '.join(listed)}",
+                seen=", ".join(inventory) or "no nodes",
                 next="swarmbook run PARAMS --only 01",
             )
-        self.refuse_removal([*wanted, *(without or ())])
-        return [have[name] for name in wanted]
+        self.refuse_removal([*listed, *(without or ())])
+        return [inventory[name] for name in listed]
 
-    def leaving(self, wanted: Collection[str]) -> list[str]:
-        """List the inventory nodes that are not in `wanted`.
+    def leaving(self, listed: Collection[str]) -> list[str]:
+        """List the inventory's nodes that are not in ``listed``, the configured and the deliberately skipped nodes."""
+        return [node.name for node in self.nodes if node.name not in listed]
 
-        `wanted` holds the nodes in the parameters and the nodes that the run leaves out.
-        """
-        return [node.name for node in self.nodes if node.name not in wanted]
-
-    def refuse_removal(self, wanted: list[str]) -> None:
-        """Refuse to go on when a node was taken out of the parameters: it must not be ignored."""
-        if gone := self.leaving(wanted):
-            names = ", ".join(gone)
+    def refuse_removal(self, listed: list[str]) -> None:
+        """Refuse to continue if a provisioned node was removed from the parameters, instead of ignoring it."""
+        if removed := self.leaving(listed):
+            names = ", ".join(removed)
             raise WorldError(
-                f"{subject(gone, 'is', 'are')} still in the cluster, but no longer listed in `nodes`",
+                f"{subject(removed, 'is', 'are')} still in the cluster, but no longer listed in `nodes`",
                 where=str(self.file),
                 wanted="every provisioned node is listed in `nodes`",
-                seen=f"nodes: {', '.join(wanted)}",
+                seen=f"nodes: {', '.join(listed)}",
                 next=f"add {names} to `nodes` again; or, to remove {names} from the cluster: swarmbook scale PARAMS",
                 code=Code.NODE_TAKEN_OUT,
             )
@@ -208,7 +205,7 @@ class Cluster:
             return Path(identity.file)
         file = self.folder / "agent-keys" / f"{hashlib.sha256(identity.public.encode()).hexdigest()[:16]}.pub"
         if not file.exists():
-            with contextlib.suppress(OSError):  # a folder that may only be read
+            with contextlib.suppress(OSError):  # the folder may be read-only
                 write_atomic(file, identity.public + "\n")
         return file
 
@@ -223,12 +220,9 @@ class Cluster:
         return secrets.resolve(name, reference, self.secrets_folder, make)
 
     def replace_secret(self, name: str, make: Callable[[], str], *, keep: bool = False) -> None:
-        """Replace a secret by a new one.
+        """Replace a secret with a new value from ``make``.
 
-        Args:
-            name: What it is called.
-            make: Makes a new value.
-            keep: Keep the earlier one beside it: it still holds, until :meth:`forget_earlier`.
+        With ``keep``, the previous value is saved and remains valid until :meth:`forget_earlier`.
         """
         file = self.secrets_folder / name
         if keep and file.exists():
@@ -236,77 +230,80 @@ class Cluster:
         write_private(file, make() + "\n")
 
     def forget_earlier(self, name: str) -> None:
-        """Let the secret that was replaced hold no more."""
+        """Delete the previous value of a rotated secret."""
         (self.secrets_folder / f"{name}{_EARLIER}").unlink(missing_ok=True)
 
     def earlier(self, name: str) -> list[secrets.Secret]:
-        """Return the secret that a rotation has replaced and that still holds beside the new one, if there is one."""
+        """Return the previous value of a rotated secret, if it is still valid."""
         file = self.secrets_folder / f"{name}{_EARLIER}"
         return [secrets.Secret(name, file.read_text(encoding="utf-8").strip())] if file.exists() else []
 
     @property
     def pki_folder(self) -> Path:
-        """Where CA and certificates lie."""
-        return (self._aside or self.folder) / "pki"
+        """The directory of CAs and certificates."""
+        return (self._staging or self.folder) / "pki"
 
     @property
     def secrets_folder(self) -> Path:
-        """Where generated secrets lie."""
-        return (self._aside or self.folder) / "secrets"
+        """The directory of generated secrets."""
+        return (self._staging or self.folder) / "secrets"
 
     @contextlib.contextmanager
     def untouched(self) -> Iterator[None]:
-        """Keep the folder as it is: what is generated meanwhile goes into a copy, which is thrown away."""
+        """Leave the folder unchanged: keys and secrets generated in this context go to a temporary copy."""
         with self.staged():
             yield
 
     @contextlib.contextmanager
     def staged(self) -> Iterator[Callable[[], None]]:
-        """Generate keys, certificates and secrets aside: they reach the folder when they are kept, and only then.
+        """Generate keys, certificates and secrets in a temporary copy, which is discarded unless it is committed.
 
         Yields:
-            Keeps what was generated so far. Within another :meth:`staged` nothing is kept before that one keeps it.
+            A function that commits the files generated so far. In a nested context it does nothing, and the outermost
+                context decides.
         """
-        if self._aside is not None:
+        if self._staging is not None:
             yield lambda: None
             return
-        with tempfile.TemporaryDirectory(prefix="swarmbook-") as aside:
-            self._aside = Path(aside)
+        with tempfile.TemporaryDirectory(prefix="swarmbook-") as staging:
+            self._staging = Path(staging)
             for folder in ("pki", "secrets"):
                 if (self.folder / folder).is_dir():
-                    shutil.copytree(self.folder / folder, self._aside / folder)
-            before = _contents(self._aside)
+                    shutil.copytree(self.folder / folder, self._staging / folder)
+            before = _contents(self._staging)
             try:
-                yield lambda: self._keep(before)
+                yield lambda: self._commit(before)
             finally:
-                self._aside = None
+                self._staging = None
 
-    def _keep(self, before: Mapping[Path, bytes]) -> None:
-        """Bring what was generated aside into the folder, and go on working there."""
-        aside, self._aside = self._aside, None
-        if aside is None:
+    def _commit(self, before: Mapping[Path, bytes]) -> None:
+        """Copy the staged changes into the folder, and end the staging."""
+        staging, self._staging = self._staging, None
+        if staging is None:
             return
-        for path, content in _contents(aside).items():
+        for path, content in _contents(staging).items():
             target = self.folder / path
-            now = target.read_bytes() if target.exists() else None
-            if content in (before.get(path), now):
+            current = target.read_bytes() if target.exists() else None
+            if content in (before.get(path), current):
                 continue
-            if now != before.get(path):
+            if current != before.get(path):
                 raise LockHeld(
                     "another run created this file at the same time; nothing was changed",
                     where=str(target),
                     next="run the command again; it will use the existing file",
                 )
-            private = (aside / path).stat().st_mode & 0o077 == 0
+            private = (staging / path).stat().st_mode & 0o077 == 0
             (write_private if private else write_atomic)(target, content)
 
     def note_generated(self) -> None:
         """Record which CAs and secrets exist that cannot be regenerated without an outage; see :meth:`refuse_lost`."""
-        found = sorted(str(file.relative_to(self.folder)) for each in _IRREPLACEABLE for file in self.folder.glob(each))
+        existing = sorted(
+            str(file.relative_to(self.folder)) for each in _IRREPLACEABLE for file in self.folder.glob(each)
+        )
         # The backups' password has its own check, and nothing outside the swarm uses the exporter's.
-        kept = [name for name in found if not name.endswith(("/backup-password", "-watch-password"))]
+        tracked = [name for name in existing if not name.endswith(("/backup-password", "-watch-password"))]
         if self.exists():
-            write_private(self.folder / _GENERATED, "".join(f"{name}\n" for name in kept))
+            write_private(self.folder / _GENERATED, "".join(f"{name}\n" for name in tracked))
 
     def refuse_lost(self) -> None:
         """Refuse to continue if a recorded CA or secret is missing, because a run would silently replace it.
@@ -327,7 +324,7 @@ class Cluster:
             )
 
     def register_secrets(self) -> None:
-        """Make every secret and private key in the folder known to the mask, also those that come later."""
+        """Register the folder's secrets and private keys for redaction, including those created later."""
         secrets.watch(self.folder)
 
     def remove(self) -> None:
@@ -338,27 +335,27 @@ class Cluster:
 
     @contextlib.contextmanager
     def lock(self, what: str) -> Iterator[None]:
-        """Hold the cluster: one run at a time changes it.
+        """Lock the cluster, so that only one run changes it at a time.
 
-        The lock belongs to a process and goes with it, so a killed run leaves none behind. A kernel that a run has
-        started works under the lock of that run.
+        The lock is released when its process exits, so a killed run leaves no stale lock. A notebook kernel that a run
+        has started shares that run's lock.
 
         Args:
-            what: What is going on, for the message another run gets.
+            what: A description of the operation, which a blocked run displays.
 
         Raises:
-            LockHeld: Another run works on the cluster; names the user, the time and the command.
+            LockHeld: Another run holds the lock. The error names its user, start time and operation.
         """
-        if self._held is not None or self._parent_holds():
+        if self._lock is not None or self._parent_holds():
             yield
             return
         self.folder.mkdir(parents=True, exist_ok=True)
-        self.folder.chmod(0o700)  # even if it was there before
+        self.folder.chmod(0o700)  # even if the folder already existed
         lock = filelock.FileLock(self.folder / "lock", mode=0o600)
         try:
             lock.acquire(timeout=0)
         except filelock.Timeout:
-            raise self._held_by_other() from None
+            raise self._lock_error() from None
         owner = {
             "pid": os.getpid(),
             "host": socket.gethostname(),
@@ -368,21 +365,21 @@ class Cluster:
             "command": " ".join(sys.argv)[:200],
         }
         write_atomic(self.folder / "lock.json", json.dumps(owner), 0o600)
-        self._held = lock
+        self._lock = lock
         try:
             yield
         finally:
-            self._held = None
-            with contextlib.suppress(OSError):  # 91 has removed the folder
+            self._lock = None
+            with contextlib.suppress(OSError):  # phase 91 has removed the folder
                 (self.folder / "lock.json").unlink()
             lock.release()
             with contextlib.suppress(OSError):
-                if not self.exists():  # nothing was made: no empty folder stays
+                if not self.exists():  # nothing was provisioned, so leave no empty folder
                     (self.folder / "lock").unlink(missing_ok=True)
                     self.folder.rmdir()
 
     def child_environment(self) -> dict[str, str]:
-        """Return what a kernel started under this process's lock needs in its environment."""
+        """Return the environment variables that let a notebook kernel share this process's lock."""
         return {_LOCK_ENV: f"{self.name}:{os.getpid()}"}
 
     def _owner(self) -> dict[str, Any]:
@@ -395,7 +392,7 @@ class Cluster:
     def _parent_holds(self) -> bool:
         return os.environ.get(_LOCK_ENV) == f"{self.name}:{self._owner().get('pid')}"
 
-    def _held_by_other(self) -> LockHeld:
+    def _lock_error(self) -> LockHeld:
         owner = self._owner()
         since = float(owner.get("since", time.time()))
         stamp = datetime.fromtimestamp(since, tz=timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")

@@ -11,45 +11,45 @@ from swarmbook.model.node import Endpoint, Node
 
 
 def api_names(node: Node) -> list[str]:
-    """List the names in an engine's certificate: the node's, by which the book knows it, and its own address.
+    """List the names in an engine's certificate: the node's name and its private address.
 
-    Not the loopback, nor any address behind which a tunnel may lead to another node.
+    Loopback and tunnel addresses are excluded, because they can lead to a different node.
     """
     return [node.name, node.private_address]
 
 
 def api_address(node: Node, port: int) -> str:
-    """Return where an engine listens: on loopback if SSH leads there, else on the address that the nodes share."""
+    """Return the engine's listen address: loopback if it is reached through SSH, otherwise the private address."""
     return "127.0.0.1" if node.tunnelled(port) else node.private_address
 
 
 def ask_api(book: Book, node: Node) -> str:
-    """Say what our client gets from the API, and what one without a certificate gets."""
+    """Describe how the API responds to swarmbook's client and to a client without a certificate."""
     try:
         book.engine(node.name).ping()
     except SwarmbookError as error:
         return f"connection failed: {error.seen}"
-    refused = _refuses_strangers(book.reach(node.name, book.params.docker_api_port))
+    refused = _requires_client_certificate(book.reach(node.name, book.params.docker_api_port))
     return "answers us, refuses strangers" if refused else "accepts clients without a certificate"
 
 
-def _refuses_strangers(end: Endpoint) -> bool:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # trusts no one: reading the public authorities takes 20 ms
-    # This plays the stranger: only the answer matters.
+def _requires_client_certificate(endpoint: Endpoint) -> bool:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # loads no public CAs, which would take 20 ms
+    # This client only tests for rejection, so it does not verify the server.
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     try:
         with (
-            socket.create_connection((end.host, end.port), timeout=10) as raw,
-            context.wrap_socket(raw) as stranger,
+            socket.create_connection((endpoint.host, endpoint.port), timeout=10) as raw,
+            context.wrap_socket(raw) as connection,
         ):
-            stranger.sendall(b"GET /_ping HTTP/1.0\r\n\r\n")
-            return not stranger.recv(1)
-    except OSError:  # an alert: certificate required
+            connection.sendall(b"GET /_ping HTTP/1.0\r\n\r\n")
+            return not connection.recv(1)
+    except OSError:  # the TLS alert "certificate required"
         return True
 
 
-def try_api(book: Book, name: str) -> tuple[bool, str]:
-    """Tell whether an engine answers us, and what it says."""
+def ping_api(book: Book, name: str) -> tuple[bool, str]:
+    """Ping an engine, and return whether it responded and a description of the result."""
     try:
         book.engine(name).ping()
     except SwarmbookError as error:

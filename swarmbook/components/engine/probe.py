@@ -21,36 +21,36 @@ from swarmbook.ssh.probe import line as one_line
 
 __all__ = ["API_PORT", "DROP_IN", "ENGINE", "UNDO", "Engine", "Tasks", "tasks"]
 
-#: What it was set to before we wrote, until it has started with that.
+#: Holds the previous settings until the engine has started with the new ones.
 UNDO = "/etc/swarmbook/engine-undo"
 _VERSION = re.compile(r"[0-9A-Za-z.+~:-]{0,60}")
 
 
 @dataclass(frozen=True)
 class Engine:
-    """A node's engine as it is.
+    """The observed state of a node's engine.
 
     Args:
-        version: Of the installed engine, or nothing.
-        active: Whether the service runs.
+        version: The installed engine's version; empty if none is installed.
+        active: Whether the service is running.
         enabled: Whether it starts at boot.
-        start_line: ``ExecStart`` of the unit and of drop-ins that are not ours.
-        options: What it is started with, by the names that daemon.json has for them.
-        settings: Text of daemon.json.
-        drop_in: Text of our drop-in.
-        certificate: PEM of the API's certificate.
-        authority: PEM of the CA that clients of the API must come from.
-        key: SHA-256 of the certificate's key file.
-        nameservers: Name servers of the node itself.
-        driver: Storage driver of the running engine.
-        labels: Labels of the running engine.
-        swarm: The running engine's part in a swarm.
-        api: What our client and a stranger got from the API; empty when it was not asked.
+        start_line: ``ExecStart`` from the unit and its drop-ins, excluding swarmbook's.
+        options: The command-line options, by their names in daemon.json.
+        settings: The text of daemon.json.
+        drop_in: The text of swarmbook's drop-in.
+        certificate: The API's certificate, as PEM.
+        authority: The CA that verifies the API's clients, as PEM.
+        key: The SHA-256 of the certificate's key file.
+        nameservers: The node's own name servers.
+        driver: The running engine's storage driver.
+        labels: The running engine's labels.
+        swarm: The running engine's swarm state.
+        api: How the API responded to clients with and without a certificate; empty if it was not tested.
         release: The node's os-release.
-        under: What its data would lie on: file system, ``ftype=0`` where xfs lacks it.
-        unread: What a run wrote for it before it was killed, and the engine has not started with: certificates, or
-            where the settings of before are kept.
-        foreign_swarm: Whether it is in a swarm that swarmbook did not create.
+        under: The file system type of the data directory, followed by ``ftype=0`` for XFS without ftype.
+        unread: Evidence that an interrupted run wrote files which the engine has not loaded: newer certificate files,
+            or the rollback directory.
+        foreign_swarm: Whether the engine is in a swarm that swarmbook did not create.
     """
 
     version: str = ""
@@ -113,31 +113,31 @@ printf '%s\\n' "$info" | as info""",
 
 
 def _read(facts: Facts) -> Engine:
-    def one(fact: str) -> str:
+    def value(fact: str) -> str:
         return "".join(facts[fact]).strip()
 
     def decoded(data: str) -> str:
         return base64.b64decode(data, validate=True).decode(errors="replace")
 
     def text(fact: str) -> str:
-        return plain(decoded(one(fact)))
+        return plain(decoded(value(fact)))
 
     line = plain(start_line(decoded(each) for each in facts["unit"] if each))
-    info = json.loads(one("info") or "null") or {}
-    version = str(info["ServerVersion"]) if one("version") == "runs" else one("version")
+    info = json.loads(value("info") or "null") or {}
+    version = str(info["ServerVersion"]) if value("version") == "runs" else value("version")
     if not _VERSION.fullmatch(version):
         raise ValueError(f"invalid version: {version[:80]!r}")
     return Engine(
         version=version,
-        active=one("active") == "active",
-        enabled=one("enabled") == "enabled",
+        active=value("active") == "active",
+        enabled=value("enabled") == "enabled",
         start_line=line,
-        options=options_of([part for part in decoded(one("started")).split("\0") if part], line),
+        options=options_of([part for part in decoded(value("started")).split("\0") if part], line),
         settings=text("settings"),
         drop_in=text("drop_in"),
         certificate=text("certificate"),
         authority=text("authority"),
-        key=word(one("key")),
+        key=word(value("key")),
         nameservers=nameservers(facts),
         driver=word(str(info.get("Driver") or "")),
         labels=tuple(one_line(str(label)) for label in info.get("Labels") or ()),
@@ -149,10 +149,10 @@ def _read(facts: Facts) -> Engine:
     )
 
 
-#: A node's engine, but for what its API answers.
+#: Probes a node's engine, without contacting its API.
 ENGINE: Probe[Engine] = Probe(lines(OS_RELEASE, RESOLV_CONF, _SCRIPT, DRIVER_FACTS), _read)
 
-#: The port of an engine's API, as our drop-in has it; None where there is none yet.
+#: Probes the API port in swarmbook's drop-in; None if there is no drop-in yet.
 API_PORT: Probe[int | None] = Probe(
     sh("sed -n 's/^ExecStart=.* -H tcp:[^ ]*:\\([0-9]*\\)$/\\1/p' @{drop_in} 2>/dev/null | as port", drop_in=DROP_IN),
     lambda facts: number("".join(facts["port"]), 65535) if any(facts["port"]) else None,
@@ -163,7 +163,7 @@ Tasks = Mapping[str, str]
 
 
 def _read_tasks(facts: Facts) -> Tasks:
-    # An image chooses its labels itself: as JSON, a label of several lines is one line, and no service's name.
+    # An image can set any labels. JSON keeps a multi-line label on one line, so that it fails validation as a name.
     pairs = (json.loads(each) for each in facts["tasks"] if each)
     return {name(service): one_line(status) for service, status in pairs}
 

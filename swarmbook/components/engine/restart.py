@@ -6,43 +6,38 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.engine.api import try_api
+from swarmbook.components.engine.api import ping_api
 from swarmbook.components.engine.probe import Engine, tasks
-from swarmbook.components.engine.rollback import FORGET_UNDO, TAKE_BACK
+from swarmbook.components.engine.rollback import DISCARD_SAVED_SETTINGS, TAKE_BACK
 from swarmbook.components.swarm.autolock import unlock_manager
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 
 
 def restart(book: Book, host: Host, engine: Engine) -> None:
-    """Restart an engine, and wait until each task that ran well there runs again, healthy where it has a healthcheck.
+    """Restart an engine, and wait until every task that was healthy on it is healthy again.
 
-    One that was not well before, a member that waits for others, say, is not waited for: no restart of an engine makes
-    it well.
-
-    Args:
-        book: The open book.
-        host: The node.
-        engine: Its engine as it was.
+    Tasks that were already unhealthy, such as a member waiting for its peers, are not awaited, because a restart does
+    not fix them. ``engine`` is the state before the restart.
     """
-    ran = {name: status for name, status in host.ask(tasks).items() if is_well(status)}
-    # Cleanly, with the time each asks for: the engine itself gives its containers 15 s and then kills them.
+    healthy_before = {name: status for name, status in host.ask(tasks).items() if is_well(status)}
+    # Stop each container with its own grace period. A stopping engine would kill them after 15 s.
     stop = sh("docker ps -q --filter label=com.docker.swarm.service.name | xargs -r docker stop >/dev/null")
     host.run(stop, check=False, timeout_s=book.params.wait_timeout)
     bring_up(book, host, engine)
 
-    def well() -> tuple[bool, str]:
-        now = host.ask(tasks, quiet=True)
-        late = [
-            f"{name}: {now.get(name, 'not started')}"
-            for name in sorted(ran)
-            if name not in now or not is_well(now[name])
+    def tasks_recovered() -> tuple[bool, str]:
+        current = host.ask(tasks, quiet=True)
+        pending = [
+            f"{name}: {current.get(name, 'not started')}"
+            for name in sorted(healthy_before)
+            if name not in current or not is_well(current[name])
         ]
-        return not late, "; ".join(late)
+        return not pending, "; ".join(pending)
 
     wait_for(
         f"the tasks on {host.name} are running again",
-        well,
+        tasks_recovered,
         timeout_s=book.params.wait_timeout,
         where=host.name,
         next=f"swarmbook ssh {host.name} docker ps -a",
@@ -50,47 +45,38 @@ def restart(book: Book, host: Host, engine: Engine) -> None:
 
 
 def is_well(status: str) -> bool:
-    """Tell by Docker's words for a container, ``Up 3 seconds (healthy)``, whether nothing is wrong with it.
-
-    Args:
-        status: The words.
-    """
+    """Tell whether a container status, such as ``Up 3 seconds (healthy)``, means running and healthy."""
     return status.startswith("Up") and "starting" not in status and "unhealthy" not in status
 
 
 def bring_up(book: Book, host: Host, before: Engine) -> None:
-    """Start an engine; one that its package has just started, on settings not yet ours, starts again.
+    """Start or restart an engine with the new settings.
 
-    What we wrote is taken back where it does not start with it, and an engine that ran before runs again.
-
-    Args:
-        book: The open book.
-        host: The node.
-        before: Its engine as it was.
+    If it fails to start, the settings are rolled back, and an engine that was running ``before`` is started again.
 
     Raises:
-        EngineUnavailable: It does not start; says whether it runs as before.
+        EngineUnavailable: The engine does not start. The message states the result of the rollback.
     """
-    done = host.run(_RESTART, check=False, timeout_s=book.params.wait_timeout)
-    if not done.ok:
+    result = host.run(_RESTART, check=False, timeout_s=book.params.wait_timeout)
+    if not result.ok:
         journal = sh(
             "journalctl -u docker.service -n 30 --no-pager -o cat | grep -iE 'fail|error|unable|invalid' | tail -n 5"
         )
-        log = host.run(journal, check=False).stdout.strip() or done.stderr.strip()
-        taken_back = host.run(TAKE_BACK).stdout.strip() != ""
-        after = "the configuration change was rolled back" if taken_back else ""
+        log = host.run(journal, check=False).stdout.strip() or result.stderr.strip()
+        rolled_back = host.run(TAKE_BACK).stdout.strip() != ""
+        after = "the configuration change was rolled back" if rolled_back else ""
         if before.active:
-            again = host.run(_RESTART, check=False, timeout_s=book.params.wait_timeout)
+            retry = host.run(_RESTART, check=False, timeout_s=book.params.wait_timeout)
             after += (
                 ", and Docker is running with its previous configuration"
-                if again.ok
+                if retry.ok
                 else ", and Docker does not start with its previous configuration either"
             )
         raise does_not_start(host, after.lstrip(", "), log)
-    host.run(FORGET_UNDO)
+    host.run(DISCARD_SAVED_SETTINGS)
     wait_for(
         f"the Docker API on {host.name} responds",
-        lambda: try_api(book, host.name),
+        lambda: ping_api(book, host.name),
         timeout_s=book.params.wait_timeout,
         where=host.name,
         next=f"swarmbook ssh {host.name} journalctl -u docker -n 50; if the node is only slow, increase wait_timeout",
@@ -98,7 +84,7 @@ def bring_up(book: Book, host: Host, before: Engine) -> None:
     unlock_manager(book, host.name)
 
 
-#: Engines that failed before have used up the starts that systemd allows.
+#: reset-failed clears systemd's start limit, which earlier failures may have reached.
 _RESTART = sh(
     "systemctl daemon-reload && systemctl reset-failed docker.service docker.socket 2>/dev/null; "
     "systemctl restart docker.service"
@@ -106,13 +92,7 @@ _RESTART = sh(
 
 
 def does_not_start(host: Host, after: str, log: str) -> EngineUnavailable:
-    """Build the error for an engine that does not start.
-
-    Args:
-        host: The node.
-        after: What has been done about it.
-        log: What the engine says.
-    """
+    """Build the error for an engine that does not start. ``after`` describes the rollback, if there was one."""
     return EngineUnavailable(
         f"the Docker Engine on {host.name} does not start{f'; {after}' if after else ''}",
         where=f"{host.name}: systemctl restart docker",

@@ -6,19 +6,14 @@ from swarmbook.components.engine.probe import DROP_IN, UNDO
 from swarmbook.components.engine.settings import SETTINGS
 from swarmbook.ssh.commands import Script, sh
 
-#: Exit code of :data:`VALIDATE` where the settings are wrong.
+#: The exit code of :data:`VALIDATE` for invalid settings.
 MISTAKEN = 65
 
 
 def keep_undo(folder: str = UNDO, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
-    """Return the script that saves exact copies of both files.
+    """Return the script that saves exact copies of daemon.json and the drop-in in ``folder``.
 
     Copies saved by a killed run are kept, because they predate that run's changes.
-
-    Args:
-        folder: Where they are kept.
-        settings: The engine's settings.
-        drop_in: Our drop-in.
     """
     return sh(
         """[ ! -e @{folder} ] || exit 0
@@ -33,8 +28,8 @@ find @{new} -exec sync {} + && mv @{new} @{folder}""",
     )
 
 
-def take_back(folder: str = UNDO, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
-    """Return what puts both files back, and says so; nothing where nothing is kept."""
+def restore_settings(folder: str = UNDO, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
+    """Return the script that restores both files and prints a confirmation. It does nothing without saved copies."""
     return sh(
         """[ -e @{folder} ] || exit 0
 back() { if [ -e "$1" ]; then cp -p "$1" "$2.new" && sync "$2.new" && mv -f "$2.new" "$2"; else rm -f "$2"; fi; }
@@ -45,10 +40,10 @@ back @{folder}/settings @{settings} && back @{folder}/drop-in @{drop_in} && rm -
     )
 
 
-TAKE_BACK = take_back()
-#: The engine has started with what we wrote.
-FORGET_UNDO = sh("rm -rf @{folder}", folder=UNDO)
-#: Engines from 23 on look at their settings without starting; an older one has no such option.
+TAKE_BACK = restore_settings()
+#: Deletes the saved copies, once the engine has started with the new settings.
+DISCARD_SAVED_SETTINGS = sh("rm -rf @{folder}", folder=UNDO)
+#: Validates the settings without starting the engine. Engines before version 23 lack this option and always pass.
 VALIDATE = sh(
     """dockerd --help 2>/dev/null | grep -q -e '--validate' || exit 0
 said=$(dockerd --validate --config-file @{settings} 2>&1) && exit 0

@@ -20,7 +20,7 @@ SETTINGS = "/etc/docker/daemon.json"
 #: The name that an engine reports as its storage driver when it uses the containerd image store.
 _CONTAINERD_STORE = "overlayfs"
 
-#: Gives the fact ``under``: what :func:`refuse_driver` wants to know of a node.
+#: Prints the fact ``under``, the file system details that :func:`refuse_driver` needs.
 DRIVER_FACTS = sh(
     """at=@{at}; [ -d $at ] || at=${at%/*}
 type=$(findmnt -n -o FSTYPE --target $at | tail -n 1)
@@ -31,35 +31,29 @@ if [ "$type" = xfs ] && command -v xfs_info >/dev/null; then xfs_info $at 2>/dev
 
 
 def refuse_driver(host: str, driver: str, under: Sequence[str]) -> None:
-    """Refuse a storage driver that has nothing to stand on.
+    """Refuse a storage driver that the data directory's file system does not support.
 
-    Args:
-        host: For the message.
-        driver: The storage driver that is wanted.
-        under: What the engine's data would lie on; empty where it could not be read.
-
-    Raises:
-        WorldError: It would not start, or not with this driver.
+    ``under`` is the fact from :data:`DRIVER_FACTS`. Nothing is checked if it is empty.
     """
     if not under:
         return
     filesystem = under[0]
     if driver == "devicemapper":
-        wanted, fine, seen = "overlay2 or btrfs", False, f"devicemapper, which Docker {OLDEST_ENGINE} removed"
+        expected, supported, actual = "overlay2 or btrfs", False, f"devicemapper, which Docker {OLDEST_ENGINE} removed"
     elif driver == "btrfs":
-        wanted, fine, seen = "btrfs", filesystem == "btrfs", filesystem
+        expected, supported, actual = "btrfs", filesystem == "btrfs", filesystem
     else:
-        wanted, fine = (
+        expected, supported = (
             "ext4, btrfs, or xfs created with ftype=1",
             filesystem in ("ext4", "btrfs", "xfs") and "ftype=0" not in under,
         )
-        seen = " ".join(under)
-    if not fine:
+        actual = " ".join(under)
+    if not supported:
         raise WorldError(
             f"the storage driver {driver} cannot be used on {host}",
             where=f"{host}: {MOUNT_POINT}",
-            wanted=wanted,
-            seen=seen,
+            wanted=expected,
+            seen=actual,
             next="to format the disk: swarmbook run PARAMS --only 02; or choose a storage_driver that matches storage_layout",
         )
 
@@ -79,12 +73,10 @@ def driver_for(requested: str, running: str, settings: str) -> str:
 
 
 def settings_for(params: Params, node: Node, nameservers: tuple[str, ...], driver: str = "") -> dict[str, Any]:
-    """Build what daemon.json has to say on a node.
+    """Build swarmbook's part of a node's daemon.json.
 
     Args:
-        params: The parameters.
-        node: The node.
-        nameservers: Name servers the node itself uses; those on its loopback cannot be reached from a container.
+        nameservers: The node's own name servers. Loopback addresses are dropped, because containers cannot reach them.
         driver: The result of :func:`driver_for`; by default the parameter ``storage_driver``.
     """
     upstream = [a for a in (params.dns_primary, params.dns_secondary) if a] or for_containers(nameservers)
@@ -104,8 +96,8 @@ def settings_for(params: Params, node: Node, nameservers: tuple[str, ...], drive
     return settings
 
 
-#: What an engine may be set to so that no swarm, or none of the book's services, runs on it; and in whose words.
-_RULES_OUT = {
+#: Engine settings that are incompatible with swarm mode or with swarmbook's services, each with the reason.
+_INCOMPATIBLE = {
     "live-restore": "it is incompatible with swarm mode",
     "cluster-store": "it belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
     "cluster-advertise": "it belongs to the standalone swarm before Docker 1.12, and is incompatible with swarm mode",
@@ -113,30 +105,26 @@ _RULES_OUT = {
 }
 
 
-def _refuse_ruled_out(host: str, settings: Mapping[str, Any], ours: Iterable[str], options: Collection[str]) -> None:
-    """Refuse what would keep an engine out of a swarm, or from starting, before it is touched.
-
-    Raises:
-        WorldError: Its settings or its start line say so.
-    """
-    for key, why in _RULES_OUT.items():
+def _refuse_incompatible(host: str, settings: Mapping[str, Any], ours: Iterable[str], options: Collection[str]) -> None:
+    """Refuse settings and command-line options that would keep an engine from starting or joining a swarm."""
+    for key, reason in _INCOMPATIBLE.items():
         if settings.get(key) or key in options:
             where = SETTINGS if settings.get(key) else "the dockerd command line (systemctl cat docker)"
             raise WorldError(
                 f"Docker on {host} is configured with {key}, which swarmbook does not support; Docker was not changed",
                 where=f"{host}: {where}",
-                wanted=f"no {key}: {why}",
+                wanted=f"no {key}: {reason}",
                 seen=f"{key}: {json.dumps(settings[key]) if settings.get(key) else 'given'}",
                 next=f"log in: swarmbook ssh {host}; remove the setting if nothing else needs it, then: systemctl restart docker",
                 code=Code.ENGINE_SETTINGS_RULE_OUT,
             )
-    if twice := sorted({*ours} & {*options} - {"hosts"}):
+    if duplicates := sorted({*ours} & {*options} - {"hosts"}):
         raise WorldError(
             f"the dockerd command line on {host} has options that swarmbook sets in daemon.json, "
             "and Docker does not start with both; Docker was not changed",
             where=f"{host}: systemctl cat docker, /etc/default/docker, /etc/sysconfig/docker",
             wanted=f"none of {', '.join(sorted(ours))} on the command line",
-            seen=" ".join(f"--{key}" for key in twice),
+            seen=" ".join(f"--{key}" for key in duplicates),
             next=(
                 f"log in: swarmbook ssh {host}; "
                 "remove these options from the command line, then: systemctl daemon-reload && systemctl restart docker"
@@ -146,17 +134,15 @@ def _refuse_ruled_out(host: str, settings: Mapping[str, Any], ours: Iterable[str
 
 
 def merge_settings(host: str, existing: str, ours: Mapping[str, Any], started_with: Collection[str] = ()) -> str:
-    """Merge our settings into a daemon.json; what is not ours stays.
+    """Merge swarmbook's settings into a daemon.json, and keep all other settings.
 
     Args:
-        host: For the message.
-        existing: Its text, perhaps empty.
-        ours: Our keys.
-        started_with: What the engine's command line gives, by the names that the file has for them.
+        existing: The file's text, which may be empty.
+        ours: swarmbook's settings.
+        started_with: The engine's command-line options, by their names in daemon.json.
 
     Raises:
-        WorldError: The file is not JSON, so that nothing can be merged into it; or the engine is set to what rules the
-            book out.
+        WorldError: The file is invalid, or the engine has an incompatible setting.
     """
     try:
         settings = json.loads(existing) if existing.strip() else {}
@@ -178,8 +164,8 @@ def merge_settings(host: str, existing: str, ours: Mapping[str, Any], started_wi
             next=f"log in and correct the file: swarmbook ssh {host}",
             code=Code.ENGINE_SETTINGS_NOT_READ,
         ) from None
-    _refuse_ruled_out(host, settings, ours, started_with)
-    if settings.get("hosts"):  # dockerd does not start when it is given addresses both here and by its unit's -H
+    _refuse_incompatible(host, settings, ours, started_with)
+    if settings.get("hosts"):  # dockerd refuses to start with both this key and the unit's -H option
         raise WorldError(
             "Docker's configuration file sets hosts, which conflicts with the API address that swarmbook configures",
             where=f"{host}: {SETTINGS}",
@@ -187,7 +173,7 @@ def merge_settings(host: str, existing: str, ours: Mapping[str, Any], started_wi
             seen=f"hosts: {json.dumps(settings['hosts'])}",
             next=f"log in and remove the hosts key: swarmbook ssh {host}",
         )
-    # Options of a driver that is no longer asked for would keep the engine from starting.
+    # Leftover devicemapper options would keep the engine from starting.
     kept = [option for option in settings.get("storage-opts") or [] if not str(option).startswith("dm.")]
     if "storage-opts" in settings:
         settings = {
@@ -206,5 +192,5 @@ def merge_settings(host: str, existing: str, ours: Mapping[str, Any], started_wi
 
 
 def drop_in_for(start_line: str, api: Endpoint) -> str:
-    """Render the unit's own start line with the API's address added; systemd wants it emptied first."""
+    """Render the drop-in that adds the API's address to ``ExecStart``, which systemd requires to be cleared first."""
     return f"[Service]\nExecStart=\nExecStart={start_line} -H tcp://{api}\n"

@@ -5,8 +5,8 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
 
-_MOST = 4096
-#: What dockerd calls an option in daemon.json, where it is not the same word.
+_MAX_LENGTH = 4096
+#: The daemon.json key of each dockerd option whose name differs.
 _KEYS = {
     "dns-opt": "dns-opts", "exec-opt": "exec-opts", "host": "hosts", "label": "labels", "log-opt": "log-opts",
     "storage-opt": "storage-opts", "graph": "data-root", "b": "bridge", "D": "debug", "G": "group", "g": "data-root",
@@ -15,15 +15,14 @@ _KEYS = {
 
 
 def start_line(files: Iterable[str]) -> str:
-    """Return the start line that counts; empty where none does.
+    """Return the effective ``ExecStart``; empty if there is none.
 
-    Args:
-        files: Texts of the unit and of its drop-ins, in systemd's order.
+    ``files`` are the texts of the unit and its drop-ins, in systemd's order.
 
     Raises:
-        ValueError: It is longer than anyone writes.
+        ValueError: The command line is implausibly long.
     """
-    found = ""
+    command = ""
     for text in files:
         section = ""
         for line in _lines(text):
@@ -31,48 +30,48 @@ def start_line(files: Iterable[str]) -> str:
                 section = line
             elif section == "[Service]":
                 key, _, value = line.partition("=")
-                if key.strip() == "ExecStart":  # an empty one takes back those before it
-                    found = value.strip()
-    if len(found) > _MOST:
-        raise ValueError(f"the dockerd command line is too long: {len(found)} characters")
-    return found
+                if key.strip() == "ExecStart":  # an empty value clears the earlier ones
+                    command = value.strip()
+    if len(command) > _MAX_LENGTH:
+        raise ValueError(f"the dockerd command line is too long: {len(command)} characters")
+    return command
 
 
 def _lines(text: str) -> Iterator[str]:
-    """Join continued lines; comments may stand in between."""
-    begun = ""
+    """Join continuation lines, and skip the comments between them."""
+    pending = ""
     for raw in text.split("\n"):
         line = raw.lstrip()
-        if line[:1] in ("#", ";") or not (line or begun):
+        if line[:1] in ("#", ";") or not (line or pending):
             continue
         backslashes = len(line) - len(line.rstrip("\\"))
         if backslashes % 2:
-            begun += f"{line[:-1]} "
+            pending += f"{line[:-1]} "
             continue
-        yield (begun + line).strip()
-        begun = ""
-    if begun:
-        yield begun.strip()
+        yield (pending + line).strip()
+        pending = ""
+    if pending:
+        yield pending.strip()
 
 
 def options_of(argv: Sequence[str], line: str) -> frozenset[str]:
-    """List the options that an engine is started with, by their names in daemon.json.
+    """List an engine's command-line options, by their names in daemon.json.
 
     Args:
-        argv: Of the process that runs; empty where none does.
-        line: The start line, in which variables still stand.
+        argv: The running process's arguments; empty if the engine is stopped.
+        line: ``ExecStart``, with its variables unexpanded. Used if ``argv`` is empty.
     """
     if not argv:
         try:
             argv = shlex.split(line)
         except ValueError:
             argv = line.split()
-    found = set()
+    options = set()
     for word in argv[1:]:
         if word.startswith("--") and len(word) > 2:
             name = word[2:].partition("=")[0]
             if not word.lower().endswith("=false"):
-                found.add(_KEYS.get(name, name))
+                options.add(_KEYS.get(name, name))
         elif word.startswith("-") and len(word) > 1:
-            found.add(_KEYS.get(word[1], word[1]))
-    return frozenset(found)
+            options.add(_KEYS.get(word[1], word[1]))
+    return frozenset(options)

@@ -35,7 +35,7 @@ ACTIVE = sh(
 elif command -v ufw >/dev/null && grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf; then echo ufw; fi"""
 )
 
-#: Gives the facts that :func:`read_host_firewall` reads. firewalld's rules are printed as ``STORE ZONE RULE``.
+#: Prints the facts that :func:`read_host_firewall` parses. firewalld's rules are printed as ``STORE ZONE RULE``.
 HOST_FIREWALL = sh(
     """zone_rules() { awk -v store=$1 '/^[^ \\t]/ { zone = $1 } $1 == "rule" || $1 == "interfaces:" { sub(/^[ \\t]+/, ""); print store, zone, $0 }'; }
 manager=$(@!{active})
@@ -100,27 +100,27 @@ def required_rules(firewall: HostFirewall, own: str, peers: Sequence[str], ports
     Clients need none, because Docker forwards published ports ahead of both managers.
 
     Args:
-        firewall: The node's firewall.
         own: The node's private address.
         peers: The addresses that may use the cluster's ports.
-        ports: The cluster's ports.
     """
-    between = [port for port in ports if Users.NODES in port.users]
+    node_ports = [port for port in ports if Users.NODES in port.users]
     if firewall.manager == "firewalld":  # Docker puts its bridges into a zone that accepts everything
         allowed = [
-            *(f'port port="{port.number}" protocol="{port.protocol}"' for port in between),
+            *(f'port port="{port.number}" protocol="{port.protocol}"' for port in node_ports),
             'protocol value="esp"',
         ]
         zone = dict(firewall.zones).get(own, "")
         return tuple(
-            f'{store} {zone} {_FIREWALLD_MARKER}family="ipv4" source address="{peer}" {what} accept'
+            f'{store} {zone} {_FIREWALLD_MARKER}family="ipv4" source address="{peer}" {match} accept'
             for store in ("runtime", "permanent")
             for peer in peers
-            for what in allowed
+            for match in allowed
         )
     if firewall.manager == "ufw":
         local = [port for port in ports if Users.CONTAINERS in port.users]
-        rules = [f"from {peer} {to}" for peer in peers for to in (*_ufw_targets(own, between), f"to {own} proto esp")]
+        rules = [
+            f"from {peer} {to}" for peer in peers for to in (*_ufw_targets(own, node_ports), f"to {own} proto esp")
+        ]
         rules += [
             f"in on {bridge} {to}" for bridge in ("docker0", "docker_gwbridge") for to in _ufw_targets(own, local)
         ]

@@ -1,8 +1,8 @@
 """Generate and probe swarmbook's nftables table.
 
-It sees packets for the node itself before Docker redirects those for published ports, and speaks of the cluster's ports
-only: everything else, SSH above all, passes it untouched. What it drops stays dropped, whatever other tables accept;
-what it accepts, the host's own firewall may still drop.
+The table filters packets for the node before Docker redirects those for published ports. It matches only the cluster's
+ports, so other traffic, such as SSH, is unaffected. A drop is final, whatever other tables accept. The host's own
+firewall may still drop a packet that this table accepts.
 """
 
 from __future__ import annotations
@@ -17,25 +17,25 @@ from swarmbook.components.firewall.ports import Port, Users
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line, network, number
 
-#: A host is a node of one cluster, so one table is enough; what an earlier cluster left is replaced.
+#: A host belongs to one cluster, so one table is enough. A table left by an earlier cluster is replaced.
 TABLE = "swarmbook"
 FOLDER = "/etc/swarmbook-wall"
 RULES = f"{FOLDER}/rules.nft"
-#: Hash of what the kernel said the table is when it was confirmed: how a later run sees whether it still is.
+#: The hash of the kernel's listing of the table when it was confirmed. Later runs use it to detect changes.
 LOADED = f"{FOLDER}/loaded.sha256"
 UNIT = "swarmbook-wall.service"
 UNIT_FILE = f"/etc/systemd/system/{UNIT}"
-#: All that 90 removes, besides the table.
+#: The files that phase 90 removes along with the table.
 FILES = (FOLDER, UNIT_FILE)
-#: A timer of systemd's, which takes a wall back that no one has confirmed.
+#: The systemd timer that rolls back firewall rules unless they are confirmed.
 UNDO = "swarmbook-wall-undo"
 
-#: Prints the hash of the table as the kernel has it; counters are left out.
+#: Prints the hash of the kernel's listing of the table, without counters.
 LISTED = sh("nft -s list table inet @{table} | sha256sum | cut -c1-64", table=TABLE)
-#: Prints the addresses that the table takes for nodes.
+#: Prints the addresses in the table's ``nodes`` set.
 ADMITS = sh("nft list set inet @{table} nodes 2>/dev/null | grep -oE '[0-9]+(\\.[0-9]+){3}'", table=TABLE)
 
-#: Removes table, timer, unit and files; also what is left of a run that was killed.
+#: Removes the table, timer, unit and files, including the leftovers of an interrupted run.
 PULL_DOWN = sh(
     """systemctl stop @{timer} 2>/dev/null || true
 systemctl disable -q --now @{unit} 2>/dev/null || true
@@ -50,53 +50,53 @@ nft delete table inet @{table}""",
     table=TABLE,
     line=f"table inet {TABLE}",
 )
-#: Succeeds where anything of it is.
+#: Exits with 0 if any part of the firewall is installed.
 THERE = sh(
     "{ nft list tables 2>/dev/null | grep -qx @{line} || ls -d @{files} 2>/dev/null | grep -q .; }",
     line=f"table inet {TABLE}",
     files=FILES,
 )
 
-_SUM = re.compile(r"[0-9a-f]{64}")
-#: Where the containers of a node come from: the engine's bridges, and those of networks that users have made.
+_SHA256 = re.compile(r"[0-9a-f]{64}")
+#: The interfaces on which a node's containers appear: the engine's bridges, and those of user-defined networks.
 _BRIDGES = ("docker0", "docker_gwbridge", "br-*")
 
 
 def rules_for(
     own: str, nodes: Iterable[str], near: Iterable[str], clients: Mapping[int, Sequence[str]], ports: Sequence[Port]
 ) -> str:
-    """Write a node's rules, as ``nft -f`` takes them: the table is replaced in one transaction.
+    """Render a node's rules for ``nft -f``, which replaces the table in one transaction.
 
     Args:
         own: The node's private address.
-        nodes: Private addresses of all nodes.
-        near: Addresses of this computer, where it reaches the nodes' ports without SSH.
-        clients: Networks whose hosts may use a port that is for clients, by its number.
+        nodes: The private addresses of all nodes.
+        near: This computer's addresses, if it reaches the nodes' ports directly instead of through SSH.
+        clients: The networks that may use each client port, by port number.
         ports: The cluster's ports.
     """
 
     def numbers(users: Users, protocol: str) -> str:
         return ", ".join(str(port.number) for port in ports if port.users & users and port.protocol == protocol)
 
-    def named(name: str, kind: str, elements: Iterable[str]) -> list[str]:
+    def address_set(name: str, kind: str, elements: Iterable[str]) -> list[str]:
         listed = ", ".join(elements)
         inside = [f"    elements = {{ {listed} }}"] if listed else []
         return [f"  set {name} {{", f"    type ipv4_addr{kind}", *inside, "  }"]
 
     accepted = []
     for protocol in ("tcp", "udp"):
-        if found := numbers(Users.NODES, protocol):
-            # From where answers would go: what claims a node's address and comes from elsewhere is none.
-            accepted.append(f"ip saddr @nodes fib saddr . iif oif exists {protocol} dport {{ {found} }} accept")
-        if found := numbers(Users.CONTAINERS, protocol):
+        if allowed := numbers(Users.NODES, protocol):
+            # The reverse path check rejects a packet that spoofs a node's address on another interface.
+            accepted.append(f"ip saddr @nodes fib saddr . iif oif exists {protocol} dport {{ {allowed} }} accept")
+        if allowed := numbers(Users.CONTAINERS, protocol):
             accepted += [
-                f'iifname "{bridge}" fib saddr . iif oif exists {protocol} dport {{ {found} }} accept'
+                f'iifname "{bridge}" fib saddr . iif oif exists {protocol} dport {{ {allowed} }} accept'
                 for bridge in _BRIDGES
             ]
     accepted += [f"ip saddr @clients_{port} tcp dport {port} accept" for port in clients]
-    # A name server of the user's may listen at another address.
+    # The user's own DNS server may listen on another address of the node.
     local = [port.number for port in ports if port.users == Users.CONTAINERS]
-    spared = ", ".join(str(number) for number in sorted(set(local)))
+    exempt = ", ".join(str(number) for number in sorted(set(local)))
     dropped = []
     for protocol in ("tcp", "udp"):
         all_ports = ", ".join(str(port.number) for port in ports if port.protocol == protocol)
@@ -106,9 +106,9 @@ def rules_for(
         "ct direction reply accept",
         "fib daddr type unicast accept",
         *(
-            f"{elsewhere} meta l4proto {{ tcp, udp }} th dport {{ {spared} }} accept"
+            f"{elsewhere} meta l4proto {{ tcp, udp }} th dport {{ {exempt} }} accept"
             for elsewhere in (f"ip daddr != {own}", "meta nfproto ipv6")
-            if spared
+            if exempt
         ),
         *accepted,
         *dropped,
@@ -120,11 +120,11 @@ def rules_for(
             f"table inet {TABLE}",
             f"delete table inet {TABLE}",
             f"table inet {TABLE} {{",
-            *named("nodes", "", sorted({*nodes, *near})),
+            *address_set("nodes", "", sorted({*nodes, *near})),
             *(
                 row
                 for port, networks in clients.items()
-                for row in named(f"clients_{port}", "; flags interval; auto-merge", networks)
+                for row in address_set(f"clients_{port}", "; flags interval; auto-merge", networks)
             ),
             "  chain entrance {",
             "    type filter hook prerouting priority mangle; policy accept;",
@@ -137,25 +137,25 @@ def rules_for(
 
 
 def sum_of(rules: str) -> str:
-    """Return the hash by which a node tells which rules it has."""
+    """Return the hash that identifies a node's rules."""
     return hashlib.sha256(rules.encode()).hexdigest()
 
 
 @dataclass(frozen=True)
 class FirewallState:
-    """What of a wall is on a node.
+    """The state of swarmbook's firewall on a node.
 
     Args:
-        rules: Hash of its file of rules; empty where there is none.
-        loaded: Whether a table of ours is loaded.
-        intact: Whether that is as it was when it was confirmed.
-        boots: Whether it is loaded at boot.
-        files: Our files that are there.
-        admits: Addresses that it takes for nodes.
-        trouble: Why the kernel's tables cannot be listed; empty where they can, or where ``nft`` is missing.
-        tool: Whether ``nft`` is there.
-        databases: By its published port, the networks of a database's clients: several may share a swarm, each with
-            parameters of its own.
+        rules: The hash of the rules file; empty if it is missing.
+        loaded: Whether swarmbook's table is loaded.
+        intact: Whether the table is unchanged since it was confirmed.
+        boots: Whether the table is loaded at boot.
+        files: Those of :data:`FILES` that exist.
+        admits: The addresses in the ``nodes`` set.
+        trouble: The error from listing the kernel's tables; empty on success, or if ``nft`` is missing.
+        tool: Whether ``nft`` is installed.
+        databases: Each database's client networks, by published port. Several databases with their own parameters may
+            share a swarm.
         host_firewall: The node's own firewall.
     """
 
@@ -172,39 +172,39 @@ class FirewallState:
 
     @property
     def there(self) -> bool:
-        """Whether anything of it is."""
+        """Whether any part of the firewall is installed."""
         return self.loaded or bool(self.files)
 
 
-def _one_sum(lines: Sequence[str]) -> str:
+def _parse_hash(lines: Sequence[str]) -> str:
     text = "".join(lines).strip()
-    if text and not _SUM.fullmatch(text):
+    if text and not _SHA256.fullmatch(text):
         raise ValueError(f"invalid hash: {text[:80]!r}")
     return text
 
 
 def _read(facts: Facts) -> FirewallState:
-    listed, confirmed = _one_sum(facts["listed"]), _one_sum(facts["confirmed"])
+    listed, confirmed = _parse_hash(facts["listed"]), _parse_hash(facts["confirmed"])
     return FirewallState(
-        rules=_one_sum(facts["rules"]),
+        rules=_parse_hash(facts["rules"]),
         loaded=bool(listed),
         intact=bool(listed) and listed == confirmed,
         boots=any(facts["boots"]),
         files=tuple(path for path in FILES if path in facts["files"]),
-        admits=tuple(address(found) for found in facts["admits"] if found),
+        admits=tuple(address(item) for item in facts["admits"] if item),
         trouble=line(" ".join(facts["trouble"])),
         tool=any(facts["tool"]),
-        databases=dict(_database(found) for found in facts["databases"] if found),
+        databases=dict(_parse_database(item) for item in facts["databases"] if item),
         host_firewall=read_host_firewall(facts),
     )
 
 
-def _database(said: str) -> tuple[int, tuple[str, ...]]:
-    port, _, networks = said.partition(":")
-    return number(port, 65535), tuple(network(found) for found in networks.split())
+def _parse_database(entry: str) -> tuple[int, tuple[str, ...]]:
+    port, _, networks = entry.partition(":")
+    return number(port, 65535), tuple(network(item) for item in networks.split())
 
 
-#: What of a wall is on a node.
+#: Probes a node's firewall.
 WALL: Probe[FirewallState] = Probe(
     sh(
         """{ command -v nft >/dev/null && echo yes; } | as tool

@@ -15,16 +15,15 @@ from swarmbook.model.node import Node
 from swarmbook.params import Params
 from swarmbook.ssh.fleet import fan_out
 
-#: How long a connection may take, seconds. What a wall drops takes all of it.
-_TRY_S = 2
-#: Connections that are tried at once: who tries one does nothing but wait. An open file each, of which a process may
-#: mostly have 1024.
-_AT_ONCE = 256
-_NAME = "its ports, from this computer"
+#: The connection timeout in seconds. An attempt that a firewall drops always takes this long.
+_CONNECT_TIMEOUT_S = 2
+#: The maximum number of concurrent attempts. They only wait, but each uses one of typically 1024 file descriptors.
+_CONCURRENCY = 256
+_CHECK_NAME = "its ports, from this computer"
 
 
-def _unseen(node: Node) -> str:
-    """Say why a node's ports are not looked at from here; empty where they are."""
+def _skip_reason(node: Node) -> str:
+    """Return the reason why a node's ports cannot be tested from this computer; empty if they can."""
     if node.near:
         return "this computer is on the nodes' own network"
     if node.jump is not None:
@@ -36,18 +35,18 @@ def _unseen(node: Node) -> str:
 
 
 def _connects(address: str, port: int) -> str:
-    """Return the address from which a connection was made; empty where none is."""
+    """Connect to a port, and return the local source address; empty if the connection failed."""
     try:
-        with socket.create_connection((address, port), timeout=_TRY_S) as made:
-            return str(made.getsockname()[0])
+        with socket.create_connection((address, port), timeout=_CONNECT_TIMEOUT_S) as connection:
+            return str(connection.getsockname()[0])
     except OSError:
         return ""
 
 
 def _is_client(source: str, node: Node, networks: Iterable[str]) -> bool:
-    """Tell whether a node may take this computer for one of the database's clients.
+    """Tell whether a node might see this computer as one of the database's clients.
 
-    On the way to a public address this computer may appear as any other public one.
+    NAT on the way to a public address can give this computer any public source address.
     """
     clients = [ipaddress.ip_network(network) for network in networks]
     if any(ipaddress.ip_address(source) in client for client in clients):
@@ -58,58 +57,54 @@ def _is_client(source: str, node: Node, networks: Iterable[str]) -> bool:
 
 
 def judge_outside(params: Params, node: Node, opened: Sequence[Port], *, before_wall: bool) -> Check:
-    """Compare what this computer gets into with what it should; pure.
+    """Judge the ports that are open to this computer (pure).
 
     Args:
-        params: The parameters.
-        node: The node.
-        opened: Ports that took a connection, and are not for this computer.
-        before_wall: Whether the wall is still to come: then it is a finding, and no failure.
+        opened: The ports that accepted a connection although this computer should not reach them.
+        before_wall: Whether the firewall is not installed yet. Open ports are then reported without failing.
     """
-    if why := _unseen(node):
-        return Check(node.name, _NAME, "-", f"not looked at: {why}", True)
+    if reason := _skip_reason(node):
+        return Check(node.name, _CHECK_NAME, "-", f"not looked at: {reason}", True)
     listed = ", ".join(f"{port} ({port.what})" for port in opened)
     if not opened:
-        return Check(node.name, _NAME, "shut", "shut", True)
+        return Check(node.name, _CHECK_NAME, "shut", "shut", True)
     if not params.walled():
         return Check(
             node.name,
-            _NAME,
+            _CHECK_NAME,
             "-",
             f"open at {node.public_address}: {listed}; the firewall is disabled (firewall: never)",
             True,
         )
-    seen = f"open at {node.public_address}: {listed}"
+    actual = f"open at {node.public_address}: {listed}"
     if before_wall:
-        return Check(node.name, _NAME, "shut when 03 has run", f"{seen}; notebook 03 closes them", True)
+        return Check(node.name, _CHECK_NAME, "shut when 03 has run", f"{actual}; notebook 03 closes them", True)
     return Check(
-        node.name, _NAME, "shut", f"{seen}; to close them: swarmbook run PARAMS --only 03", False, Code.PORTS_OPEN
+        node.name,
+        _CHECK_NAME,
+        "shut",
+        f"{actual}; to close them: swarmbook run PARAMS --only 03",
+        False,
+        Code.PORTS_OPEN,
     )
 
 
 def looked_at(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *, before_wall: bool) -> list[Check]:
-    """Try ports at each node's public address, all at once.
-
-    Args:
-        params: The parameters.
-        nodes: Which nodes.
-        ports: Those of TCP are tried.
-        before_wall: See :func:`judge_outside`.
-    """
-    tries = {
+    """Try the TCP ports at each node's public address concurrently, and judge them with :func:`judge_outside`."""
+    attempts = {
         f"{node.name} {port.number}": (node, port)
         for node in nodes
-        if not _unseen(node)
+        if not _skip_reason(node)
         for port in ports
         if port.protocol == "tcp"
     }
 
-    def one(found: tuple[Node, Port]) -> bool:
-        node, port = found
+    def is_exposed(attempt: tuple[Node, Port]) -> bool:
+        node, port = attempt
         source = _connects(node.public_address, port.number)
         return bool(source) and not (Users.CLIENTS in port.users and _is_client(source, node, params.mariadb_clients))
 
-    opened = [tries[name] for name, is_open in fan_out(one, tries, _AT_ONCE).items() if is_open]
+    opened = [attempts[name] for name, is_open in fan_out(is_exposed, attempts, _CONCURRENCY).items() if is_open]
     return [
         judge_outside(params, node, [port for other, port in opened if other is node], before_wall=before_wall)
         for node in nodes
@@ -119,10 +114,6 @@ def looked_at(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *, b
 def outside_checks(book: Book, *, before_wall: bool) -> list[Check]:
     """Try the cluster's TCP ports at each node's public address.
 
-    Nothing answers to a datagram, so those for UDP cannot be tried; the same rules shut them.
-
-    Args:
-        book: The open book.
-        before_wall: See :func:`judge_outside`.
+    UDP ports cannot be tested because nothing replies, but the same rules close them.
     """
     return looked_at(book.params, book.nodes, wanted_ports(book.params), before_wall=before_wall)

@@ -10,20 +10,20 @@ from swarmbook.ssh.commands import Script, sh
 
 
 class Users(Flag):
-    """Who has a use for a port of a node, besides the node itself."""
+    """The parties that may connect to a node's port, apart from the node itself."""
 
     NODES = auto()
-    CONTAINERS = auto()  # those that run on this very node
+    CONTAINERS = auto()  # containers on the same node
     CLIENTS = auto()  # hosts of the networks in ``mariadb_clients``
 
 
-#: Of what a node serves to others than nodes.
+#: The users of a service that both nodes and local containers need.
 SERVED = Users.NODES | Users.CONTAINERS
 
 
 @dataclass(frozen=True)
 class Port:
-    """A port that the cluster opens on every node, what for, and for whom."""
+    """A port that the cluster opens on every node, with its purpose and its users."""
 
     protocol: str
     number: int
@@ -35,11 +35,11 @@ class Port:
 
 
 def wanted_ports(params: Params) -> list[Port]:
-    """List every port that the nodes use among themselves, or show."""
+    """List every port that the nodes use among themselves or publish to clients."""
     both = ("tcp", "udp")
     mariadb = [Port("tcp", params.mariadb_port, "MariaDB", SERVED | Users.CLIENTS)] if params.mariadb_port else []
-    ends = {"the writer": params.endpoint_writer_port, "the readers": params.endpoint_reader_port}
-    mariadb += [Port("tcp", port, what, SERVED | Users.CLIENTS) for what, port in ends.items() if port]
+    endpoints = {"the writer": params.endpoint_writer_port, "the readers": params.endpoint_reader_port}
+    mariadb += [Port("tcp", port, what, SERVED | Users.CLIENTS) for what, port in endpoints.items() if port]
     return [
         Port("tcp", params.docker_api_port, "the engine's API"),
         Port("tcp", 2377, "swarm"),
@@ -48,12 +48,13 @@ def wanted_ports(params: Params) -> list[Port]:
         Port("tcp", 8300, "Consul"),
         *(Port(p, port, "Consul gossip") for port in (8301, 8302) for p in both),
         Port("tcp", params.consul_https_port, "Consul's API", SERVED),
-        *(Port(p, 53, "Consul's DNS", Users.CONTAINERS) for p in both),  # each container asks the agent of its own node
+        *(Port(p, 53, "Consul's DNS", Users.CONTAINERS) for p in both),  # a container queries its own node's agent
         *mariadb,
     ]
 
 
-#: docker-proxy listens from before a container runs until after it has ended: by itself it does not say whose it is.
+#: docker-proxy listens before its container starts and after it exits, so the listener alone does not identify the
+#: owner.
 _HOLDER = """ss -Hltnp "sport = :"@{port} | head -n 1 | while IFS= read -r listener; do
 case "$listener" in
 *'("docker-proxy",'*)
@@ -64,10 +65,5 @@ esac; done | head -n 1"""
 
 
 def holder(port: int, service: str) -> Script:
-    """Build what says who listens on a port of a node, if that is not a service's own container.
-
-    Args:
-        port: Of TCP.
-        service: The full name of the service that is to have it.
-    """
+    """Return the script that prints the listener on a TCP port, unless it is a container of ``service`` (full name)."""
     return sh(_HOLDER, port=port, service=service)

@@ -12,48 +12,36 @@ from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.images import rebuild_images
 from swarmbook.images.pins import ALWAYS, current_tag, keeping_version, pin, recipe_of
 
-#: What the services of 20 and 24 are made of.
-_WHERE_RUN = ("haproxy", "exporters", "prometheus")
+#: The images of phases 20 and 24, which a cluster has only if it ran them.
+_OPTIONAL = ("haproxy", "exporters", "prometheus")
 
 
 def images_of(book: Book) -> tuple[str, ...]:
-    """Return the names of the images that the services of a cluster are made of.
-
-    Args:
-        book: The open book.
-    """
-    return (*ALWAYS, *(name for name in _WHERE_RUN if current_tag(book.cluster.folder, name)))
+    """Return the names of the images that a cluster's services use."""
+    return (*ALWAYS, *(name for name in _OPTIONAL if current_tag(book.cluster.folder, name)))
 
 
 def refresh_images(book: Book) -> dict[str, str]:
-    """Build a cluster's images again, with their base, from the packages of today.
+    """Rebuild a cluster's images and their base with current packages, and return the new tags by image name.
 
-    Services go on as they are until a run finds that their image is another one.
-    Consul keeps its version unless ``consul_version`` is set.
-
-    Args:
-        book: The open book.
-
-    Returns:
-        The new tags, by image.
-
-    Raises:
-        WorldError: A build failed; the cluster keeps the images that it has.
+    The services keep their old images until the next run. Consul keeps its version unless ``consul_version`` is set. If
+    a build fails, the cluster's pinned images are unchanged.
     """
-    # The lab's machines have an image, too: those that are made from now on get it.
+    # Lab machines have an image too. Only machines created later use the new one.
     names = (*images_of(book), *(("node",) if book.params.provider == "lab" else ()))
-    here = ensure_engine()
+    local = ensure_engine()
     recipes = {
-        name: keeping_version(book.cluster.folder, recipe_of(book.params, name), _engines(book, here)) for name in names
+        name: keeping_version(book.cluster.folder, recipe_of(book.params, name), _engines(book, local))
+        for name in names
     }
-    architecture = architecture_to_emulate(book, here)
-    tags = rebuild_images(here, {name: replace(recipe, architecture=architecture) for name, recipe in recipes.items()})
+    architecture = architecture_to_emulate(book, local)
+    tags = rebuild_images(local, {name: replace(recipe, architecture=architecture) for name, recipe in recipes.items()})
     if book.cluster.exists():
         pin(book.cluster.folder, {name: tag for name, tag in tags.items() if name != "node"})
     return tags
 
 
-def _engines(book: Book, here: Engine) -> Iterator[Engine]:
+def _engines(book: Book, local: Engine) -> Iterator[Engine]:
     """Yield the local engine first, so that the nodes are contacted only if it lacks an image."""
-    yield here
+    yield local
     yield from book.engines().values()

@@ -1,11 +1,11 @@
 """Copy images from a swarm manager to the other nodes.
 
-What goes over this computer's own line is the same for three nodes and for fifty. The manager runs an SSH server of its
-own for as long as it gives: on its private address, with a key made for it, for nothing but ``docker save`` of these
-images. The host's own SSH server, its users and their keys are not touched.
+This keeps the upload from this computer the same for three nodes as for fifty. During the transfer, the manager runs a
+temporary SSH server on its private address, with a temporary key, that allows only ``docker save`` of these images. The
+host's own SSH server, users and keys are unchanged.
 
-No worker gives: an archive may hold more images than were asked for, under any name. A manager runs what it likes on
-every node anyway.
+Workers are never used as a source, because an archive can contain additional images under any name. A manager can
+already run anything on every node.
 """
 
 from __future__ import annotations
@@ -24,55 +24,49 @@ from swarmbook.ssh.probe import Refused, line, number
 
 _FOLDER = "/run/swarmbook-images"
 _UNIT = "swarmbook-images"
-#: Nodes that are given to at a time.
-_AT_ONCE = 6
-#: Seconds that a server lives at most, where no one comes to end it.
-_LIVES_S = 600
+#: The number of nodes that receive images concurrently.
+_CONCURRENCY = 6
+#: The temporary server's maximum lifetime in seconds, in case it is never stopped.
+_LIFETIME_S = 600
 
-_OPEN = sh(
+_GENERATE_KEY = sh(
     """rm -rf @{folder}
 mkdir -m 700 @{folder}
 ssh-keygen -q -t ecdsa -N '' -C swarmbook -f @{folder}/key
 cut -d ' ' -f 1,2 @{folder}/key.pub""",
     folder=_FOLDER,
 )
-_CLOSE = sh("systemctl stop @{unit} 2> /dev/null || true; rm -rf @{folder}", unit=_UNIT, folder=_FOLDER)
-#: What a node makes of its key: it becomes a word of another node's command, and a line of its files.
+_CLEAN_UP = sh("systemctl stop @{unit} 2> /dev/null || true; rm -rf @{folder}", unit=_UNIT, folder=_FOLDER)
+#: Validates the public key that a node returns, because it is inserted into another node's commands and files.
 _KEY = re.compile(r"ecdsa-sha2-nistp256 [A-Za-z0-9+/]{80,200}={0,2}")
 
 
-def relay(book: Book, images: Sequence[str], giver: str, takers: Sequence[str]) -> list[str]:
-    """Pass images on from one node to others.
-
-    Args:
-        book: The open book.
-        images: Tags.
-        giver: A manager that has them.
-        takers: The nodes that lack them.
+def relay(book: Book, images: Sequence[str], source: str, targets: Sequence[str]) -> list[str]:
+    """Copy images, given by their tags, from the manager ``source`` to the ``targets``.
 
     Returns:
-        Those that did not get them, because of a firewall between the nodes, say; the transcript has the reason.
+        The targets that did not receive them, for example because of a firewall. The transcript has the reason.
     """
-    got: list[str] = []
+    received: list[str] = []
     try:
-        keys = book.fleet.each(_opened, [giver, *takers])
-        for at in range(0, len(takers), _AT_ONCE):
-            group = takers[at : at + _AT_ONCE]
-            given = _give(book, images, giver, group, keys)
-            if not given:
+        keys = book.fleet.each(_generate_key, [source, *targets])
+        for start in range(0, len(targets), _CONCURRENCY):
+            group = targets[start : start + _CONCURRENCY]
+            delivered = _serve(book, images, source, group, keys)
+            if not delivered:
                 break
-            got += given
+            received += delivered
     except SwarmbookError:
         pass
     finally:
         with contextlib.suppress(SwarmbookError):
-            book.fleet.each(lambda host: host.run(_CLOSE, check=False, quiet=True), [giver, *takers])
-    return [name for name in takers if name not in got]
+            book.fleet.each(lambda host: host.run(_CLEAN_UP, check=False, quiet=True), [source, *targets])
+    return [name for name in targets if name not in received]
 
 
-def _opened(host: Host) -> str:
-    """Make a key for a node, and return the public part."""
-    key = host.run(_OPEN).stdout.strip()
+def _generate_key(host: Host) -> str:
+    """Generate a temporary key on a node, and return its public key."""
+    key = host.run(_GENERATE_KEY).stdout.strip()
     if not _KEY.fullmatch(key):
         raise Refused(
             f"{host.name} returned an invalid public key", where=host.name, seen=line(key), code=Code.ANSWER_REFUSED
@@ -80,10 +74,12 @@ def _opened(host: Host) -> str:
     return key
 
 
-def _give(book: Book, images: Sequence[str], giver: str, takers: Sequence[str], keys: Mapping[str, str]) -> list[str]:
-    """Let one node give images to some; return those that got them."""
-    address = book.node(giver).private_address
-    # Its own port: what listens on 22 may let no one in from there. Each taker's key opens nothing but this one
+def _serve(
+    book: Book, images: Sequence[str], source: str, targets: Sequence[str], keys: Mapping[str, str]
+) -> list[str]:
+    """Serve the images to one group of targets, and return those that received them."""
+    address = book.node(source).private_address
+    # Use a separate server, because the one on port 22 may refuse these logins. Each target's key allows only this
     # command.
     serve = sh(
         """cd @{folder}
@@ -96,28 +92,28 @@ systemd-run -q --collect --unit=@{unit} -p RuntimeMaxSec=@{lives} "$(command -v 
 timeout 5 sh -c 'until ss -Hltn "sport = :$0" | grep -q .; do sleep 0.05; done' $port
 echo $port""",
         folder=_FOLDER,
-        lines=[word for taker in takers for word in (" ".join(images), keys[taker])],
+        lines=[word for target in targets for word in (" ".join(images), keys[target])],
         unit=_UNIT,
-        lives=_LIVES_S,
+        lives=_LIFETIME_S,
         address=address,
     )
 
-    def take(name: str) -> bool:
+    def fetch_on(name: str) -> bool:
         fetch = sh(
             """cd @{folder}
 echo @{known} > givers
 ssh -F none -i key -p @{port} -o BatchMode=yes -o IdentitiesOnly=yes -o StrictHostKeyChecking=yes -o UserKnownHostsFile=@{folder}/givers \\
     -o GlobalKnownHostsFile=none -o ConnectTimeout=5 -o ServerAliveInterval=5 @{login} images < /dev/null | docker load""",
             folder=_FOLDER,
-            known=f"[{address}]:{port} {keys[giver]}",
+            known=f"[{address}]:{port} {keys[source]}",
             port=port,
             login=f"root@{address}",
         )
-        return book.fleet[name].run(fetch, check=False, timeout_s=_LIVES_S).ok
+        return book.fleet[name].run(fetch, check=False, timeout_s=_LIFETIME_S).ok
 
     try:
-        port = number(book.fleet[giver].run(serve).stdout.strip())
-        got = fan_out(take, {name: name for name in takers})
+        port = number(book.fleet[source].run(serve).stdout.strip())
+        received = fan_out(fetch_on, {name: name for name in targets})
     except (SwarmbookError, ValueError):
         return []
-    return [name for name, there in got.items() if there]
+    return [name for name, ok in received.items() if ok]

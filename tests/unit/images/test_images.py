@@ -295,7 +295,7 @@ def test_an_image_that_the_manager_lacks_does_not_hold_back_the_others(monkeypat
     here: Any = FakeEngine("this computer")
     monkeypatch.setattr(delivery, "require_swarm", lambda _: "sw1")
     monkeypatch.setattr(delivery, "relay", passed_on)
-    left = delivery._through_manager(book, here, {"sw2": (common,), "sw3": (common, rare)}, engines)
+    left = delivery._relay_through_manager(book, here, {"sw2": (common,), "sw3": (common, rare)}, engines)
     assert left == {"sw3": (common, rare)} and common in engines["sw2"].content
 
 

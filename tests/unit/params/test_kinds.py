@@ -18,7 +18,7 @@ from pydantic import ValidationError
 from swarmbook.base.errors import ParameterError
 from swarmbook.base.sanitize import plain
 from swarmbook.params import Params, load_params, params_from_namespace
-from swarmbook.params.kinds import WORDS
+from swarmbook.params.kinds import DESCRIPTIONS
 
 #: A text that each takes, for the payloads to be put into; and what goes with it.
 GOOD: dict[str, str] = {
@@ -87,7 +87,7 @@ def _longest(name: str) -> list[int]:
 @pytest.mark.parametrize("name", TEXTS)
 def test_every_text_has_a_pattern_words_for_it_and_an_end(name: str) -> None:
     (pattern,) = _patterns(name)
-    assert pattern.startswith("^") and pattern.endswith("$") and pattern in WORDS
+    assert pattern.startswith("^") and pattern.endswith("$") and pattern in DESCRIPTIONS
     assert _longest(name), "any length"
 
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.engine.rollback import keep_undo, take_back
+from swarmbook.components.engine.rollback import keep_undo, restore_settings
 from swarmbook.components.engine.settings import merge_settings
 from swarmbook.components.engine.unit import options_of, start_line
 from swarmbook.ssh.commands import Script
@@ -98,12 +98,12 @@ def test_what_was_there_before_is_put_back_byte_for_byte(
         return subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout
 
     arguments = {name: str(path) for name, path in at.items()}
-    assert run(take_back(**arguments)) == "", "nothing is kept yet"
+    assert run(restore_settings(**arguments)) == "", "nothing is kept yet"
     run(keep_undo(**arguments))
     for file in (at["settings"], at["drop_in"]):
         file.write_text("ours")
     run(keep_undo(**arguments))  # of the next file, or of a run after one that was killed: what was first stays
-    assert run(take_back(**arguments)) == "taken back\n"
+    assert run(restore_settings(**arguments)) == "taken back\n"
     for file, content in ((at["settings"], settings), (at["drop_in"], drop_in)):
         assert (file.read_bytes() if file.exists() else None) == content
         assert content is None or file.stat().st_mode & 0o777 == 0o640
