@@ -16,27 +16,27 @@ from swarmbook.model.plan import Approval, Plan
 from swarmbook.record.evidence import user
 from swarmbook.render.changes import sentence
 
-_HEADS = {
+_HEADINGS = {
     Word.ORDER: "The following will be ordered and charged to your account:",
     Word.LOSE: "The following will be permanently lost:",
     Word.PROMOTE: "This cluster will accept writes instead of its source cluster:",
     Word.RESTORE: "The following will be replaced with the contents of the snapshot:",
 }
-_HEAD = "The following will be permanently removed:"
+_DEFAULT_HEADING = "The following will be permanently removed:"
 
 
 def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> list[Approval]:
-    """Ask for approval of everything in a plan that needs it; list it first.
+    """List the changes in a plan that need approval, and ask for it.
 
     Args:
-        plan: What would be done.
-        yes: Do not ask.
-        digest: The digest of the plan, if it was approved elsewhere.
-        err: Name it on standard error.
+        plan: The plan to approve.
+        yes: Approve without a prompt.
+        digest: The plan's digest, if the plan was approved beforehand.
+        err: Print the list on standard error.
 
     Raises:
-        UsageError: The digest is another plan's.
-        ConfirmationMissing: The word was not typed, or there is no terminal to type it on.
+        UsageError: The digest belongs to a different plan.
+        ConfirmationMissing: The confirmation was not typed, or there is no terminal.
     """
     if digest is not None and not plan.approved_by(digest):
         short = " (at least 16 characters are required)" if len(digest.removeprefix("sha256:")) < 16 else ""
@@ -50,11 +50,11 @@ def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> 
         )
     approvals = []
     for word, changes in plan.words().items():
-        things = [f"{change.host}: {sentence(change)}" for change in changes]
+        items = [f"{change.host}: {sentence(change)}" for change in changes]
         custom = any(change.action is Action.CUSTOM for change in changes)
-        say("The following changes are destructive:" if custom else _HEADS.get(word, _HEAD), err=err)
-        for thing in things:
-            say(f"  {thing}", err=err)
+        say("The following changes are destructive:" if custom else _HEADINGS.get(word, _DEFAULT_HEADING), err=err)
+        for item in items:
+            say(f"  {item}", err=err)
         if word is Word.ORDER:
             new = [cost for cost in plan.costs if cost.new]
             monthly = sum(cost.monthly for cost in new)
@@ -65,33 +65,33 @@ def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> 
             Approval(
                 word,
                 f"{user()}@{socket.gethostname()}",
-                _how(plan, word, typed(word, changes), yes, digest),
-                tuple(things),
+                _obtain_approval(plan, word, typed(word, changes), yes, digest),
+                tuple(items),
             )
         )
     return approvals
 
 
-def _how(plan: Plan, word: Word, wanted: str, yes: bool, digest: str | None) -> str:
+def _obtain_approval(plan: Plan, word: Word, confirmation: str, yes: bool, digest: str | None) -> str:
     if digest is not None:
         return f"--approve {digest}"
-    counts = word is Word.LOSE  # what is lost is said yes to by its number, or not at all
-    if yes and not counts:
+    needs_amount = word is Word.LOSE  # data loss must be confirmed with its amount, so --yes is not enough
+    if yes and not needs_amount:
         return "--yes"
     if not sys.stdin.isatty():
         raise ConfirmationMissing(
             "not confirmed; nothing was changed",
             where=f"cluster {plan.cluster}",
-            wanted=f"{wanted} typed at the prompt, or {'' if counts else '--yes, or '}--approve with the plan's digest",
+            wanted=f"{confirmation} typed at the prompt, or {'' if needs_amount else '--yes, or '}--approve with the plan's digest",
             next=f"repeat the command in a terminal, or add --approve {plan.digest}"
-            if counts
+            if needs_amount
             else "repeat the command with --yes, or run swarmbook plan PARAMS and pass its digest to --approve",
         )
-    if click.prompt(f"Type {wanted} to continue", default="", show_default=False).strip() != wanted:
+    if click.prompt(f"Type {confirmation} to continue", default="", show_default=False).strip() != confirmation:
         raise ConfirmationMissing(
             "not confirmed; nothing was changed",
             where=f"cluster {plan.cluster}",
-            wanted=wanted,
+            wanted=confirmation,
             next="repeat the command and type the confirmation exactly as shown",
         )
     return "typed"

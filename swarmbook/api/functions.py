@@ -28,7 +28,7 @@ Parameters = Params | str | os.PathLike[str]
 Notebook = str | int | Path | None
 
 
-def _loaded(params: Parameters, only: Notebook = None) -> Params:
+def _load(params: Parameters, only: Notebook = None) -> Params:
     if isinstance(params, Params):
         return params
     use_file(os.fspath(params))
@@ -50,7 +50,7 @@ def plan(
     Returns:
         The plan. ``frame`` lists its changes, ``digest`` identifies it, and ``save`` writes it to a file.
     """
-    params = _loaded(params, only)
+    params = _load(params, only)
     if command not in selection.COMMANDS:
         raise UsageError(f"{command} cannot be planned", next=f"choose one of {', '.join(selection.COMMANDS)}")
     if command == "run" and any(option is not None for option in (first, last, only)):
@@ -89,34 +89,34 @@ def run(
     Raises:
         SwarmbookError: The run could not start, for example because it was not approved.
     """
-    given = None if params is None else _loaded(params, only)
-    some = any(option is not None for option in (first, last, only))
-    if (plan or resume) and (some or without or (plan and resume)):
+    given = None if params is None else _load(params, only)
+    has_selection = any(option is not None for option in (first, last, only))
+    if (plan or resume) and (has_selection or without or (plan and resume)):
         raise UsageError(
             "--plan and --resume cannot be combined with other options that select what runs",
             wanted="one of --plan, --resume, or --from, --to, --only, --without",
             next="remove the conflicting options",
         )
     if resume is not None:
-        kept, parent = selection.resumed(Path(resume), given, overridden)
-        return Session(kept, parent.left(), "run", parent=parent, checks_only=parent.checks_only, **options).run()
+        stored, parent = selection.run_to_resume(Path(resume), given, overridden)
+        return Session(stored, parent.left(), "run", parent=parent, checks_only=parent.checks_only, **options).run()
     if plan is not None:
         file = None if isinstance(plan, Plan) else Path(plan)
-        kept, held = selection.held(
+        stored, trusted_plan = selection.plan_to_apply(
             plan if isinstance(plan, Plan) else Path(plan), given, overridden, options.get("approve")
         )
-        return Session(kept, held.order, "run", plan=held, plan_file=file, **options).run()
+        return Session(stored, trusted_plan.order, "run", plan=trusted_plan, plan_file=file, **options).run()
     if given is None:
         raise UsageError(
             "no parameters were given",
             wanted="a parameter file, --plan FILE or --resume RUN",
             next="swarmbook run params/lab.yaml",
         )
-    if without:  # machines are taken as they are
+    if without:  # the machines are left unchanged
         given = left_out(given, without)
         numbers = selection.with_03(selection.selected(given, first, last, only), given)
     else:
-        numbers = selection.selected(given, first, last, only) if some else selection.whole_run(given)
+        numbers = selection.selected(given, first, last, only) if has_selection else selection.whole_run(given)
     return Session(given, numbers, "run", **options).run()
 
 
@@ -129,9 +129,9 @@ def verify(params: Parameters, *, only: Notebook = None, deep: bool = False, **o
         deep: Also compare the contents of all tables between the members.
         options: As for :func:`run`.
     """
-    params = _loaded(params, only)
+    params = _load(params, only)
     params = params.model_copy(update={"verify_deep": deep or params.verify_deep})
-    return Session(params, selection.verifying(params, only), "verify", checks_only=True, **options).run()
+    return Session(params, selection.verification_notebooks(params, only), "verify", checks_only=True, **options).run()
 
 
 def status(params: Parameters) -> pandas.DataFrame:
@@ -139,7 +139,7 @@ def status(params: Parameters) -> pandas.DataFrame:
     from swarmbook.book.book import Book
     from swarmbook.diagnosis import status as diagnosis
 
-    params = _loaded(params)
+    params = _load(params)
     known_secrets(params)
     with Book("", params) as book:
         rows = diagnosis.status(book)
@@ -153,7 +153,7 @@ def history(params: Parameters) -> pandas.DataFrame:
     from swarmbook.record.reader import read_record
     from swarmbook.record.runs import runs_in
 
-    records = (read_record(folder) for folder in runs_in(home() / "runs" / _loaded(params).cluster))
+    records = (read_record(folder) for folder in runs_in(home() / "runs" / _load(params).cluster))
     rows = [
         (
             pandas.Timestamp(each.began, unit="s", tz="UTC"), each.operator, " ".join(c.number for c in each.reached),

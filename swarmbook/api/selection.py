@@ -21,11 +21,11 @@ if TYPE_CHECKING:
     from swarmbook.record.resume import Parent
 
 
-BUILD = numbers_of(Kind.START, Kind.BUILD)  # 00 only when asked for by number
+BUILD = numbers_of(Kind.START, Kind.BUILD)  # 00 runs only when selected by number
 _BACKUPS, _ENDPOINT, _MONITORING = "11", "20", "24"
 #: The built-in notebooks that can run alone. Each of the others has its own command.
-_ALONE = [*BUILD, "09", _BACKUPS, _ENDPOINT, _MONITORING, "30"]
-#: Which notebooks a command runs; `run` by its options.
+_STANDALONE = [*BUILD, "09", _BACKUPS, _ENDPOINT, _MONITORING, "30"]
+#: The notebooks that each command runs. Those of `run` depend on its options.
 COMMANDS = {
     "run": [],
     "destroy": ["90"],
@@ -73,19 +73,16 @@ def _rotation(params: Params) -> tuple[Params, list[str]]:
 def with_03(numbers: list[str], params: Params) -> list[str]:
     """Return the notebook numbers for a run that leaves out nodes.
 
-    Notebook 03 is included so that the swarm stops relying on those nodes before anything is replaced.
-
-    Args:
-        numbers: Of the notebooks.
-        params: The parameters; 01 is left out, since machines are taken as they are.
+    Notebook 03 is included so that the swarm stops relying on those nodes before anything is replaced. Notebook 01 is
+    omitted, because the machines are left unchanged.
     """
     if not params.without:
         return numbers
-    left = [number for number in numbers if number not in ("01", "03")]
-    if all(number not in PHASES or PHASES[number].verifies for number in left) and "03" not in numbers:
-        return left
-    first = [number for number in left if number in ("02", "29")]
-    return [*first, "03", *(number for number in left if number not in first)]
+    rest = [number for number in numbers if number not in ("01", "03")]
+    if all(number not in PHASES or PHASES[number].verifies for number in rest) and "03" not in numbers:
+        return rest
+    first = [number for number in rest if number in ("02", "29")]
+    return [*first, "03", *(number for number in rest if number not in first)]
 
 
 def with_services(numbers: Iterable[str], params: Params) -> list[str]:
@@ -95,7 +92,7 @@ def with_services(numbers: Iterable[str], params: Params) -> list[str]:
 
 
 def whole_run(params: Params) -> list[str]:
-    """List the notebooks of a run of which no part was asked for."""
+    """List the notebooks of a run without ``--from``, ``--to`` or ``--only``."""
     leaving = Cluster(params.cluster).leaving(params.nodes)
     return [*(["21"] if leaving else []), *selected(params, None, None, None)]
 
@@ -109,27 +106,27 @@ def selected(
         UsageError: They select none, or a notebook that has its own command.
     """
     if only is not None:
-        return [_alone(only, _ALONE)]
+        return [_single_notebook(only, _STANDALONE)]
     start, end = reference("01" if first is None else first), reference("08" if last is None else last)
     numbers = [number for number in BUILD if start <= number <= end]
     if not numbers or not {start, end} <= set(BUILD):
         raise UsageError(
             "these options select no notebooks", wanted=f"numbers among {' '.join(BUILD)}", next="swarmbook run --help"
         )
-    return numbers if last is not None else [*with_services(numbers, params), *_own(params)]
+    return numbers if last is not None else [*with_services(numbers, params), *_user_notebooks(params)]
 
 
-def verifying(params: Params, only: str | int | Path | None) -> list[str]:
+def verification_notebooks(params: Params, only: str | int | Path | None) -> list[str]:
     """List the notebooks of a verification."""
     numbers = [phase.number for phase in PHASES.values() if phase.verifies]
-    return [*numbers, *_own(params)] if only is None else [_alone(only, numbers)]
+    return [*numbers, *_user_notebooks(params)] if only is None else [_single_notebook(only, numbers)]
 
 
-def _own(params: Params) -> list[str]:
+def _user_notebooks(params: Params) -> list[str]:
     return [str(number) for number in sorted(set(params.with_notebooks))]
 
 
-def _alone(notebook: str | int | Path, allowed: list[str]) -> str:
+def _single_notebook(notebook: str | int | Path, allowed: list[str]) -> str:
     name = reference(notebook)
     if name in PHASES and name not in allowed:
         raise UsageError(
@@ -140,38 +137,40 @@ def _alone(notebook: str | int | Path, allowed: list[str]) -> str:
     return name
 
 
-def resumed(folder: Path, params: Params | None, named: Sequence[str]) -> tuple[Params, Parent]:
-    """Read the run that is resumed, and its parameters."""
+def run_to_resume(folder: Path, params: Params | None, named: Sequence[str]) -> tuple[Params, Parent]:
+    """Read the run to resume and its parameters."""
     from swarmbook.record.resume import read_parent
     from swarmbook.record.trust import require_believed_run
 
     parent = read_parent(folder)
-    kept = params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters)
-    _same(params, kept, named, "the run to resume", folder)
-    believed = require_believed_run(folder, home(), parent.chapters, params.cluster if params else None)
-    parent = read_parent(folder, believed)
+    stored = params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters)
+    _require_same_parameters(params, stored, named, "the run to resume", folder)
+    trusted = require_believed_run(folder, home(), parent.chapters, params.cluster if params else None)
+    parent = read_parent(folder, trusted)
     return params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters), parent
 
 
-def held(plan: Plan | Path, params: Params | None, named: Sequence[str], digest: str | None) -> tuple[Params, Plan]:
+def plan_to_apply(
+    plan: Plan | Path, params: Params | None, named: Sequence[str], digest: str | None
+) -> tuple[Params, Plan]:
     """Return the plan to apply and its parameters. A plan that is read from a file must be trusted."""
     from swarmbook.phases.planner import notebook_hash
     from swarmbook.record.trust import require_believed_plan
 
-    held, file = (plan, Path("the plan")) if isinstance(plan, Plan) else (read_plan(plan), plan)
-    kept = params_from_record(held.parameters, f"the plan {file}", held.notebooks)
-    _same(params, kept, named, "the plan", file)
+    loaded, file = (plan, Path("the plan")) if isinstance(plan, Plan) else (read_plan(plan), plan)
+    stored = params_from_record(loaded.parameters, f"the plan {file}", loaded.notebooks)
+    _require_same_parameters(params, stored, named, "the plan", file)
     if not isinstance(plan, Plan):
-        require_believed_plan(file, held, home(), given=params is not None, digest=bool(digest))
-    if held.swarmbook != __version__:
+        require_believed_plan(file, loaded, home(), given=params is not None, digest=bool(digest))
+    if loaded.swarmbook != __version__:
         raise UsageError(
             "the plan was created by a different version of swarmbook",
             where=str(file),
             wanted=__version__,
-            seen=held.swarmbook,
+            seen=loaded.swarmbook,
             next="swarmbook plan PARAMS --out FILE",
         )
-    changed = [number for number, digest in held.notebooks.items() if notebook_hash(home(), number) != digest]
+    changed = [number for number, digest in loaded.notebooks.items() if notebook_hash(home(), number) != digest]
     if changed:
         raise UsageError(
             f"{subject(changed, 'was', 'were')} changed since the plan was made",
@@ -179,26 +178,28 @@ def held(plan: Plan | Path, params: Params | None, named: Sequence[str], digest:
             wanted="the notebooks that were planned",
             next="swarmbook plan PARAMS --out FILE",
         )
-    return kept, held
+    return stored, loaded
 
 
-def _same(given: Params | None, kept: Params, named: Sequence[str], whose: str, where: Path) -> None:
-    """Refuse parameters that are given as well, and are not the same; ``named`` are those given by an option."""
+def _require_same_parameters(
+    given: Params | None, stored: Params, named: Sequence[str], source: str, where: Path
+) -> None:
+    """Refuse given parameters that differ from the stored ones. ``named`` lists those that an option overrides."""
     if given is None:
         return
-    if given.cluster != kept.cluster:
+    if given.cluster != stored.cluster:
         raise UsageError(
-            f"{whose} belongs to a different cluster",
+            f"{source} belongs to a different cluster",
             where=str(where),
             wanted=given.cluster,
-            seen=kept.cluster,
+            seen=stored.cluster,
             next="use a plan or run of this cluster",
         )
-    if seen := differing(kept, given, named):
+    if differences := differing(stored, given, named):
         raise UsageError(
-            f"the parameters differ from those of {whose}",
+            f"the parameters differ from those of {source}",
             where=str(where),
             wanted="the same parameters",
-            seen=seen,
+            seen=differences,
             next=f"pass the original values with {OPTION} NAME=VALUE, or start a new run: swarmbook run PARAMS",
         )

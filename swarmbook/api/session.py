@@ -42,34 +42,34 @@ if TYPE_CHECKING:
     from swarmbook.runner.failure import OnFailure
 
 
-#: Seconds between two signs of life.
-_SIGN_S = 15.0
+#: Seconds between progress messages.
+_PROGRESS_INTERVAL_S = 15.0
 
 _REHEARSAL = "REHEARSAL: cloud machines are simulated on this computer; nothing is ordered or charged"
 #: Secrets that only one notebook reads. They are checked before the run, because that notebook comes last.
 _GIVEN_SECRETS = {"11": ("backup_node_login",), "24": ("alert_smtp_password", "alert_webhook", "alert_heartbeat")}
-#: Errors after which no log of a node would say more.
-_SAYS_IT_ALL = (Code.LOCK_HELD, Code.PLAN_MISMATCH)
+#: Errors that the nodes' logs cannot explain further.
+_SELF_EXPLANATORY = (Code.LOCK_HELD, Code.PLAN_MISMATCH)
 
 
 @dataclass(frozen=True)
 class Session:
-    """What a run is to do, and how.
+    """The notebooks and options of one run.
 
     Args:
         params: The parameters.
-        numbers: Of the notebooks, in order.
-        what: What it is called: for the terminal, and for the next person who finds the cluster locked.
-        as_json: Print the result as JSON, and the rest on standard error.
-        quiet: Print one line, at the end.
-        cell_timeout: Seconds a cell may take.
+        numbers: The notebook numbers, in order.
+        what: The run's name, shown on the terminal and to anyone who finds the cluster locked.
+        as_json: Print the result as JSON, and all other output on standard error.
+        quiet: Print only one line, at the end.
+        cell_timeout: The time limit for each cell, in seconds.
         signing_key: The key that signs the record.
-        parent: The run that is resumed.
-        plan: The plan that the run is held to; by default, where something has to be approved, just those steps.
-        yes: Do not ask.
-        approve: Digest of the plan that was approved elsewhere.
-        on_change: Say nothing, and call no hook, where the run finds the same as the last one of its kind.
-        reason: A ticket or a sentence for the record.
+        parent: The run to resume.
+        plan: The plan that limits the run's changes. By default, only steps that need approval are limited.
+        yes: Approve without a prompt.
+        approve: The digest of a plan that was approved beforehand.
+        on_change: Print nothing and call no hook if the result equals that of the previous run of the same kind.
+        reason: A ticket number or comment for the record.
         plan_file: The file of ``plan``. Signed approvals beside it go into the record.
         checks_only: The steps of the user's notebooks report pending changes instead of applying them.
     """
@@ -91,11 +91,11 @@ class Session:
     checks_only: bool = False
 
     def approved(self, cluster: Cluster) -> tuple[Plan | None, list[Approval]]:
-        """Return the plan that the run is held to, and who said yes to it.
+        """Return the plan that limits the run, and its approvals.
 
         Raises:
-            UsageError: An approval of another plan.
-            ConfirmationMissing: It was not confirmed.
+            UsageError: The approval is for a different plan.
+            ConfirmationMissing: The plan was not confirmed.
         """
         plan = self.plan
         if plan is None and not self.checks_only and (wants_approval(self.params, self.numbers) or self.approve):
@@ -125,7 +125,7 @@ class Session:
                 parameters = {**chapters[number].parameters, "confirm": typed(change.word, [change])}
                 chapters[number] = replace(chapters[number], parameters=parameters)
         result = self._execute(cluster, list(chapters.values()), plan, approvals, signatures)
-        if not self.on_change or _is_news(result):
+        if not self.on_change or _differs_from_last_run(result):
             self._show(cluster, result)
             for line in call(hooks, result, self.params.cluster, self.what, self.params.wait_timeout):
                 say(line, err=True)
@@ -197,7 +197,9 @@ class Session:
                 **cluster.child_environment(),
             }
             resumes = f", resuming {self.parent.run} ({self.parent.status})" if self.parent else ""
-            note = " ".join(filter(None, [_REHEARSAL if rehearsed(self.params) else "", _note_of_absence(self.params)]))
+            note = " ".join(
+                filter(None, [_REHEARSAL if rehearsed(self.params) else "", _excluded_nodes_note(self.params)])
+            )
             if note:
                 console.line(note)
             console.line(
@@ -217,7 +219,7 @@ class Session:
                 evidence=Evidence(folder, cluster, signing, self.parent, note, self.reason or "", signatures),
                 plan=plan,
                 approvals=approvals,
-                on_failure=_asks_why(self.params, folder, console),
+                on_failure=_log_collector(self.params, folder, console),
                 go_on=self.checks_only or all(phase_of(number).verifies for number in self.numbers),
             )
             if result.exit_code == 0:
@@ -226,16 +228,16 @@ class Session:
                 from swarmbook.record.store import copied
 
                 console.line(f"copying the record to {address} (at most {self.params.wait_timeout} s)")
-                whole, said = copied(folder.parent, address, self.params.wait_timeout)
-                if whole:
-                    console.line(said)
-                else:  # also where only one line is wanted: no one would notice
-                    say(said, err=True)
+                complete, message = copied(folder.parent, address, self.params.wait_timeout)
+                if complete:
+                    console.line(message)
+                else:  # report a failure even in quiet mode
+                    say(message, err=True)
             return result
 
 
 def wants_approval(params: Params, numbers: Sequence[str]) -> bool:
-    """Tell whether these notebooks may do what has to be approved: order what costs, or destroy."""
+    """Tell whether these notebooks may order paid resources or destroy data, and so need an approval."""
     from swarmbook.providers import costs_money
 
     phases = [phase_of(number) for number in numbers]
@@ -250,19 +252,19 @@ def wants_approval(params: Params, numbers: Sequence[str]) -> bool:
     return costs or own or any(phase.removes or (phase.wipes and params.wipe_disks) for phase in phases)
 
 
-def _is_news(result: RunResult) -> bool:
+def _differs_from_last_run(result: RunResult) -> bool:
     from swarmbook.record.outcome import is_news
 
     return is_news(result.folder)
 
 
-def _note_of_absence(params: Params) -> str:
-    gone = ", ".join(params.without)
-    return f"WITHOUT {gone}: services, data and swarm membership there are left unchanged" if gone else ""
+def _excluded_nodes_note(params: Params) -> str:
+    excluded = ", ".join(params.without)
+    return f"WITHOUT {excluded}: services, data and swarm membership there are left unchanged" if excluded else ""
 
 
-def _asks_why(params: Params, folder: Path, console: Console) -> OnFailure:
-    """Make the function that collects the nodes' logs into the run's folder after a chapter failed."""
+def _log_collector(params: Params, folder: Path, console: Console) -> OnFailure:
+    """Build the function that collects the nodes' logs into the run's folder after a notebook fails."""
     began = datetime.now(timezone.utc)
 
     def ask(record: ChapterRecord, stopped: Callable[[], bool]) -> list[str]:
@@ -270,7 +272,7 @@ def _asks_why(params: Params, folder: Path, console: Console) -> OnFailure:
         from swarmbook.diagnosis.logs import collect
 
         book, code = Book("", params), (record.error or {}).get("code")
-        if not book.cluster.exists() or code in _SAYS_IT_ALL or record.number not in PHASES:
+        if not book.cluster.exists() or code in _SELF_EXPLANATORY or record.number not in PHASES:
             return []
         console.note(f"collecting logs from {', '.join(book.params.nodes)} (at most 45 s)")
         found = collect(book, folder / "logs", phase=record.number, fresh=began, stopped=stopped)
@@ -289,7 +291,7 @@ def _referring_to(cluster: Cluster) -> list[str]:
 
 
 def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
-    """Check what can be checked before anything runs, beyond the parameters themselves."""
+    """Run the checks, beyond parameter validation, that are possible before any notebook starts."""
     allow_open_files()
     known_secrets(params)
     if {"07", "08"} & set(numbers):
@@ -303,7 +305,7 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
     if "07" in numbers and params.mariadb_init_scripts:
         from swarmbook.components.galera.scripts import initial_scripts
 
-        # Once the cluster is founded, no one reads them any more.
+        # The scripts are read only at bootstrap, so they need not exist afterwards.
         initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())
     if phase_of(numbers[-1]).kind is not Kind.TAKE_AWAY:
         cluster.refuse_lost()
@@ -319,52 +321,46 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
 
 
 def planned(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
-    """Make a plan; a line on standard error says now and then what it is still at.
-
-    Args:
-        params: The parameters.
-        numbers: Of the notebooks, in order.
-        cluster: The cluster.
+    """Make a plan, and report the progress periodically on standard error.
 
     Raises:
-        SwarmbookError: What the run itself would stop at.
+        SwarmbookError: An error that would also stop the run.
     """
     from swarmbook.phases.planner import make_plan
     from swarmbook.render.progress import line
 
-    made = threading.Event()
+    finished = threading.Event()
     began = time.monotonic()
 
-    def tell() -> None:
-        while not made.wait(_SIGN_S):
+    def report_progress() -> None:
+        while not finished.wait(_PROGRESS_INTERVAL_S):
             say(f"still planning: {line(time.monotonic() - began)}", err=True)
 
-    threading.Thread(target=tell, daemon=True).start()
+    threading.Thread(target=report_progress, daemon=True).start()
     try:
         return make_plan(params, numbers, cluster)
     finally:
-        made.set()
+        finished.set()
 
 
 def known_secrets(params: Params) -> None:
     """Register the secrets that the parameters refer to, so that they are masked.
 
     Raises:
-        UsageError: One leads nowhere: its value could neither be used nor masked. Or it is one that may not be a
-            secret.
+        UsageError: A reference cannot be resolved, or its value is not acceptable as a secret.
     """
     from swarmbook.base import secrets
     from swarmbook.model.names import keep_names
     from swarmbook.state.cluster import Cluster
 
-    makers = {
+    generators = {
         "consul_gossip_key": secrets.gossip_key,
         "consul_management_token": secrets.token,
         "mariadb_password": secrets.password,
         "backup_password": secrets.password,
     }
     keep_names(params.names())
-    for name, make in makers.items():
+    for name, make in generators.items():
         reference = getattr(params, name)
         if reference != "generate":
             secrets.resolve(name, reference, Cluster(params.cluster).folder / "secrets", make)

@@ -75,7 +75,7 @@ def record_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def approvals(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the options that replace a typed word."""
+    """Add the options that replace the confirmation prompt."""
     approve = click.option(
         "--approve",
         metavar="DIGEST",
@@ -137,7 +137,7 @@ def run(
             next="swarmbook run params/lab.yaml -p NAME=VALUE",
         )
     params = read_params(path, given=given) if path else None
-    named = [one.partition("=")[0] for one in given]
+    named = [assignment.partition("=")[0] for assignment in given]
     finish(api.run(params, plan=plan_file, overridden=named, **options))
 
 
@@ -193,17 +193,17 @@ def plan(
 
 
 def _sign(file: Path, cluster: Cluster, key: str | None) -> None:
-    """Sign the plan's file, where a key is there that can."""
+    """Sign the plan file if a signing key is available."""
     from swarmbook.record.signing import Signing, Unsigned
     from swarmbook.record.trust import SIGNATURE, sign_plan
 
-    file.with_name(file.name + SIGNATURE).unlink(missing_ok=True)  # of the plan that was there
+    file.with_name(file.name + SIGNATURE).unlink(missing_ok=True)  # the signature of an earlier plan
     signing = Signing(cluster, key)
     try:
-        said = sign_plan(file, signing) if signing.at_hand() else "unsigned: there is no signing key yet"
+        message = sign_plan(file, signing) if signing.at_hand() else "unsigned: there is no signing key yet"
     except Unsigned as reason:
-        said = f"unsigned: {reason}"
-    say(f"{file}: {said}", err=True)
+        message = f"unsigned: {reason}"
+    say(f"{file}: {message}", err=True)
 
 
 @click.command(epilog=example("swarmbook approve plan.json --signing-key ~/.ssh/id_ed25519"))
@@ -293,7 +293,7 @@ def _verify_production(params: Params, quiet: bool, as_json: bool, options: dict
     return 0 if ready else 1
 
 
-def _takes_away(command: Callable[..., Any]) -> Callable[..., Any]:
+def _removal_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return with_named_cluster(approvals(record_options(with_json(command))))
 
 
@@ -312,7 +312,7 @@ def destroy(params: Params, **options: Any) -> None:
 
 
 @click.command(epilog=example("swarmbook cancel params/lab.yaml"))
-@_takes_away
+@_removal_options
 def cancel(params: Params, **options: Any) -> None:
     """Delete the cluster, its data and its machines.
 
@@ -325,7 +325,7 @@ def cancel(params: Params, **options: Any) -> None:
 
 
 @click.command(epilog=example("swarmbook rebuild params/lab.yaml --yes"))
-@_takes_away
+@_removal_options
 def rebuild(params: Params, **options: Any) -> None:
     """Delete the cluster and its data, then build it again.
 

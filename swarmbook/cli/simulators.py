@@ -19,10 +19,10 @@ if TYPE_CHECKING:
     from swarmbook.providers.softlayer.simulator import Fault
 
 
-_HEAD = "# REHEARSAL of "
+_HEADER_PREFIX = "# REHEARSAL of "
 
 
-def _faults(context: click.Context, option: click.Parameter, texts: tuple[str, ...]) -> list[Fault]:
+def _parse_faults(context: click.Context, option: click.Parameter, texts: tuple[str, ...]) -> list[Fault]:
     from swarmbook.providers.softlayer.simulator import Fault
 
     try:
@@ -49,7 +49,7 @@ def _faults(context: click.Context, option: click.Parameter, texts: tuple[str, .
     "--fault",
     "faults",
     multiple=True,
-    callback=_faults,
+    callback=_parse_faults,
     metavar="FAULT",
     help="Inject a fault: KIND[,on=NAME][,times=N][,seconds=S]. NAME is an API method or a host name. For the values of"
     " KIND, see docs/rehearsal.md.",
@@ -84,7 +84,7 @@ def rehearse_command(
     if path is not None:
         params = load_params(path)
         written = out or path.with_name(f"{path.stem}.rehearsal.yaml")
-        _write(path, written, params)
+        _write_rehearsal_file(path, written, params)
         say(
             f"{written}: a copy of {path} with cluster {params.cluster}-rehearsal and sl_endpoint rehearsal\nnext: swarmbook run {written}"
         )
@@ -98,7 +98,7 @@ def rehearse_command(
         _serve(port)
 
 
-def _write(path: Path, out: Path, params: Params) -> None:
+def _write_rehearsal_file(path: Path, out: Path, params: Params) -> None:
     if params.provider != "softlayer":
         raise UsageError(
             "only the SoftLayer provider can be rehearsed",
@@ -109,7 +109,7 @@ def _write(path: Path, out: Path, params: Params) -> None:
             if params.provider == "lab"
             else "use a SoftLayer parameter file, such as params/softlayer.yaml",
         )
-    if out.exists() and not out.read_text(encoding="utf-8").startswith(_HEAD):
+    if out.exists() and not out.read_text(encoding="utf-8").startswith(_HEADER_PREFIX):
         raise ForeignData(
             "the file already exists and is not a rehearsal file",
             where=str(out),
@@ -121,7 +121,7 @@ def _write(path: Path, out: Path, params: Params) -> None:
         if not re.match(r"(sl_endpoint|cluster)\s*:", line)
     ]
     head = [
-        f"{_HEAD}{path.name}: simulates the cloud with lab machines on this computer. Nothing is ordered or charged.",
+        f"{_HEADER_PREFIX}{path.name}: simulates the cloud with lab machines on this computer. Nothing is ordered or charged.",
         f"# Written by: swarmbook rehearse {path.name}. Only the next two lines differ from that file.",
         f"cluster: {params.cluster}-rehearsal",
         "sl_endpoint: rehearsal",

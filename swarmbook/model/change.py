@@ -12,21 +12,21 @@ __all__ = ["NEW_NODE", "WAITS", "Action", "Change", "Todo", "Word", "by_host", "
 
 
 class Word(str, Enum):
-    """What a person types before something is done that costs or destroys."""
+    """The word that an operator types to confirm a change that costs money or destroys data."""
 
     ORDER = "ORDER"
     DESTROY = "DESTROY"
     CANCEL = "CANCEL"
     RESTORE = "RESTORE"
     PROMOTE = "PROMOTE"
-    LOSE = "LOSE"  # and how much: see :func:`typed`
+    LOSE = "LOSE"  # followed by the amount; see :func:`typed`
 
 
 class Action(str, Enum):
-    """Everything that a step can do; the comment says what ``Change.things`` holds.
+    """Every kind of change that a step can make. Each comment describes the contents of ``Change.things``.
 
-    The value is what a plan's file and the ledger say. It is part of their format: a new word is fine, another word for
-    the same action is a new ``FORMAT`` of the plan.
+    The values are stored in plan files and the ledger. Adding a value is compatible, but renaming a value requires a
+    new plan ``FORMAT``.
     """
 
     # A user's own step
@@ -35,37 +35,37 @@ class Action(str, Enum):
     TAKE_KEY = "take-key"  # the key's file
     GENERATE_KEY = "generate-key"
     START_ENGINE_HERE = "start-engine-here"
-    CREATE = "create"  # price, where it has one
+    CREATE = "create"  # price, if any
     ADOPT = "adopt"
-    ORDER = "order"  # what, price
+    ORDER = "order"  # specification, price
     AWAIT_MACHINE = "await-machine"
     START_MACHINE = "start-machine"
     PUT_KEY = "put-key"
     TAG = "tag"  # tags
     INVENTORY = "inventory"
     PIN = "pin"
-    REMOVE = "remove"  # one thing of the provider's, or the cluster's folder
+    REMOVE = "remove"  # one of the provider's resources, or the cluster's folder
     # 02: packages and the second disk
     UPDATE = "update"
     INSTALL = "install"  # packages
-    WIPE_DISK = "wipe-disk"  # device, then what is on it
-    LAY_OUT = "lay-out"  # device, layout, then the layers to make; the device alone while its kernel is not known
+    WIPE_DISK = "wipe-disk"  # device, then its contents
+    LAY_OUT = "lay-out"  # device, layout, then the layers to create; only the device if the kernel is unknown
     MOUNT = "mount"  # device, mount point
     REMOUNT = "remount"  # device, options
     FSTAB = "fstab"  # device, options
     GUARD = "guard"  # device
-    # 03: the wall, engines, the swarm, images
-    WALL = "wall"  # "PORT/PROTOCOL for WHOM" for each of the cluster's ports
+    # 03: firewalls, engines, the swarm, images
+    WALL = "wall"  # "PORT/PROTOCOL for SOURCES" for each of the cluster's ports
     REMOVE_WALL = "remove-wall"  # the table, paths
     OPEN_PORTS = "open-ports"  # rules for the host's own firewall
-    CLOSE_PORTS = "close-ports"  # rules that were added to it
-    ISSUE = "issue"  # name of a certificate that stays here
-    INSTALL_ENGINE = "install-engine"  # where it comes from: system or docker
-    CERTIFICATE = "certificate"  # names that it carries
-    REPLACE_AUTHORITY = "replace-authority"  # what its certificates are for
-    RENEW_IN_PLACE = "renew-in-place"  # whose certificate
+    CLOSE_PORTS = "close-ports"  # rules that were added to the host's own firewall
+    ISSUE = "issue"  # name of a certificate that is kept on this computer
+    INSTALL_ENGINE = "install-engine"  # package source: system or docker
+    CERTIFICATE = "certificate"  # the certificate's subject names
+    REPLACE_AUTHORITY = "replace-authority"  # the CA's purpose
+    RENEW_IN_PLACE = "renew-in-place"  # the certificate's owner
     SETTINGS = "settings"  # the file
-    LISTEN = "listen"  # which address, port
+    LISTEN = "listen"  # kind of address, port
     ENABLE = "enable"
     START = "start"
     RESTART = "restart"
@@ -81,19 +81,19 @@ class Action(str, Enum):
     LEAVE_OUT = "leave-out"  # swarm node id
     TAKE_BACK = "take-back"  # swarm node id
     FORGET = "forget"  # swarm node id, role
-    IMAGES = "images"  # tags, or what the image is of
+    IMAGES = "images"  # tags, or a description of the image
     # 04: Consul
-    SECRET = "secret"  # name without the hash of its content  # noqa: S105
+    SECRET = "secret"  # noqa: S105  # name without the content hash
     REMOVE_SECRETS = "remove-secrets"  # full names
     PUT_FILES = "put-files"  # paths
     RESTART_AGENT = "restart-agent"  # service
     AWAIT_AGENT = "await-agent"  # service
     DEPLOY = "deploy"  # service
-    TOKEN = "token"  # its name  # noqa: S105
-    REMOVE_TOKEN = "remove-token"  # its name  # noqa: S105
+    TOKEN = "token"  # noqa: S105  # token name
+    REMOVE_TOKEN = "remove-token"  # noqa: S105  # token name
     GOSSIP_KEY = "gossip-key"
     # 06: the overlay network
-    CREATE_NETWORK = "create-network"  # name, subnet, MTU, and "encrypted" where it is
+    CREATE_NETWORK = "create-network"  # name, subnet, MTU, and "encrypted" if it is encrypted
     # 07: Galera
     CONFIG = "config"  # name
     MAKE_FOLDER = "make-folder"  # path or volume
@@ -107,9 +107,9 @@ class Action(str, Enum):
     JOIN_CLUSTER = "join-cluster"
     AWAIT_MEMBER = "await-member"
     UPDATE_MEMBER = "update-member"
-    LOGIN = "login"  # user, what lets it in
+    LOGIN = "login"  # user, authentication method
     REMOVE_LOGIN = "remove-login"  # user
-    CREATE_DATABASE = "create-database"  # its name
+    CREATE_DATABASE = "create-database"  # database name
     MARK_LOGIN = "mark-login"  # user
     GRANT = "grant"  # user, database, then the privileges
     REVOKE = "revoke"  # user, database, then the privileges
@@ -127,38 +127,38 @@ class Action(str, Enum):
     # 21: scale
     DEMOTE = "demote"
     REMOVE_MEMBER = "remove-member"  # service
-    LEAVE_CONSUL = "leave-consul"  # its part: server or client
+    LEAVE_CONSUL = "leave-consul"  # role: server or client
     UNLIST = "unlist"
     # 22: rolling change
     RESTART_MEMBER = "restart-member"
     RENEW_SYSTEM = "renew-system"
-    # 24: watch
+    # 24: monitoring
     AWAIT_WATCH = "await-watch"
     # 25: recovery
-    RECOVER = "recover"  # position, "living" or "stopped", and what is lost: a number of transactions, or UNKNOWN
+    RECOVER = "recover"  # position, "living" or "stopped", and the number of lost transactions or UNKNOWN
     REJOIN = "rejoin"  # how many transactions it lacks, or "all"
     # 26: backup
     MAKE_REPOSITORY = "make-repository"  # the repository
     BACKUP = "backup"  # the repository
-    FORGET_BACKUPS = "forget-backups"  # what is kept
+    FORGET_BACKUPS = "forget-backups"  # the retention policy
     EXPIRE_BACKUPS = "expire-backups"  # the number of segments, then the backups
     REMOVE_BROKEN = "remove-broken"  # snapshots that are not complete
     REMOVE_MERGED = "remove-merged"  # the number of segments that a merged segment repeats
     # 27: restore
-    FETCH = "fetch"  # id of the snapshot, whose it is, position
-    REPLAY = "replay"  # the moment, how many pieces of the archive
-    REPLACE_DATA = "replace-data"  # the data folder, the name under which what is in it stays
+    FETCH = "fetch"  # snapshot ID, its owner, position
+    REPLAY = "replay"  # point in time, number of archive segments
+    REPLACE_DATA = "replace-data"  # the data folder, the name under which its old contents are kept
     PUT_IN_PLACE = "put-in-place"  # id of the snapshot
     FOUND_RESTORED = "found-restored"  # id of the snapshot
     # 28: standby
-    SOURCE_LOGIN = "source-login"  # the cluster that is followed, who may read there, by what
-    FOLLOW = "follow"  # the cluster that is followed, where its members are
-    FENCE_SOURCE = "fence-source"  # the cluster that is followed
-    TAKE_OVER = "take-over"  # the cluster that was followed, "switch" or "lost"
+    SOURCE_LOGIN = "source-login"  # source cluster, replication user, authentication method
+    FOLLOW = "follow"  # source cluster, addresses of its members
+    FENCE_SOURCE = "fence-source"  # source cluster
+    TAKE_OVER = "take-over"  # former source cluster, "switch" or "lost"
     # 29: rotation
-    ROTATE = "rotate"  # what
-    END_OVERLAP = "end-overlap"  # of what
-    # 90: take away
+    ROTATE = "rotate"  # name of the credential
+    END_OVERLAP = "end-overlap"  # name of the credential
+    # 90: destroy
     REMOVE_SERVICES = "remove-services"  # services
     LEAVE_SWARM = "leave-swarm"
     REMOVE_CONTAINERS = "remove-containers"  # names, without the ids of tasks
@@ -168,15 +168,15 @@ class Action(str, Enum):
     SET_BACK_ENGINE = "set-back-engine"  # an EngineBefore, then the folders that are emptied
     REMOVE_FILES = "remove-files"  # paths
     REMOVE_PACKAGES = "remove-packages"
-    UNDO_LAYOUT = "undo-layout"  # device, then what is on it, last what else is in the engine
+    UNDO_LAYOUT = "undo-layout"  # device, then its contents, then the owner's objects in the engine
 
     def __str__(self) -> str:
         return self.value
 
 
-#: A node is there afterwards that was not there before.
+#: Actions that add a node.
 NEW_NODE = frozenset({Action.CREATE, Action.ADOPT, Action.ORDER})
-#: Nothing is touched: what is on its way already is waited for.
+#: Actions that change nothing, and only wait for something that is already in progress.
 WAITS = frozenset(
     {
         Action.AWAIT_MACHINE,
@@ -194,17 +194,16 @@ WAITS = frozenset(
 
 @dataclass(frozen=True)
 class Change:
-    """One thing a plan wants done.
+    """One planned change.
 
-    What is approved is what is done: a step applies a change from its things and from what it wants, and from nothing
-    else.
+    A step applies a change using only its ``things`` and the desired state, so it does exactly what was approved.
 
     Args:
-        host: Where; ``cluster`` for what belongs to no single host, ``here`` for this computer.
-        action: What is done.
-        things: What it is done to, or with; what each action has there says :class:`Action`. Holds no secret.
-        word: The word that has to be typed first; None for what neither costs nor destroys.
-        because: Why, for a person; no part of the change's identity.
+        host: A node's name, ``cluster`` for a cluster-wide change, or ``here`` for this computer.
+        action: The kind of change.
+        things: The action's arguments, as described in :class:`Action`. They never contain a secret.
+        word: The required confirmation; None if the change neither costs money nor destroys data.
+        because: The reason, for display. It is ignored when changes are compared.
     """
 
     host: str
@@ -237,27 +236,27 @@ class Change:
         return " ".join(self.things)
 
     def is_part_of(self, other: Change) -> bool:
-        """Tell whether this does no more than another one: the same action on the same host, on some of its things."""
+        """Tell whether another change covers this one: same action and host, and a superset of its ``things``."""
         same = (self.host, self.action, self.word) == (other.host, other.action, other.word)
         return same and set(self.things) <= set(other.things)
 
 
 def typed(word: Word, changes: Iterable[Change]) -> str:
-    """Return what a person types for changes that want a word: for what is lost, how much that is as well.
+    """Return the text that confirms these changes: the word and, for ``LOSE``, the amount that is lost.
 
     Example:
         >>> typed(Word.LOSE, [Change("sw2", Action.RECOVER, ("a:7", "stopped", "17"), Word.LOSE)])
         'LOSE 17'
 
     Args:
-        word: The word.
-        changes: Those that want it.
+            word: The confirmation word.
+            changes: The changes that require it.
     """
     return " ".join([word.value, *(change.things[-1] for change in changes if word is Word.LOSE)])
 
 
 def by_host(changes: Iterable[Change]) -> dict[str, list[Change]]:
-    """Group changes by host, in their order."""
+    """Group changes by host, preserving their order."""
     found: dict[str, list[Change]] = {}
     for change in changes:
         found.setdefault(change.host, []).append(change)
@@ -265,7 +264,7 @@ def by_host(changes: Iterable[Change]) -> dict[str, list[Change]]:
 
 
 class Todo:
-    """Changes to be applied, taken action by action; a change that is left over is an error.
+    """The changes to apply, taken one action at a time. Leaving any change untaken is an error.
 
     ::
 
@@ -279,7 +278,7 @@ class Todo:
             self._left.setdefault(change.action, []).append(change)
 
     def take(self, action: Action) -> list[Change]:
-        """Take the changes of an action, in their order; each is given once."""
+        """Remove and return the changes with this action, in their original order."""
         return self._left.pop(action, [])
 
     def __contains__(self, action: Action) -> bool:
@@ -297,7 +296,7 @@ class Todo:
 
 
 def refuse_unknown(changes: Iterable[Change], handled: Mapping[Action, object]) -> None:
-    """Fail before anything is touched when a change has an action that its step does not know how to apply."""
+    """Fail before anything is changed if a step has no handler for one of the planned actions."""
     unknown = {change.action for change in changes} - set(handled)
     if unknown:
         raise AssertionError(f"planned, but the step cannot apply it: {', '.join(sorted(unknown))}")

@@ -11,7 +11,7 @@ __all__ = ["Endpoint", "Identity", "Jump", "Node", "known_name"]
 
 @dataclass(frozen=True)
 class Endpoint:
-    """Where something is reached from here."""
+    """A host and port, as reached from this computer."""
 
     host: str
     port: int
@@ -22,13 +22,12 @@ class Endpoint:
 
 @dataclass(frozen=True)
 class Identity:
-    """The key with which someone logs in; with nothing in it, the cluster's own.
+    """The SSH key for a login. An empty identity means the cluster's own key.
 
     Args:
-        file: A private key of its owner's, which stays where it is.
-        public: The public part of one that an agent holds, type and key.
-        agent: Where that agent listens: the path of its socket, or ``SSH_AUTH_SOCK`` for the one that this variable
-            names.
+        file: The path of the user's private key, which is not copied.
+        public: The public key, as type and key, of a key that an ssh-agent holds.
+        agent: The path of that agent's socket, or ``SSH_AUTH_SOCK`` to read the path from that variable.
     """
 
     file: str = ""
@@ -43,14 +42,14 @@ class Identity:
 
 @dataclass(frozen=True)
 class Jump:
-    """The SSH server by way of which a node is reached; its host key is pinned too.
+    """A jump host through which a node is reached. Its host key is pinned too.
 
     Args:
-        ssh: Where it listens.
-        host_key: Type and key, pinned.
-        user: Who logs in.
-        identity: With which key.
-        jump: By way of which one it is reached itself.
+        ssh: The address of its SSH server.
+        host_key: The pinned host key, as type and key.
+        user: The login user.
+        identity: The login key.
+        jump: The jump host through which this host is reached, if any.
     """
 
     ssh: Endpoint
@@ -74,22 +73,22 @@ class Jump:
 
 @dataclass(frozen=True)
 class Node:
-    """One machine, as phases see it: nothing in it says where it came from.
+    """One machine, described independently of its provider.
 
     Args:
-        name: Its name, in the parameters and of itself.
-        id: What its provider knows it by.
-        private_address: Where the other nodes reach it.
-        public_address: Where it is reached from here.
-        ssh: Its SSH server; behind a jump host, as that one sees it.
-        host_key: Type and key, pinned.
-        user: Who logs in.
-        disk: Its second disk, where the provider knows it.
-        ports: Where ports of it are reached from here, if not at its public address.
-        jump: By way of which SSH server.
-        tunnel: Whether its other ports are reached through SSH alone.
-        near: Address of this computer in the nodes' own network, where it has one and reaches their ports from there.
-        identity: With which key it is logged in to.
+        name: Its name in the parameters, which is also its hostname.
+        id: Its ID at the provider.
+        private_address: The address at which the other nodes reach it.
+        public_address: The address at which this computer reaches it.
+        ssh: Its SSH server. Behind a jump host, this is the address that the jump host uses.
+        host_key: The pinned host key, as type and key.
+        user: The login user.
+        disk: Its second disk, if the provider knows it.
+        ports: The endpoints of ports that are not reached at the public address, by port.
+        jump: Its jump host, if any.
+        tunnel: Whether its other ports are reachable only through SSH.
+        near: This computer's address in the nodes' private network, if it connects to the nodes from there.
+        identity: The login key.
     """
 
     name: str
@@ -107,16 +106,16 @@ class Node:
     identity: Identity = Identity()
 
     def tunnelled(self, port: int) -> bool:
-        """Tell whether a port of this node is reached through SSH; :meth:`swarmbook.book.book.Book.reach` does it."""
+        """Tell whether a port is reached through an SSH tunnel, which :meth:`swarmbook.book.book.Book.reach` opens."""
         return self.tunnel and port not in self.ports
 
     @property
     def here(self) -> bool:
-        """Whether it is a machine on this computer: its ports are published on the loopback."""
+        """Whether the machine runs on this computer, with its ports published on the loopback interface."""
         return bool(self.ports) and all(end.host == "127.0.0.1" for end in self.ports.values())
 
     def reach(self, port: int) -> Endpoint:
-        """Return the address at which a port of this node is reached from here without a tunnel."""
+        """Return the endpoint at which this computer reaches a port of the node without a tunnel."""
         return self.ports.get(port) or Endpoint(self.public_address, port)
 
     @classmethod
@@ -134,5 +133,5 @@ class Node:
 
 
 def known_name(end: Endpoint) -> str:
-    """Return the name that OpenSSH looks for in ``known_hosts``: in brackets only where the port is not 22."""
+    """Return the name that OpenSSH looks up in ``known_hosts``: the host for port 22, otherwise ``[host]:port``."""
     return end.host if end.port == 22 else f"[{end.host}]:{end.port}"

@@ -24,12 +24,12 @@ __all__ = ["Others", "discard"]
 
 @dataclass(frozen=True)
 class Others:
-    """What is left without the machines that are discarded.
+    """The machines to discard, and the state of the rest of the cluster.
 
     Args:
-        parts: Of the machines: node and thing.
-        members: Of the other nodes.
-        managers: Names of all managers, and whether each is ready.
+        parts: The resources of the discarded machines, as pairs of node and resource.
+        members: The Galera members on the other nodes.
+        managers: Whether each manager is ready, by name.
     """
 
     parts: tuple[tuple[str, str], ...] = ()
@@ -38,11 +38,11 @@ class Others:
 
 
 class Discard(Step[Others, Params]):
-    """Remove the machines of the nodes that are named; 01 to 08 make new ones of the same names.
+    """Remove the machines of the nodes in ``replace``. Notebooks 01 to 08 create new machines with the same names.
 
     Raises:
-        UsageError: One is named that is no node.
-        WorldError: The others could not do without it: no member Synced, or no majority of the managers ready.
+        UsageError: A name in ``replace`` is not a node.
+        WorldError: The other nodes have no Synced member, or no majority of ready managers.
         ConfirmationMissing: The parameter ``confirm`` is not ``CANCEL``.
     """
 
@@ -53,10 +53,10 @@ class Discard(Step[Others, Params]):
 
     def observe(self, book: Book) -> Others:
         names = book.params.replace
-        strangers = [name for name in names if name not in book.params.nodes]
-        if strangers:
+        unknown = [name for name in names if name not in book.params.nodes]
+        if unknown:
             raise UsageError(
-                f"unknown node: {', '.join(strangers)}",
+                f"unknown node: {', '.join(unknown)}",
                 where="replace",
                 wanted=f"one or more of {', '.join(book.params.nodes)}",
                 next="swarmbook replace PARAMS NODE",
@@ -64,11 +64,11 @@ class Discard(Step[Others, Params]):
             )
         if not names:
             return Others()
-        stay = [name for name in book.params.nodes if name not in names]
-        if not stay:
+        remaining = [name for name in book.params.nodes if name not in names]
+        if not remaining:
             return Others(tuple(provider_for(book).parts(names)))
-        book.fleet.leave_out(names)  # the others are held while the machines go
-        others = book.over(stay)
+        book.fleet.leave_out(names)  # the other nodes stay locked while the machines are removed
+        others = book.over(remaining)
         try:
             nodes = list_nodes(others, require_swarm(others))
             members = others.fleet.each(

@@ -16,11 +16,11 @@ from swarmbook.runner.console import Console
 from swarmbook.runner.execution import save_notebook
 from swarmbook.runner.kernels import log
 
-#: Takes the chapter that failed, and a function that says whether to stop; returns the lines that matter.
+#: Takes the failed notebook's record and a function that reports a stop request. Returns the relevant log lines.
 OnFailure = Callable[[ChapterRecord, Callable[[], bool]], Sequence[str]]
 
 
-def look_into(
+def collect_failure_logs(
     record: ChapterRecord,
     exit_code: int,
     folder: Path,
@@ -28,18 +28,17 @@ def look_into(
     stopped: Callable[[], bool],
     console: Console,
 ) -> ChapterRecord:
-    """Ask why a chapter failed. If asking fails, the terminal shows one line: the run's result does not change.
+    """Collect the logs for a failed notebook, and return its record with the relevant lines.
+
+    A failure to collect them is reported in one line, and does not change the run's result.
 
     Args:
-        record: The chapter's result. Nothing is asked if it did not fail, was interrupted, or was a usage error.
-        exit_code: That of the chapter.
+        record: The notebook's result. Nothing is collected after a success, an interruption or a usage error.
+        exit_code: The notebook's exit code.
         folder: The run's folder.
-        on_failure: Collects, into that folder.
-        stopped: Whether a signal came meanwhile.
-        console: What the terminal sees.
-
-    Returns:
-        The record, with the lines that matter.
+        on_failure: Collects the logs into that folder.
+        stopped: Reports whether a stop signal has arrived.
+        console: The terminal output.
     """
     if record.status in (states.COMPLETED, states.INTERRUPTED) or exit_code == UsageError.exit_code:
         return record
@@ -48,16 +47,16 @@ def look_into(
         if lines:
             console.note("\n".join(lines))
         if lines and record.notebook:
-            _into_notebook(folder / record.notebook, lines)
+            _append_to_failed_cell(folder / record.notebook, lines)
         return replace(record, lines=lines)
-    except Exception as error:  # whatever it is: the run failed for another reason, and that one must be shown
+    except Exception as error:  # no error here may hide the run's original failure
         log.debug("after the failure of %s", record.notebook, exc_info=True)
         console.note(f"the nodes' logs could not be collected: {(str(error) or type(error).__name__).splitlines()[0]}")
         return record
 
 
-def _into_notebook(path: Path, lines: Sequence[str]) -> None:
-    """Put the lines below the error of the failed cell; statuses and times stay as they are."""
+def _append_to_failed_cell(path: Path, lines: Sequence[str]) -> None:
+    """Append the lines to the failed cell's output, leaving statuses and times unchanged."""
     nb = nbformat.reads(path.read_text("utf-8"), as_version=4)
     ended = (states.COMPLETED, states.NOT_RUN, states.PENDING)
     cell = next(

@@ -41,17 +41,17 @@ from swarmbook.record.notebooks import (
     step_titles,
 )
 from swarmbook.runner.console import Console
-from swarmbook.runner.failure import OnFailure, look_into
+from swarmbook.runner.failure import OnFailure, collect_failure_logs
 from swarmbook.runner.kernels import OWN, KernelPool, log
 from swarmbook.runner.papermill_engine import register
 from swarmbook.runner.stop import StopSignals
 
-#: No chapter gets in where one did not, and more logins that fail are held against us (sshd's PerSourcePenalties).
-_SHUT_OUT = frozenset(code.value for code in (Code.LOGIN_REFUSED, Code.HOST_KEY_CHANGED, Code.KEY_GONE))
+#: After these errors no other notebook could log in either, and sshd penalizes further attempts (PerSourcePenalties).
+_LOGIN_ERRORS = frozenset(code.value for code in (Code.LOGIN_REFUSED, Code.HOST_KEY_CHANGED, Code.KEY_GONE))
 
 
-class _Steps:
-    """Listens to one notebook's execution, keeps its step records, feeds the ledger and the console."""
+class _StepListener:
+    """Listens to one notebook's execution, and reports its steps to the ledger and the console."""
 
     def __init__(self, chapter: Chapter, console: Console, evidence: Evidence, folder: RunFolder) -> None:
         self.chapter, self.console, self.evidence, self.folder = chapter, console, evidence, folder
@@ -59,32 +59,34 @@ class _Steps:
         self.titles: list[str | None] = []
         self.code: dict[str, str] = {}
 
-    # The engine's Listener:
+    # The engine's Listener interface:
 
     def notebook_started(self, nb: Any) -> None:
         self.titles = step_titles(nb)
 
     def cell_started(self, cell: Any, index: int, total: int) -> None:
         self.title = self.titles[index] or ""
-        if self.title:  # before the cell runs: what its kernel writes belongs to it
+        if self.title:  # before the cell runs, so that the kernel's events are attributed to this step
             self.evidence.step_began(self.chapter, self.title)
         self.console.step_started(self.chapter.number, self.chapter.name, self.title)
 
     def cell_output(self, cell: Any, index: int, output: Any) -> None:
-        """Keep the code of the error that ends a cell for the record, too; what a cell shows is in the notebook."""
-        if isinstance(said := output.get("data", {}).get(ERROR_MIME), Mapping):
-            self.code = {"code": str(said.get("code"))}
+        """Keep the code of an error that ends a cell. All other output is stored only in the notebook."""
+        if isinstance(error := output.get("data", {}).get(ERROR_MIME), Mapping):
+            self.code = {"code": str(error.get("code"))}
 
     def cell_waiting(self, cell: Any, index: int, seconds: float) -> None:
-        self.console.waiting(self.title or f"{self.chapter.number} {self.chapter.name}", seconds, self._at)
+        self.console.waiting(
+            self.title or f"{self.chapter.number} {self.chapter.name}", seconds, self._current_activity
+        )
 
-    def _at(self) -> str:
+    def _current_activity(self) -> str:
         with contextlib.suppress(OSError):
             return self.folder.at_work.read_text(encoding="utf-8", errors="replace")
         return ""
 
     def cell_finished(self, cell: Any, index: int, total: int, status: str, seconds: float) -> None:
-        self.folder.at_work.unlink(missing_ok=True)  # of a kernel that was killed
+        self.folder.at_work.unlink(missing_ok=True)  # a killed kernel leaves this file behind
         if self.title:
             step = recorded_step(cell, self.chapter.number, self.chapter.name, self.title)
             self.evidence.step_ended(step)
@@ -106,30 +108,30 @@ def run_chapters(
     on_failure: OnFailure | None = None,
     go_on: bool = False,
 ) -> RunResult:
-    """Execute chapters one after the other into ``folder`` and stop at the first that fails.
+    """Execute the notebooks in order, and stop at the first failure.
 
-    A failed step is a result, not an exception. ``folder/summary.json`` is up to date after every
-    chapter; a run that was killed says ``running`` there. The ledger is written as things happen, the
-    manifest at the end, also of a run that failed or was interrupted.
+    A failed step is a result, not an exception. ``folder/summary.json`` is updated after every notebook, and still says
+    ``running`` if the run is killed. The ledger is written continuously. The manifest is written at the end, even if
+    the run failed or was interrupted.
 
     Args:
-        chapters: What to execute, in this order.
-        folder: Gets one notebook per chapter and the summary; made if missing.
-        env: Environment variables for every kernel, on top of this process's.
-        console: What the terminal sees; None for silence.
-        cell_timeout_s: Time limit per cell.
+        chapters: The notebooks to execute, in order.
+        folder: Receives the executed notebooks and the summary. It is created if it is missing.
+        env: Additional environment variables for every kernel.
+        console: The terminal output; None for no output.
+        cell_timeout_s: The time limit for each cell.
         cwd: The kernels' working directory.
-        cluster: The cluster's folder: its secrets and keys, also those made during the run, are masked in all that is
-            kept.
-        evidence: Writes ledger and manifest; None for one that knows of no cluster and does not sign.
-        plan: What the steps are held to; None leaves them free.
-        approvals: Who said yes to what costs or destroys.
-        go_on: After a chapter that failed, execute the others all the same: each only looks. The first failure is the
-            run's. Not where the nodes do not let us in.
-        on_failure: Finds out why, before the folder is sealed; see :func:`swarmbook.runner.failure.look_into`.
+        cluster: The cluster's folder. Its secrets and keys, including new ones, are masked in all stored output.
+        evidence: Writes the ledger and the manifest. The default has no cluster and does not sign.
+        plan: The plan that limits the steps' changes; None for no limit.
+        approvals: The approvals of changes that cost money or destroy data.
+        go_on: Continue after a failed notebook, unless a login failed. Use this only for read-only notebooks. The first
+            failure determines the run's result.
+        on_failure: Collects logs before the folder is sealed; see
+            :func:`swarmbook.runner.failure.collect_failure_logs`.
 
     Returns:
-        The records of all chapters, also of those that were not reached, and the exit code.
+        The exit code and the records of all notebooks, including those that did not run.
     """
     folder = folder.absolute()
     folder.mkdir(parents=True, exist_ok=True)
@@ -144,8 +146,8 @@ def run_chapters(
     status, exit_code = states.COMPLETED, 0
     register()
 
-    def result(now: str) -> RunResult:
-        return RunResult(folder, now, exit_code, round(time.monotonic() - began, 3), tuple(records))
+    def result(current_status: str) -> RunResult:
+        return RunResult(folder, current_status, exit_code, round(time.monotonic() - began, 3), tuple(records))
 
     with StopSignals() as stop:
         with KernelPool(env=env, cwd=cwd, notebooks=len(chapters)) as pool:
@@ -169,14 +171,14 @@ def run_chapters(
                 if status == states.COMPLETED or records[index].status == states.INTERRUPTED:
                     status, exit_code = records[index].status, code
                 if on_failure is not None and not stop.requested:
-                    records[index] = look_into(
+                    records[index] = collect_failure_logs(
                         records[index], code, folder, on_failure, lambda: stop.requested, console
                     )
                 if status == states.INTERRUPTED:
                     evidence.interrupted(stop.name)
                 evidence.chapter_ended(records[index])
-                shut_out = (records[index].error or {}).get("code") in _SHUT_OUT
-                if status == states.INTERRUPTED or (status != states.COMPLETED and not (go_on and not shut_out)):
+                login_failed = (records[index].error or {}).get("code") in _LOGIN_ERRORS
+                if status == states.INTERRUPTED or (status != states.COMPLETED and not (go_on and not login_failed)):
                     break
         records = [replace(r, status=states.NOT_RUN) if r.status == states.PENDING else r for r in records]
         ended = result(status)
@@ -185,15 +187,9 @@ def run_chapters(
 
 
 def finish(result: RunResult, evidence: Evidence, console: Console) -> None:
-    """Write what a run's folder has in the end, and seal it.
-
-    Args:
-        result: How the run ended.
-        evidence: Writes the last event, manifest and signature.
-        console: What the terminal sees.
-    """
+    """Write the run's summary and report, and seal its folder."""
     summarize(result, console)
-    _report(result.folder, console)  # before the folder is sealed: the page is part of the record
+    _report(result.folder, console)  # before sealing, because the report is part of the record
     console.run_finished(result)
     console.line(f"record: {evidence.ended(result)}", loud=evidence.trouble is not None)
 
@@ -215,7 +211,7 @@ def _report(folder: Path, console: Console) -> None:
         log.debug("pages of %s", folder, exc_info=True)
         console.note(f"the notebooks' pages could not be written: {error}")
     try:
-        # Signed is the whole folder, this page included, so the page can only say who knows.
+        # The signature covers the whole folder, including the report, so the report cannot show the signature.
         write_report(folder, signature=LATER)
         if STAMP.fullmatch(folder.name):
             write_index(folder.parent)
@@ -226,12 +222,12 @@ def _report(folder: Path, console: Console) -> None:
 
 
 def summarize(result: RunResult, console: Console) -> None:
-    """Write ``summary.json``: how far a run is."""
+    """Write the run's progress to ``summary.json``."""
     try:
         write_atomic(
             result.folder / "summary.json", json.dumps(mask_data(result.to_json(), keys=False), indent=1) + "\n"
         )
-    except OSError as error:  # a full disk: the result is still returned and shown
+    except OSError as error:  # for example a full disk; the result is still returned and shown
         console.note(f"summary.json could not be written: {error}")
 
 
@@ -248,7 +244,7 @@ def _execute(
     from papermill.exceptions import PapermillExecutionError
 
     logging.getLogger("papermill").addHandler(logging.NullHandler())
-    steps = _Steps(chapter, console, evidence, RunFolder(folder))
+    steps = _StepListener(chapter, console, evidence, RunFolder(folder))
     target = folder / chapter.notebook
     began = time.monotonic()
     error: dict[str, str] | None = None
@@ -287,17 +283,17 @@ def _execute(
             error["evalue"] += (
                 f"\n  where:    {os.path.relpath(chapter.path)}, {steps.title or 'before the first step'}"
             )
-        if not steps.code and (hiding := shadows()):  # a fault of no one's that we know
-            error["evalue"] += f"; these files shadow standard library modules: {', '.join(hiding)}"
+        if not steps.code and (shadowing := shadows()):  # shadowed modules may explain an error without a code
+            error["evalue"] += f"; these files shadow standard library modules: {', '.join(shadowing)}"
         status, exit_code = states.FAILED, exit_code_for(error["ename"])
     except Interrupted as failure:
         error = {"ename": "Interrupted", "evalue": mask(str(failure)), "code": failure.code.value}
         status, exit_code = states.INTERRUPTED, failure.exit_code
     except Exception as failure:
         log.debug("chapter %s", chapter.notebook, exc_info=True)
-        named = ours(failure)
-        error = {"ename": type(named).__name__, "evalue": mask(str(named)), "code": named.code.value}
-        status, exit_code = states.FAILED, named.exit_code
+        translated = ours(failure)
+        error = {"ename": type(translated).__name__, "evalue": mask(str(translated)), "code": translated.code.value}
+        status, exit_code = states.FAILED, translated.exit_code
     record = ChapterRecord(chapter.number, chapter.name, status, notebook=chapter.notebook, error=error)
     record = _from_notebook(record, target, since)
     record = replace(record, seconds=round(time.monotonic() - began, 3))
@@ -309,9 +305,9 @@ def _execute(
 
 
 def _from_notebook(record: ChapterRecord, path: Path, since: float) -> ChapterRecord:
-    """Complete a record from the saved notebook: the record and the artifact cannot disagree."""
+    """Complete a record from the saved notebook, so that the two cannot disagree."""
     try:
-        if path.stat().st_mtime < since - 2:  # an older run's, when this one could not even start to save
+        if path.stat().st_mtime < since - 2:  # left by an earlier run; this run never saved
             return record
         nb = nbformat.reads(path.read_text("utf-8"), as_version=4)
     except (OSError, ValueError):  # nothing was saved
@@ -330,7 +326,7 @@ def _from_notebook(record: ChapterRecord, path: Path, since: float) -> ChapterRe
     status = str(done.get("status", record.status))
     return replace(
         record,
-        # A chapter that raised is never completed, whatever its notebook says.
+        # A notebook that raised an error never counts as completed, whatever its metadata says.
         status=record.status if record.error and status in (states.COMPLETED, states.RUNNING) else status,
         kernel_seconds=round(float(done.get("kernel_seconds") or 0.0), 3),
         cell_seconds=round(sum(seconds for cell, seconds in spans if cell.cell_type == "code"), 3),

@@ -44,23 +44,24 @@ _CONFIG = "node.json"
 _MANAGEMENT = "management"
 
 
-def _mark(wanted: DesiredConsul) -> str:
-    return gossip.key_mark(wanted.gossip.reveal())
+def _gossip_key_mark(desired: DesiredConsul) -> str:
+    return gossip.key_mark(desired.gossip.reveal())
 
 
 @dataclass(frozen=True)
 class Agents:
-    """Consul as it is.
+    """The observed state of Consul.
 
     Args:
-        nodes: Per node.
-        specs: Hash on each service of the stack.
-        secrets: Names of the swarm's secrets.
-        leader: The raft leader, or nothing.
-        let_in: Whether Consul knows the management token; it is as good as known while there is no leader to ask.
-        tokens: Marks of the tokens that are there.
-        keys: Marks of the gossip keys that agents accept; none while Consul does not say.
-        managers: Nodes that are swarm managers, and so carry a server.
+        nodes: The state of each node.
+        specs: The definition hash of each service in the stack.
+        secrets: The names of the swarm's secrets.
+        leader: The Raft leader; empty if there is none.
+        let_in: Whether Consul accepts the management token. Assumed to be true while there is no leader.
+        tokens: The fingerprints of the existing tokens.
+        keys: The fingerprints of the gossip keys that the agents accept; empty if Consul does not report them.
+        managers: The swarm managers, each of which runs a server.
+        version: The Consul version in the image; empty if no node has the image.
         version: Of the Consul that the image holds; empty while no node has it.
         deployed: The version that the servers' service runs; empty if Consul is not deployed.
     """
@@ -78,7 +79,7 @@ class Agents:
 
 
 class Deploy(Step[Agents, DesiredConsul]):
-    """Deploy Consul, wait for its leader, give every agent its own token.
+    """Deploy Consul, wait for a leader, and give every agent its own token.
 
     Raises:
         WorldError: A port that an agent needs is taken.
@@ -103,11 +104,11 @@ class Deploy(Step[Agents, DesiredConsul]):
                 next="swarmbook run PARAMS --from 03",
             )
 
-        def one(host: Host) -> NodeState:
-            lies_there = on_node(host.name not in lacking, labels.get(host.name, ""), host.name in drained)
-            return ask_lately(book, host, lies_there)
+        def observe_host(host: Host) -> NodeState:
+            probe = on_node(host.name not in lacking, labels.get(host.name, ""), host.name in drained)
+            return ask_lately(book, host, probe)
 
-        nodes = book.fleet.each(one)
+        nodes = book.fleet.each(observe_host)
         leader, known, tokens, keys = "", True, frozenset[str](), frozenset[str]()
         server = next((name for name, state in nodes.items() if state.running == f"{STACK}_server"), None)
         if server is not None:
@@ -117,7 +118,7 @@ class Deploy(Step[Agents, DesiredConsul]):
                     book, "Consul lists its tokens", lambda: (let_in(consul), known_tokens(consul))
                 )
                 keys = gossip.known_keys(consul)
-        carrier = next((engine for name, engine in engines.items() if name not in lacking), None)
+        engine_with_image = next((engine for name, engine in engines.items() if name not in lacking), None)
         return Agents(
             nodes,
             stack.specs(engines[manager], STACK),
@@ -127,7 +128,7 @@ class Deploy(Step[Agents, DesiredConsul]):
             tokens,
             keys,
             managers,
-            _version(carrier, image) if carrier is not None else (),
+            _version(engine_with_image, image) if engine_with_image is not None else (),
             _deployed_version(engines, manager),
         )
 
@@ -148,7 +149,7 @@ class Deploy(Step[Agents, DesiredConsul]):
             _refuse_taken_ports(name, state, config)
             if not state.image:
                 changes.append(Change(name, Action.IMAGES, ("Consul's image",)))
-            stale = _stale(state, config, wanted.private[name])
+            stale = _stale_files(state, config, wanted.private[name])
             if stale:
                 changes.append(Change(name, Action.PUT_FILES, tuple(f"{FOLDER}/{file}" for file in sorted(stale))))
             role = "server" if config["server"] else "client"
@@ -158,15 +159,17 @@ class Deploy(Step[Agents, DesiredConsul]):
             elif set(stale) - {PUBLIC_CA} and state.running:
                 changes.append(Change(name, Action.RESTART_AGENT, (state.running,)))
             elif not state.running and not state.drained and seen.specs.get(role) == service:
-                # Its node has just come back, say. One that is deployed is waited for anyway.
+                # For example, its node has just restarted. A deployment waits for the agent in any case.
                 changes.append(Change(name, Action.AWAIT_AGENT, (f"{STACK}_{role}",)))
         for service, spec in wanted.document["services"].items():
             if seen.specs.get(service) != spec["deploy"]["labels"][stack.SPEC_LABEL]:
                 because = "its definition has changed" if service in seen.specs else ""
                 changes.append(Change("cluster", Action.DEPLOY, (f"{STACK}_{service}",), because=because))
-        # Agents that are started with a key which the others do not know yet would be no one's neighbours: where Consul
-        # does not say which keys it knows, another secret means another key.
-        new_key = not seen.secrets >= wanted.secrets.keys() if not seen.keys else seen.keys != {_mark(wanted)}
+        # An agent that starts with a key that the others lack is isolated. If Consul does not report its keys, assume
+        # that a changed secret means a changed key.
+        new_key = (
+            not seen.secrets >= wanted.secrets.keys() if not seen.keys else seen.keys != {_gossip_key_mark(wanted)}
+        )
         if seen.leader and new_key:
             changes.append(Change("cluster", Action.GOSSIP_KEY))
         if not seen.let_in:
@@ -184,16 +187,16 @@ class Deploy(Step[Agents, DesiredConsul]):
         manager = require_swarm(book)
         engine = book.engine(manager)
         with Todo(changes) as todo:
-            todo.take(Action.REPLACE_AUTHORITY)  # by stages: `advance`
+            todo.take(Action.REPLACE_AUTHORITY)  # done in stages by `advance`
             ensure_images(book, {c.host: ["consul"] for c in todo.take(Action.IMAGES)})
-            if not seen.version:  # no node had the image, so nothing said which settings its Consul reads
+            if not seen.version:  # no node had the image, so the configuration was rendered without knowing the version
                 image = image_of(book, "consul")
                 seen = replace(seen, version=_version(book.engine(min(seen.nodes)), image))
                 wanted = self.want(book, seen)
                 _refuse_version(wanted, seen)
             servers = [name for name, config in wanted.configs.items() if config["server"]]
-            # The first node may have just taken the place of another one, and have no agent yet.
-            asked = next((name for name in servers if seen.nodes[name].running == f"{STACK}_server"), servers[0])
+            # The first node may be a new replacement that has no agent yet.
+            api_server = next((name for name in servers if seen.nodes[name].running == f"{STACK}_server"), servers[0])
             bases = {thing for change in todo.take(Action.SECRET) for thing in change.things}
             contents = {name: content for name, content in wanted.secrets.items() if stack.secret_base(name) in bases}
             stack.ensure_secrets(book, engine, contents, {})
@@ -202,11 +205,11 @@ class Deploy(Step[Agents, DesiredConsul]):
             tokens = [thing for change in todo.take(Action.TOKEN) for thing in change.things]
             replaced = [*tokens, *(thing for change in todo.take(Action.REMOVE_TOKEN) for thing in change.things)]
             new_key = bool(todo.take(Action.GOSSIP_KEY))
-            if seen.leader:  # first: an agent that starts without its token would remember that the token is unknown
-                begin(book, asked)  # a run that was killed may have got no further than the leader
-                _make_tokens(book, wanted, asked, tokens)
-            if new_key:  # before agents are started with it: the others have to understand them
-                gossip.introduce(book, api(book, asked), wanted.gossip)
+            if seen.leader:  # create tokens first: an agent that starts without its token caches it as unknown
+                begin(book, api_server)  # a killed run may have stopped right after the leader election
+                _make_tokens(book, wanted, api_server, tokens)
+            if new_key:  # the running agents must have the key before any agent starts with it
+                gossip.introduce(book, api(book, api_server), wanted.gossip)
             labels = todo.take(Action.LABEL)
             if labels:
                 book.fleet[manager].run(lines(sh("set -e"), *map(_label, labels)))
@@ -215,12 +218,12 @@ class Deploy(Step[Agents, DesiredConsul]):
                 stack.deploy(book, manager, STACK, wanted.document)
                 changed = [name for name in deployed if name.removeprefix(f"{STACK}_") in seen.specs]
                 wait_for_updates(book, manager, changed)
-            asked = begin(book, asked)
+            api_server = begin(book, api_server)
             if not seen.leader:
-                _make_tokens(book, wanted, asked, tokens)
-            for change in todo.take(Action.RESTART_AGENT):  # one after the other, so that raft keeps its majority
+                _make_tokens(book, wanted, api_server, tokens)
+            for change in todo.take(Action.RESTART_AGENT):  # one at a time, so that Raft keeps its quorum
                 _restart(book.fleet[change.host], change.things[0])
-                # The others take an agent for alive for a while after it has gone.
+                # The other agents still report a stopped agent as alive for a while.
                 wait_for_container(book, book.fleet[change.host], change.things[0])
                 wait_for_agents(book, {name: api(book, name) for name in servers})
             awaited = {change.host: change.things[0] for change in todo.take(Action.AWAIT_AGENT)}
@@ -228,19 +231,19 @@ class Deploy(Step[Agents, DesiredConsul]):
             wait_for_agents(book, {name: api(book, name) for name in servers})
             if seen.leader:
                 forget_others(
-                    book, api(book, asked), [wanted.tokens[name] for name in replaced if name in wanted.tokens]
+                    book, api(book, api_server), [wanted.tokens[name] for name in replaced if name in wanted.tokens]
                 )
             for change in todo.take(Action.REMOVE_SECRETS):
                 stack.remove_secrets(book, manager, change.things)
             if new_key:
-                gossip.forget_others(book, api(book, asked), wanted.gossip)
+                gossip.forget_others(book, api(book, api_server), wanted.gossip)
 
     def verify(self, wanted: DesiredConsul, seen: Agents) -> list[Check]:
         rows = []
         for name, config in wanted.configs.items():
             role = "server" if config["server"] else "client"
             state = seen.nodes[name]
-            stale = _stale(state, config, wanted.private[name])
+            stale = _stale_files(state, config, wanted.private[name])
             rows += [
                 equal(name, "agent runs", f"{STACK}_{role}", state.running or "none"),
                 equal(name, f"files in {FOLDER} that differ", "none", " ".join(sorted(stale)) or "none"),
@@ -252,7 +255,7 @@ class Deploy(Step[Agents, DesiredConsul]):
             *raft_check(seen.version, wanted.configs, wanted.open_raft),
             Check("cluster", "raft leader", "one", seen.leader or "none", bool(seen.leader)),
             equal("cluster", "tokens and policies", len(wanted.tokens), len(known)),
-            # While an agent is away, Consul does not say.
+            # Consul does not list the keys while an agent is down.
             Check("cluster", "gossip keys", "one", str(len(seen.keys) or "unknown"), len(seen.keys) < 2),
             stack.none_replaced(seen.secrets, wanted.secrets),
         ]
@@ -264,7 +267,7 @@ class Deploy(Step[Agents, DesiredConsul]):
         return {f"stack-{STACK}.yaml": stack.file(wanted.cluster, STACK, wanted.document)}
 
     def assume(self, ahead: Forecast, params: Params, seen: Agents | None) -> Agents:
-        # Nodes that are still to come have been sent the image by 03.
+        # Notebook 03 will have sent the image to nodes that do not exist yet.
         known = seen or Agents({})
         nodes = {name: known.nodes.get(name) or NodeState(image=True) for name in params.nodes}
         return replace(known, nodes=nodes, managers=tuple(sorted({*known.managers, *ahead.managers})))
@@ -272,18 +275,23 @@ class Deploy(Step[Agents, DesiredConsul]):
 
 deploy = Deploy()
 
-#: Only read when an agent first starts: a node that joins later changes nothing on those that run.
-_AT_FIRST_START = ("retry_join", "bootstrap_expect")
+#: Settings that an agent reads only at its first start. Ignoring them keeps a new node from restarting the others.
+_FIRST_START_SETTINGS = ("retry_join", "bootstrap_expect")
 
 
-def _lasting(config: Mapping[str, Any]) -> dict[str, Any]:
-    return {key: value for key, value in config.items() if key not in _AT_FIRST_START}
+def _without_first_start_settings(config: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: value for key, value in config.items() if key not in _FIRST_START_SETTINGS}
 
 
-def _stale(state: NodeState, config: Mapping[str, Any], private: Mapping[str, bytes]) -> list[str]:
-    """List the files on a node that are not as wanted."""
-    stale = [file for file, content in private.items() if state.files.get(file) != hashlib.sha256(content).hexdigest()]
-    return [*stale, *([_CONFIG] if _lasting(state.config) != _lasting(config) else [])]
+def _stale_files(state: NodeState, config: Mapping[str, Any], private_files: Mapping[str, bytes]) -> list[str]:
+    """List the files on a node that differ from their desired contents."""
+    stale = [
+        file for file, content in private_files.items() if state.files.get(file) != hashlib.sha256(content).hexdigest()
+    ]
+    return [
+        *stale,
+        *([_CONFIG] if _without_first_start_settings(state.config) != _without_first_start_settings(config) else []),
+    ]
 
 
 def _refuse_taken_ports(name: str, state: NodeState, config: Mapping[str, Any]) -> None:
@@ -299,9 +307,9 @@ def _refuse_taken_ports(name: str, state: NodeState, config: Mapping[str, Any]) 
         )
 
 
-def _refuse_version(wanted: DesiredConsul, seen: Agents) -> None:
-    refuse_open_raft(seen.version, wanted.configs, wanted.open_raft)
-    refuse_version_change(seen.version, seen.deployed, wanted.version_requested)
+def _refuse_version(desired: DesiredConsul, agents: Agents) -> None:
+    refuse_open_raft(agents.version, desired.configs, desired.open_raft)
+    refuse_version_change(agents.version, agents.deployed, desired.version_requested)
 
 
 def _deployed_version(engines: Mapping[str, Engine], manager: str) -> tuple[int, ...]:
@@ -311,29 +319,29 @@ def _deployed_version(engines: Mapping[str, Engine], manager: str) -> tuple[int,
     """
     service = engines[manager].stack_services(STACK).get("server")
     image = service.labels.get("com.docker.stack.image", "") if service else ""
-    carrier = next((engine for engine in engines.values() if carries(engine, image)), None)
-    return _version(carrier, image) if carrier is not None else ()
+    engine_with_image = next((engine for engine in engines.values() if carries(engine, image)), None)
+    return _version(engine_with_image, image) if engine_with_image is not None else ()
 
 
 def _version(engine: Engine, image: str) -> tuple[int, ...]:
-    """Return the version of the Consul in an image: it says what the agents' files have to look like.
+    """Return the Consul version in an image, which determines the format of the agents' configuration.
 
     Raises:
-        WorldError: The image does not say it, or something that is none.
+        WorldError: The image's version label is missing or invalid.
     """
     text = engine.image_labels(image).get(CONSUL_VERSION, "")
     with understood(engine.name):
         return tuple(number(part) for part in text.split("."))
 
 
-def _put(host: Host, wanted: DesiredConsul, paths: tuple[str, ...], *, formed: bool) -> None:
+def _put(host: Host, desired: DesiredConsul, paths: tuple[str, ...], *, formed: bool) -> None:
     files = {}
     for path in paths:
         file = posixpath.relpath(path, FOLDER)
-        config = dict(wanted.configs[host.name])
-        if formed:  # a server that comes later must not expect to form a cluster
+        config = dict(desired.configs[host.name])
+        if formed:  # a server that joins later must not try to bootstrap a cluster
             config.pop("bootstrap_expect", None)
-        content = json.dumps(config, indent=2).encode() if file == _CONFIG else wanted.private[host.name][file]
+        content = json.dumps(config, indent=2).encode() if file == _CONFIG else desired.private[host.name][file]
         files[path] = content, 0o644 if file == PUBLIC_CA else 0o600
     put_all(host, files)
 
@@ -351,8 +359,8 @@ def _restart(host: Host, service: str) -> None:
     host.run(sh("docker rm -f $(docker ps -q --filter @{select})", select=select))
 
 
-def _make_tokens(book: Book, wanted: DesiredConsul, server: str, names: list[str]) -> None:
+def _make_tokens(book: Book, desired: DesiredConsul, server: str, names: list[str]) -> None:
     consul = api(book, server)
     for name in names:
-        if name != _MANAGEMENT:  # which `begin` has made
-            write_token(book, consul, wanted.tokens[name])
+        if name != _MANAGEMENT:  # `begin` has already created this token
+            write_token(book, consul, desired.tokens[name])

@@ -34,7 +34,7 @@ class _Answers(NamedTuple):
 
 @look(traces="one key in Consul's KV store")
 def prove(book: Book) -> CheckTable:
-    """Try Consul out: members and raft, a key written and read back on every server, TLS, and strangers refused."""
+    """Test Consul: membership, Raft, a KV write read back on every server, TLS, and denial of anonymous requests."""
     manager = require_swarm(book)
     require_consul(book)
     nodes = book.engine(manager).swarm_nodes()
@@ -50,10 +50,10 @@ def prove(book: Book) -> CheckTable:
 
     def ask(name: str) -> _Answers:
         agent = consul[name]
-        own = agent.get("agent/self")
+        address = agent.get("agent/self")
         return _Answers(
             agent.leader(),
-            {**own["DebugConfig"], "Version": own["Config"]["Version"]},
+            {**address["DebugConfig"], "Version": address["Config"]["Version"]},
             agent.read_back(key, value) if name in servers else "",
             agent.as_stranger(f"kv/{key}"),
             ask_lately(book, book.fleet[name], on_node()),
@@ -69,32 +69,37 @@ def prove(book: Book) -> CheckTable:
     leader = answers[servers[0]].leader
     rows = []
     for node in book.nodes:
-        name, own, answer = node.name, node.private_address, answers[node.name]
+        name, address, answer = node.name, node.private_address, answers[node.name]
         role = "server" if name in servers else "client"
-        rows.append(equal(name, "member", f"alive {role}", _role(members.get(name))))
+        rows.append(equal(name, "member", f"alive {role}", _describe_member(members.get(name))))
         if role == "server":
-            back = "the same" if answer.stored == value else answer.stored
+            read_back = "the same" if answer.stored == value else answer.stored
             rows.append(equal(name, "follows leader", leader or "one leader", answer.leader or "none"))
-            rows.append(equal(name, "KV write read back", "the same", back))
+            rows.append(equal(name, "KV write read back", "the same", read_back))
         listens = " ".join(sorted({a.rpartition("://")[2] for a in answer.own.get("DNSAddrs") or []}))
         nameservers = answer.state.nameservers
         rows += [
-            equal(name, "TLS to servers, verify_server_hostname", "true", str(_tls(answer.own)).lower()),
+            equal(
+                name,
+                "TLS to servers, verify_server_hostname",
+                "true",
+                str(_verifies_server_hostname(answer.own)).lower(),
+            ),
             equal(name, "a stranger reads KV", 403, answer.stranger),
-            equal(name, "DNS listens on", f"{own}:53", listens),
-            Check(name, "the node's own resolv.conf", "not ours", " ".join(nameservers), own not in nameservers),
+            equal(name, "DNS listens on", f"{address}:53", listens),
+            Check(name, "the node's own resolv.conf", "not ours", " ".join(nameservers), address not in nameservers),
         ]
     rows.append(equal("cluster", "raft peers", len(servers), len([p for p in peers if p["Voter"]])))
     return CheckTable(rows)
 
 
-def _role(member: Mapping[str, Any] | None) -> str:
+def _describe_member(member: Mapping[str, Any] | None) -> str:
     if member is None:
         return "not alive no member"
     role = {"consul": "server", "node": "client"}.get(member["Tags"].get("role", ""), "?")
     return f"{'alive' if member['Status'] == 1 else 'not alive'} {role}"
 
 
-def _tls(config: Mapping[str, Any]) -> bool:
+def _verifies_server_hostname(config: Mapping[str, Any]) -> bool:
     modern = (config.get("TLS") or {}).get("InternalRPC") or {}
     return bool(modern.get("VerifyServerHostname") or config.get("VerifyServerHostname"))

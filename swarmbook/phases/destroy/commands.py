@@ -13,10 +13,10 @@ from swarmbook.model.health import EngineBefore
 from swarmbook.phases.destroy.probe import ENGINE_FILES, Installation
 from swarmbook.ssh.commands import Script, lines, sh
 
-# -- the commands of each change: what was approved is what is named ---------------------------------------------------
+# -- commands for each change; they remove exactly what the approved change lists ---
 
-#: Rules and bridges that an engine leaves behind when it stops. DOCKER_OUTPUT and DOCKER_POSTROUTING are not its own:
-#: on a machine that is itself a container they are its name server.
+#: Removes the rules and bridges that a stopped engine leaves behind. DOCKER_OUTPUT and DOCKER_POSTROUTING are kept: on
+#: a machine that is itself a container, they provide its DNS.
 _UNDO_NETWORK = sh(
     """for link in docker0 docker_gwbridge; do ip link delete $link 2>/dev/null || true; done
 iptables-save 2>/dev/null | grep -vE '(DOCKER|DOCKER-[A-Z0-9-]+)( |$)|docker0|docker_gwbridge' | iptables-restore 2>/dev/null || true"""
@@ -24,36 +24,36 @@ iptables-save 2>/dev/null | grep -vE '(DOCKER|DOCKER-[A-Z0-9-]+)( |$)|docker0|do
 _SETTINGS = "/etc/docker/daemon.json"
 
 
-def _leave(change: Change, remains: Installation) -> list[Script]:
+def _leave_swarm(change: Change, installation: Installation) -> list[Script]:
     return [
         sh("docker swarm leave --force >/dev/null"),
-        # The engine is removing them as well, and then refuses; apply waits until they are gone.
+        # This fails if the engine is already removing them. `apply` waits until they are gone.
         sh("docker ps -aq --filter label=com.docker.swarm.service.name | xargs -r docker rm -f >/dev/null || true"),
     ]
 
 
-def _remove_containers(change: Change, remains: Installation) -> list[Script]:
-    chosen = [container for container in remains.containers if container.partition(".")[0] in change.things]
+def _remove_containers(change: Change, installation: Installation) -> list[Script]:
+    chosen = [container for container in installation.containers if container.partition(".")[0] in change.things]
     return [sh("docker rm -f @{names} >/dev/null 2>&1 || true", names=chosen)]
 
 
-def _remove_volumes(change: Change, remains: Installation) -> list[Script]:
+def _remove_volumes(change: Change, installation: Installation) -> list[Script]:
     return [sh("docker volume rm -f @{names} >/dev/null", names=change.things)]
 
 
-def _remove_data(change: Change, remains: Installation) -> list[Script]:
+def _remove_data(change: Change, installation: Installation) -> list[Script]:
     return [sh("rm -rf --one-file-system @{path}", path=path) for path in change.things]
 
 
-def _remove_images(change: Change, remains: Installation) -> list[Script]:
+def _remove_images(change: Change, installation: Installation) -> list[Script]:
     return [sh("docker rmi -f @{tags} >/dev/null", tags=change.things)]
 
 
-def _set_back(change: Change, remains: Installation) -> list[Script]:
+def _restore_engine(change: Change, installation: Installation) -> list[Script]:
     script = [
         sh(
-            # Settings that do not name our certificates are the owner's: they were never changed, or are restored
-            # already.
+            # Settings that do not mention swarmbook's certificates belong to the owner. They were never changed, or
+            # have already been restored.
             "if [ -e @{before} ]; then mv -f @{before} @{settings}; elif grep -qsF @{ours} @{settings}; then rm -f @{settings}; fi",
             ours=f"{ENGINE_FILES[0]}/",
             before=f"{_SETTINGS}.before-swarmbook",
@@ -64,7 +64,7 @@ def _set_back(change: Change, remains: Installation) -> list[Script]:
         sh("systemctl daemon-reload"),
     ]
     before, *emptied = change.things
-    if not EngineBefore(before).ours:  # what is in it stays
+    if not EngineBefore(before).ours:  # the engine's contents are kept
         script.append(sh("docker network rm docker_gwbridge >/dev/null 2>&1 || true"))
     if before == EngineBefore.RUNNING:
         script.append(sh("systemctl restart docker.service"))
@@ -80,7 +80,7 @@ def _set_back(change: Change, remains: Installation) -> list[Script]:
 
 
 def _empty(folder: str) -> Script:
-    """Empty a folder of an engine; what is mounted below it, and not by the engine, ends this before anything goes."""
+    """Empty one of the engine's directories. Fail before deleting anything if a file system is mounted below it."""
     return sh(
         """left=$(findmnt -rn -o TARGET | awk -v below=@{below} 'index($0, below) == 1')
 [ -z "$left" ] || { echo "still mounted: $left" >&2; exit 1; }
@@ -91,44 +91,51 @@ btrfs subvolume delete @{folder}/btrfs/subvolumes/* >/dev/null 2>&1 || true
     )
 
 
-def _remove_files(change: Change, remains: Installation) -> list[Script]:
+def _remove_files(change: Change, installation: Installation) -> list[Script]:
     return [sh("rm -rf @{files}", files=change.things)]
 
 
-def _close_ports(change: Change, remains: Installation) -> list[Script]:
+def _close_ports(change: Change, installation: Installation) -> list[Script]:
     return [remove_rules(change.things)]
 
 
-def _remove_wall(change: Change, remains: Installation) -> list[Script]:
+def _remove_firewall(change: Change, installation: Installation) -> list[Script]:
     return [PULL_DOWN]
 
 
-def _undo_layout(change: Change, remains: Installation) -> list[Script]:
+def _undo_layout(change: Change, installation: Installation) -> list[Script]:
     commands = list(layouts.undo_commands(change.things[0]))
-    # One that ran before the book came is still enabled, and goes on upon the first disk.
+    # An engine that ran before swarmbook's setup is still enabled. Start it again on the system disk.
     commands.append(
         sh("if systemctl is-enabled -q docker.service 2>/dev/null; then systemctl start docker.service; fi")
     )
     return commands
 
 
-def _remove_packages(change: Change, remains: Installation) -> list[Script]:
-    # What was approved, and no more, even if more could go by now.
-    packages = [package for package in remains.packages if package in change.things]
-    return [removal(remains.family, packages, remains.kept, [file for file in remains.lists if file in change.things])]
+def _remove_packages(change: Change, installation: Installation) -> list[Script]:
+    # Remove only the approved packages, even if more have become removable since.
+    packages = [package for package in installation.packages if package in change.things]
+    return [
+        removal(
+            installation.family,
+            packages,
+            installation.kept,
+            [file for file in installation.lists if file in change.things],
+        )
+    ]
 
 
-#: In the order of a plan. The layout comes last: until then its disk is found again.
+#: In plan order. The layout is removed late, so that a repeated run can still find its disk.
 COMMANDS: Mapping[Action, Callable[[Change, Installation], list[Script]]] = {
-    Action.LEAVE_SWARM: _leave,
+    Action.LEAVE_SWARM: _leave_swarm,
     Action.REMOVE_CONTAINERS: _remove_containers,
     Action.REMOVE_VOLUMES: _remove_volumes,
     Action.REMOVE_DATA: _remove_data,
     Action.REMOVE_IMAGES: _remove_images,
-    Action.SET_BACK_ENGINE: _set_back,
+    Action.SET_BACK_ENGINE: _restore_engine,
     Action.REMOVE_FILES: _remove_files,
     Action.CLOSE_PORTS: _close_ports,
-    Action.REMOVE_WALL: _remove_wall,
+    Action.REMOVE_WALL: _remove_firewall,
     Action.UNDO_LAYOUT: _undo_layout,
     Action.REMOVE_PACKAGES: _remove_packages,
 }

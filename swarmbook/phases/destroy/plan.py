@@ -12,18 +12,18 @@ from swarmbook.components.host.disk_probe import Disk
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.health import EngineBefore
-from swarmbook.phases.destroy.probe import HELD, RECORD, Installation
+from swarmbook.phases.destroy.probe import ENGINE_DATA_DIRS, RECORD, Installation
 
 
-def refuse_mounted(host: str, remains: Installation) -> None:
-    """Refuse to empty an engine's folders while something is mounted below them: it would be emptied with them."""
-    if remains.mounts and _before(remains).ours:
+def refuse_mounted(host: str, installation: Installation) -> None:
+    """Refuse to empty the engine's directories while a file system is mounted below them and would be emptied too."""
+    if installation.mounts and _state_to_restore(installation).ours:
         raise WorldError(
             f"another file system is mounted under Docker's data directories on {host}; nothing was removed",
             where=host,
-            wanted=f"only Docker's own mounts under {', '.join(HELD)}",
-            seen=", ".join(remains.mounts),
-            next=f"swarmbook ssh {host} umount {remains.mounts[0]}; then: swarmbook destroy PARAMS",
+            wanted=f"only Docker's own mounts under {', '.join(ENGINE_DATA_DIRS)}",
+            seen=", ".join(installation.mounts),
+            next=f"swarmbook ssh {host} umount {installation.mounts[0]}; then: swarmbook destroy PARAMS",
         )
 
 
@@ -43,10 +43,10 @@ def refuse_taken(host: str, disk: Disk) -> None:
         )
 
 
-def refuse_blind(host: str, remains: Installation) -> None:
-    """Refuse to go on where an engine that holds other things does not run: nothing says what in it is the book's."""
-    # What comes before the engine is set back has taken the book's things out of it; the record alone is left then.
-    if remains.up or set(remains.files) <= {RECORD} or _before(remains).ours:
+def refuse_stopped_engine(host: str, installation: Installation) -> None:
+    """Refuse to continue if a stopped engine also holds the owner's objects, because swarmbook's cannot be listed."""
+    # If only the record is left, an earlier run has already removed swarmbook's objects and restored the engine.
+    if installation.up or set(installation.files) <= {RECORD} or _state_to_restore(installation).ours:
         return
     raise WorldError(
         f"Docker is not running on {host}, so the objects that swarmbook created cannot be listed; nothing was removed",
@@ -57,59 +57,66 @@ def refuse_blind(host: str, remains: Installation) -> None:
     )
 
 
-def _before(remains: Installation) -> EngineBefore:
-    """Return what the engine is set back to: what it was, or what keeps that which has come into it since.
+def _state_to_restore(installation: Installation) -> EngineBefore:
+    """Return the state to restore the engine to.
 
-    Without a record it is taken for one that held other things.
+    This is its original state, unless the owner has added objects since. Without a record, assume that the engine was
+    running and held the owner's objects.
     """
-    before = remains.before or EngineBefore.RUNNING
-    if before.ours and remains.theirs:
-        return EngineBefore.RUNNING if remains.running else EngineBefore.HELD
+    before = installation.before or EngineBefore.RUNNING
+    if before.ours and installation.theirs:
+        return EngineBefore.RUNNING if installation.running else EngineBefore.HELD
     return before
 
 
-def engine_stays(remains: Installation) -> str:
-    """Say why a node's engine stays installed; empty where it need not."""
-    if not set(remains.files) - {RECORD} and remains.before is None:
-        return "" if not remains.theirs else "because it contains other objects"
-    if _before(remains) is EngineBefore.ABSENT:
+def engine_stays(installation: Installation) -> str:
+    """Return the reason why a node's engine stays installed, or an empty string."""
+    if not set(installation.files) - {RECORD} and installation.before is None:
+        return "" if not installation.theirs else "because it contains other objects"
+    if _state_to_restore(installation) is EngineBefore.ABSENT:
         return ""
-    return "because it contains other objects" if remains.theirs else "because it was already installed"
+    return "because it contains other objects" if installation.theirs else "because it was already installed"
 
 
-def _short(containers: Iterable[str]) -> tuple[str, ...]:
-    """Return the containers' names without the ids of tasks, which are others after every restart."""
+def _without_task_ids(containers: Iterable[str]) -> tuple[str, ...]:
+    """Return the container names without their task IDs, which change at every restart."""
     return tuple(sorted({container.partition(".")[0] for container in containers}))
 
 
-def plan_destroy(seen: Mapping[str, Installation]) -> list[Change]:
-    """Plan the changes that take it all away; their things are what the operator is asked to confirm."""
+def plan_destroy(installations: Mapping[str, Installation]) -> list[Change]:
+    """Plan the removal of everything that swarmbook installed. The operator confirms the items of these changes."""
     changes = []
-    services = tuple(sorted({service for remains in seen.values() for service in remains.services}))
+    services = tuple(sorted({service for installation in installations.values() for service in installation.services}))
     if services:
         changes.append(Change("cluster", Action.REMOVE_SERVICES, services))
-    for host, remains in seen.items():
-        if remains.swarm:
+    for host, installation in installations.items():
+        if installation.swarm:
             changes.append(Change(host, Action.LEAVE_SWARM))
-        if remains.containers:
-            changes.append(Change(host, Action.REMOVE_CONTAINERS, _short(remains.containers)))
-        if remains.volumes:
-            changes.append(Change(host, Action.REMOVE_VOLUMES, remains.volumes))
-        if remains.data:
-            changes.append(Change(host, Action.REMOVE_DATA, (remains.data,)))
-        if remains.images:
-            changes.append(Change(host, Action.REMOVE_IMAGES, remains.images))
-        if remains.files:
-            before = _before(remains)
-            changes.append(Change(host, Action.SET_BACK_ENGINE, (before.value, *(HELD if before.ours else ()))))
-            changes.append(Change(host, Action.REMOVE_FILES, remains.files))
-        if remains.host_rules:
-            changes.append(Change(host, Action.CLOSE_PORTS, remains.host_rules))
-        if remains.wall:  # not before all is gone that it stands before
+        if installation.containers:
+            changes.append(Change(host, Action.REMOVE_CONTAINERS, _without_task_ids(installation.containers)))
+        if installation.volumes:
+            changes.append(Change(host, Action.REMOVE_VOLUMES, installation.volumes))
+        if installation.data:
+            changes.append(Change(host, Action.REMOVE_DATA, (installation.data,)))
+        if installation.images:
+            changes.append(Change(host, Action.REMOVE_IMAGES, installation.images))
+        if installation.files:
+            before = _state_to_restore(installation)
+            changes.append(
+                Change(host, Action.SET_BACK_ENGINE, (before.value, *(ENGINE_DATA_DIRS if before.ours else ())))
+            )
+            changes.append(Change(host, Action.REMOVE_FILES, installation.files))
+        if installation.host_rules:
+            changes.append(Change(host, Action.CLOSE_PORTS, installation.host_rules))
+        if installation.wall:  # only after the services that it protects are gone
             changes.append(Change(host, Action.REMOVE_WALL, (TABLE, *FILES)))
-        if remains.disk:
-            changes.append(Change(host, Action.UNDO_LAYOUT, (remains.disk, *remains.layers, *remains.theirs)))
-        if remains.family:  # what undoes all of the above is among them
-            stay = "; ".join(f"{package} stays, {why}" for package, why in remains.needed)
-            changes.append(Change(host, Action.REMOVE_PACKAGES, (*remains.packages, *remains.lists), because=stay))
+        if installation.disk:
+            changes.append(
+                Change(host, Action.UNDO_LAYOUT, (installation.disk, *installation.layers, *installation.theirs))
+            )
+        if installation.family:  # last, because the changes above need these packages
+            stay = "; ".join(f"{package} stays, {why}" for package, why in installation.needed)
+            changes.append(
+                Change(host, Action.REMOVE_PACKAGES, (*installation.packages, *installation.lists), because=stay)
+            )
     return [replace(change, word=Word.DESTROY) for change in changes]

@@ -19,30 +19,30 @@ from swarmbook.ssh.probe import Facts, Probe, name, names, word
 
 @dataclass(frozen=True)
 class Installation:
-    """What of the book is on a node.
+    """Everything that swarmbook installed on a node.
 
     Args:
-        services: Names of all of the swarm's services; only a manager lists them.
-        up: Whether its engine runs; of one that does not, nothing that it holds can be listed.
+        services: The names of all of the swarm's services. Only a manager lists them.
+        up: Whether the engine is running. The contents of a stopped engine cannot be listed.
         swarm: Whether the node is in a swarm that swarmbook created.
-        containers: Names of containers that carry the cluster's label, and of the swarm's tasks.
-        volumes: Names of volumes that carry the cluster's label, and of the book's stacks'.
-        images: Tags of images that the book has sent.
-        data: The members' data folder, if it is there and carries the book's mark.
-        files: Our files and folders.
-        before: What the engine was before the book; None when there is no record.
-        disk: The second disk, if it carries a layout of ours that is to be undone.
-        layers: What is on it.
-        theirs: What else the engine holds, which no one asked the book to remove: containers, volumes, images.
-        running: Whether one of those containers runs.
-        mounts: What is mounted below the engine's folders, and not by the engine.
-        wall: Whether anything of a wall of ours is there.
+        containers: The containers that have the cluster's label, and those of the swarm's tasks.
+        volumes: The volumes that have the cluster's label, and those of swarmbook's stacks.
+        images: The tags of the images that swarmbook sent.
+        data: The member's data folder, if it exists and has swarmbook's marker.
+        files: swarmbook's files and folders.
+        before: The engine's state before swarmbook configured it; None if there is no record.
+        disk: The second disk, if it has a swarmbook layout that is to be removed.
+        layers: The layers on that disk.
+        theirs: The owner's containers, volumes and images in the engine.
+        running: Whether one of the owner's containers is running.
+        mounts: File systems below the engine's directories that the engine did not mount.
+        wall: Whether any part of swarmbook's firewall is installed.
         host_rules: Rules that swarmbook added to the host's own firewall.
-        packages: Packages of ours that go.
-        kept: Those of them whose settings stay.
-        needed: Why others stay, by package.
-        lists: Files for the package manager that go.
-        family: The package manager's; empty where no packages are to go.
+        packages: The packages to remove, of those that swarmbook installed.
+        kept: The packages whose configuration files are kept.
+        needed: The packages that stay installed, each with the reason.
+        lists: The package manager's files to remove.
+        family: The OS family; empty if no packages are to be removed.
         other_cluster: The name of a different cluster that the node belongs to. Nothing is removed from such a node.
     """
 
@@ -70,34 +70,34 @@ class Installation:
     other_cluster: str = ""
 
 
-#: Comes last: what the engine was is needed until everything else is gone.
+#: Removed last, because the engine's original state is needed until everything else is gone.
 RECORD = "/etc/swarmbook"
-#: What an engine says that is in no swarm, or does not run; one that is locked, or whose certificate has ended, is in
-#: one.
-_IN_NONE = (SwarmState.INACTIVE, SwarmState.NONE)
+#: The states of an engine that is stopped or in no swarm. An engine that is locked or has an expired certificate is
+#: still in a swarm.
+_NOT_IN_SWARM = (SwarmState.INACTIVE, SwarmState.NONE)
 ENGINE_FILES = ("/etc/docker/swarmbook", DROP_IN, RECORD)
-#: Where an engine and its containerd keep what they hold. Emptied where all of it is the book's.
-HELD = (MOUNT_POINT, "/var/lib/containerd", "/opt/containerd")
+#: The data directories of the engine and containerd. They are emptied if they hold only swarmbook's objects.
+ENGINE_DATA_DIRS = (MOUNT_POINT, "/var/lib/containerd", "/opt/containerd")
 
 
-#: What an engine itself mounts below its folders.
+#: The mounts that the engine itself creates below its directories.
 _OWN_MOUNTS = re.compile(
     r"/(overlay2|rootfs/overlayfs)/[^/]+(/merged)?|/containers/[^/]+/(mounts/.+|shm)|/btrfs(/.+)?|/io\.containerd\..+"
 )
-#: Names in a listing, and labels behind them; a name holds no slash.
+#: Separates a name from its labels in a listing. Names cannot contain a slash.
 _SEPARATOR = "/"
 
 
 def remains_on(cluster: str, data: str, stacks: Sequence[str] = ()) -> Probe[Installation]:
-    """Find what the book has put on a node, and what else is in its engine.
+    """Build a probe that lists swarmbook's objects on a node, and the owner's objects in its engine.
 
     Args:
         cluster: The cluster's name.
-        data: The members' data folder; empty for none.
-        stacks: Names of the book's stacks.
+        data: The members' data folder; empty if there is none.
+        stacks: The names of swarmbook's stacks.
     """
-    # An engine that runs and gives no answer ends the script: what cannot be listed must not be taken for nothing. Of
-    # one that does not run, the disk says what it holds.
+    # The script fails if a running engine does not respond, so that a failed listing is not mistaken for an empty one.
+    # The contents of a stopped engine are read from the disk.
     script = sh(
         """if systemctl is-active -q docker.service; then
   up=yes
@@ -149,29 +149,29 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         ours: dict[str, list[str]] = {"container": [], "volume": [], "image": []}
         theirs = ["swarm"] if foreign else []
 
-        def sort(kind: str, found: str, mine: bool) -> bool:
-            mine = mine and configured
-            (ours[kind] if mine else theirs).append(name(found) if mine else f"{kind} {name(found)}")
-            return mine
+        def classify(kind: str, found: str, is_ours: bool) -> bool:
+            is_ours = is_ours and configured
+            (ours[kind] if is_ours else theirs).append(name(found) if is_ours else f"{kind} {name(found)}")
+            return is_ours
 
         running = foreign and any(facts["up"])
         for line in filter(None, facts["containers"]):
             found, state, label, service = line.split(_SEPARATOR, 3)
-            mine = sort("container", found, label == cluster or (our_swarm and bool(service)))
-            running = running or (state == "running" and not mine)
+            is_ours = classify("container", found, label == cluster or (our_swarm and bool(service)))
+            running = running or (state == "running" and not is_ours)
         for line in filter(None, facts["volumes"]):
             found, label, stack = line.split(_SEPARATOR, 2)
-            sort("volume", found, label == cluster or (our_swarm and stack in stacks))
+            classify("volume", found, label == cluster or (our_swarm and stack in stacks))
         for tag in filter(None, facts["images"]):
-            sort("image", tag, tag.startswith((PREFIX, "swarmbook/")))  # the second one is of earlier versions
-        # Of a stopped engine: its stacks' volumes have names of their own.
-        known = {f"{stack}{between}data" for stack in stacks for between in "-_"}
+            classify("image", tag, tag.startswith((PREFIX, "swarmbook/")))  # the second prefix is from earlier versions
+        # A stopped engine's labels are not listed, so recognize the stacks' volumes by name.
+        known = {f"{stack}{separator}data" for stack in stacks for separator in "-_"}
         theirs += [f"{name(kept)} in {MOUNT_POINT}" for kept in facts["kept"] if kept and kept not in known]
         return Installation(
             services=names(facts["services"]) if our_swarm else (),
             up=any(facts["up"]),
-            swarm=SwarmState.read("".join(facts["swarm"]) or "none") not in _IN_NONE and our_swarm,
-            # Each sorted, whatever order an engine lists them in: a consent is held to what it named.
+            swarm=SwarmState.read("".join(facts["swarm"]) or "none") not in _NOT_IN_SWARM and our_swarm,
+            # Sort every list: an approval covers exactly the listed items, whatever order the engine returns.
             containers=tuple(sorted(ours["container"])),
             volumes=tuple(sorted(ours["volume"])),
             images=tuple(sorted(ours["image"])),
@@ -180,7 +180,7 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
             before=EngineBefore(engine) if engine else None,
             theirs=tuple(sorted(theirs)),
             running=running,
-            mounts=tuple(mount for mount in facts["mounts"] if _foreign(mount)),
+            mounts=tuple(mount for mount in facts["mounts"] if _is_foreign_mount(mount)),
             wall=any(facts["wall"]),
             host_rules=read_host_firewall(facts).ours,
         )
@@ -188,7 +188,7 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
     return Probe(script, read)
 
 
-def _foreign(mount: str) -> bool:
-    """Tell whether something is mounted below an engine's folder, and not by the engine."""
-    folder = next((folder for folder in HELD if mount.startswith(f"{folder}/")), None)
+def _is_foreign_mount(mount: str) -> bool:
+    """Tell whether a mount is below one of the engine's directories, and was not created by the engine."""
+    folder = next((folder for folder in ENGINE_DATA_DIRS if mount.startswith(f"{folder}/")), None)
     return folder is not None and not _OWN_MOUNTS.fullmatch(mount.removeprefix(folder))

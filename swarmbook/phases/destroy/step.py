@@ -22,7 +22,13 @@ from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.phases.destroy.commands import COMMANDS
-from swarmbook.phases.destroy.plan import engine_stays, plan_destroy, refuse_blind, refuse_mounted, refuse_taken
+from swarmbook.phases.destroy.plan import (
+    engine_stays,
+    plan_destroy,
+    refuse_mounted,
+    refuse_stopped_engine,
+    refuse_taken,
+)
 from swarmbook.phases.destroy.probe import Installation, remains_on
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.commands import sh
@@ -39,57 +45,57 @@ def _observe(book: Book) -> dict[str, Installation]:
         book.cluster.name, data, (stack.CONSUL, params.mariadb_cluster_name, watch_stack(params), backup_stack(params))
     )
 
-    def one(host: Host) -> Installation:
-        remains = host.ask(probe)
-        if remains.other_cluster:
-            return remains
-        refuse_blind(host.name, remains)
-        refuse_mounted(host.name, remains)
-        return _packages(book, host, _disk(book, host, remains))
+    def observe_host(host: Host) -> Installation:
+        installation = host.ask(probe)
+        if installation.other_cluster:
+            return installation
+        refuse_stopped_engine(host.name, installation)
+        refuse_mounted(host.name, installation)
+        return _with_packages(book, host, _with_disk(book, host, installation))
 
-    return book.fleet.each(one)
+    return book.fleet.each(observe_host)
 
 
-def _disk(book: Book, host: Host, remains: Installation) -> Installation:
-    """Look for a layout of ours, if it is to be undone."""
+def _with_disk(book: Book, host: Host, installation: Installation) -> Installation:
+    """Add the second disk to the installation if it has a swarmbook layout that is to be removed."""
     if book.params.undo_storage:
         named = host.node.disk if book.params.docker_disk == "auto" else book.params.docker_disk
         disk = host.ask(second_disk(named))
-        # The partition's name is ours. A file system on a whole disk has only a common label, so it needs more
+        # A partition is recognized by its name. A whole-disk file system has only a generic label, so it needs more
         # evidence.
         if layouts.matching(disk.content) and (disk.content[0] == layouts.TABLE or disk.bare or disk.guard):
             refuse_taken(host.name, disk)
-            return replace(remains, disk=disk.device, layers=tuple(disk.content))
-    return remains
+            return replace(installation, disk=disk.device, layers=tuple(disk.content))
+    return installation
 
 
-def _packages(book: Book, host: Host, remains: Installation) -> Installation:
-    """Look for packages of ours that may go, if they are to."""
+def _with_packages(book: Book, host: Host, installation: Installation) -> Installation:
+    """Add the removable packages to the installation, if the parameters ask for their removal."""
     if not book.params.packages_go():
-        return remains
-    patience = book.params.wait_timeout
-    added = host.ask(added_on(remains.disk), timeout_s=patience)
+        return installation
+    timeout_s = book.params.wait_timeout
+    added = host.ask(added_on(installation.disk), timeout_s=timeout_s)
     if not added.family:
-        return remains
-    why = engine_stays(remains)
-    stays = held_back(added, ENGINE_OF_OURS, why)
-    rest = [package for package in added.packages if package not in stays]
-    goes: tuple[str, ...] = ()
+        return installation
+    why = engine_stays(installation)
+    retained = held_back(added, ENGINE_OF_OURS, why)
+    rest = [package for package in added.packages if package not in retained]
+    removable: tuple[str, ...] = ()
     if rest:
-        goes, needed = host.ask(what_stays(added.family, rest), timeout_s=patience)
-        stays |= {package: f"needed by {other}" for package, other in needed.items()}
+        removable, needed = host.ask(what_stays(added.family, rest), timeout_s=timeout_s)
+        retained |= {package: f"needed by {other}" for package, other in needed.items()}
     return replace(
-        remains,
-        packages=goes,
+        installation,
+        packages=removable,
         kept=tuple(package for package, how in added.packages.items() if how == "remove"),
-        needed=tuple(sorted(stays.items())),
+        needed=tuple(sorted(retained.items())),
         lists=() if why else added.files,
         family=added.family,
     )
 
 
 def _tasks(*flags: str) -> Probe[tuple[str, ...]]:
-    # An engine that gives no answer has not stopped them, nor removed them.
+    # Fail if the engine does not respond, because the tasks may still exist.
     script = sh(
         """tasks=$(docker ps @{flags} --filter label=com.docker.swarm.service.name --format '{{.Names}}') || exit 1
 echo "$tasks" | as tasks""",
@@ -98,28 +104,28 @@ echo "$tasks" | as tasks""",
     return Probe(script, lambda facts: names(facts["tasks"]))
 
 
-#: Containers of the swarm's services on a node: those that run, and those that are there.
-_RUNNING, _THERE = _tasks(), _tasks("--all")
-#: Seconds at least. More than the 180 that a member is given to stop; after its own grace, the engine kills a task.
-_STOPPED_WITHIN = 200
+#: The containers of the swarm's services on a node: the running ones, and all of them.
+_RUNNING_TASKS, _ALL_TASKS = _tasks(), _tasks("--all")
+#: Minimum timeout in seconds. It exceeds a member's stop grace period of 180 s, after which the engine kills the task.
+_STOP_TIMEOUT_S = 200
 
 
-def _none(host: Host, tasks: Probe[tuple[str, ...]], what: str, next: str) -> None:
-    def look() -> tuple[bool, str]:
+def _wait_for_no_tasks(host: Host, tasks: Probe[tuple[str, ...]], what: str, next: str) -> None:
+    def check() -> tuple[bool, str]:
         left = host.ask(tasks, quiet=True)
         return not left, ", ".join(left)
 
     wait_for(
         f"the service containers on {host.name} {what}",
-        look,
-        timeout_s=scaled(_STOPPED_WITHIN, host.patience_s),
+        check,
+        timeout_s=scaled(_STOP_TIMEOUT_S, host.patience_s),
         where=host.name,
         next=next,
     )
 
 
 class Destroy(Step[Mapping[str, Installation], None]):
-    """Take swarm, services, data, images, certificates and the engines' state away; the machines stay.
+    """Remove the swarm, services, data, images, certificates and engine state, but keep the machines.
 
     Raises:
         ConfirmationMissing: The parameter ``confirm`` is not ``DESTROY``.
@@ -140,20 +146,20 @@ class Destroy(Step[Mapping[str, Installation], None]):
     def apply(self, book: Book, wanted: None, seen: Mapping[str, Installation], changes: list[Change]) -> None:
         hosts = by_host(changes)
         services = [service for change in hosts.pop("cluster", []) for service in change.things]
-        refuse_unknown([change for mine in hosts.values() for change in mine], COMMANDS)
+        refuse_unknown([change for host_changes in hosts.values() for change in host_changes], COMMANDS)
         if services:
-            manager = next(host for host, remains in seen.items() if remains.services)
-            # Asked to stop cleanly first: a member flushes its buffer pool. Leaving the swarm would kill what has not
-            # ended.
+            manager = next(host for host, installation in seen.items() if installation.services)
+            # Stop the services cleanly first, so that each member flushes its buffer pool. Leaving the swarm would kill
+            # them.
             book.fleet[manager].run(sh("docker service rm @{names} >/dev/null", names=services), check=False)
             book.fleet.each(
-                lambda host: _none(
-                    host, _RUNNING, "have stopped", "to kill the remaining containers: swarmbook destroy PARAMS"
+                lambda host: _wait_for_no_tasks(
+                    host, _RUNNING_TASKS, "have stopped", "to kill the remaining containers: swarmbook destroy PARAMS"
                 ),
-                [host for host, remains in seen.items() if remains.up],
+                [host for host, installation in seen.items() if installation.up],
             )
 
-        def one(host: Host) -> None:
+        def apply_to_host(host: Host) -> None:
             for change in hosts[host.name]:
                 for command in COMMANDS[change.action](change, seen[host.name]):
                     if change.action is Action.REMOVE_PACKAGES:
@@ -161,15 +167,15 @@ class Destroy(Step[Mapping[str, Installation], None]):
                     else:
                         host.run(command, timeout_s=max(120, book.params.wait_timeout))
                 if change.action is Action.LEAVE_SWARM:
-                    _none(
+                    _wait_for_no_tasks(
                         host,
-                        _THERE,
+                        _ALL_TASKS,
                         "have been removed",
                         f"swarmbook ssh {host.name} docker ps -a; then: swarmbook destroy PARAMS",
                     )
 
         forget_positions(book.cluster)
-        book.fleet.each(one, list(hosts))
+        book.fleet.each(apply_to_host, list(hosts))
 
     def verify(self, wanted: None, seen: Mapping[str, Installation]) -> list[Check]:
         return [
@@ -177,13 +183,13 @@ class Destroy(Step[Mapping[str, Installation], None]):
                 host,
                 "what is left of the book",
                 "nothing",
-                "; ".join(sentence(change) for change in plan_destroy({host: remains})) or "nothing",
+                "; ".join(sentence(change) for change in plan_destroy({host: installation})) or "nothing",
             )
-            for host, remains in seen.items()
+            for host, installation in seen.items()
         ]
 
     def forecast(self, ahead: Forecast, seen: Mapping[str, Installation], changes: list[Change]) -> None:
-        ahead.absent |= set(seen)  # the engines' state goes: what comes after this finds them as 02 left them
+        ahead.absent |= set(seen)  # later steps find the engines as notebook 02 left them
 
 
 destroy = Destroy()
@@ -191,6 +197,6 @@ destroy = Destroy()
 
 @look()
 def doomed(book: Book) -> Table:
-    """Name all that 90 would remove; nothing is touched."""
+    """List everything that notebook 90 would remove, without changing anything."""
     changes = plan_destroy(_observe(book))
     return Table(["where", "will be removed"], [[change.host, sentence(change)] for change in changes])

@@ -43,21 +43,21 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.upload import put_all
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, reason_to_renew
 
-_BEFORE = f"{SETTINGS}.before-swarmbook"
-#: Says what the engine was before the book came (:class:`EngineBefore`).
+_SETTINGS_BACKUP = f"{SETTINGS}.before-swarmbook"
+#: Records the engine's state before swarmbook configured it (:class:`EngineBefore`).
 _RECORD = "/etc/swarmbook/engine-before"
 
 
 @dataclass(frozen=True)
 class Target:
-    """What one node's engine should be set to.
+    """The desired configuration of one node's engine.
 
     Args:
         node: The node.
-        leaf: Its API's certificate and key.
-        settings: Text of daemon.json; what is not ours in it stays.
-        drop_in: Text of the unit's drop-in; None while no engine is installed, whose start line it would hold.
-        commands: Commands that install the engine; empty where one is installed.
+        leaf: The API's certificate and key.
+        settings: The text of daemon.json, including the settings that swarmbook does not manage.
+        drop_in: The text of the systemd drop-in. None until an engine is installed, because it needs the start command.
+        commands: The commands that install the engine; empty if it is installed.
     """
 
     node: Node
@@ -69,13 +69,13 @@ class Target:
 
 @dataclass(frozen=True)
 class DesiredEngines:
-    """What every engine should be set to.
+    """The desired configuration of all engines.
 
     Args:
         params: The parameters.
-        issuer: PEM of the generation of the engines' CA that signs.
-        trusted: PEM of all generations of it that an engine trusts.
-        targets: By node.
+        issuer: The PEM certificate of the CA generation that signs the engines' certificates.
+        trusted: The PEM bundle of all CA generations that the engines trust.
+        targets: The configuration of each node.
     """
 
     params: Params
@@ -85,20 +85,20 @@ class DesiredEngines:
 
 
 class Configure(Step[Mapping[str, Engine], DesiredEngines]):
-    """Install the engine where it is missing, merge its settings, put its API behind mutual TLS, start it."""
+    """Install the engine if it is missing, merge its settings, protect its API with mutual TLS, and start it."""
 
     name = "Docker Engine"
 
     def observe(self, book: Book) -> Mapping[str, Engine]:
-        # The nodes first: out of order, the inventory says so.
-        known = bool(book.nodes) and CertificateAuthority.there(book.cluster.pki_folder / Purpose.ENGINE.value)
+        # Read the nodes first, so that the inventory raises the error if this step runs too early.
+        has_ca = bool(book.nodes) and CertificateAuthority.there(book.cluster.pki_folder / Purpose.ENGINE.value)
 
-        def one(host: Host) -> Engine:
+        def observe_host(host: Host) -> Engine:
             engine = host.ask(ENGINE)
-            ready = known and engine.active and engine.certificate
+            ready = has_ca and engine.active and engine.certificate
             return replace(engine, api=ask_api(book, host.node)) if ready else engine
 
-        return book.fleet.each(one)
+        return book.fleet.each(observe_host)
 
     def want(self, book: Book, seen: Mapping[str, Engine]) -> DesiredEngines:
         authority = book.authority(Purpose.ENGINE)
@@ -131,23 +131,23 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
     def plan(self, wanted: DesiredEngines, seen: Mapping[str, Engine]) -> list[Change]:
         changes = []
         for name, engine in seen.items():
-            mine = _plan(wanted, wanted.targets[name], engine)
-            if engine.active and (mine or engine.unread):
-                because = "" if mine else "an earlier run changed its settings, but stopped before the restart"
-                mine.append(Change(name, Action.RESTART, because=because))
+            host_changes = _plan(wanted, wanted.targets[name], engine)
+            if engine.active and (host_changes or engine.unread):
+                because = "" if host_changes else "an earlier run changed its settings, but stopped before the restart"
+                host_changes.append(Change(name, Action.RESTART, because=because))
             elif not engine.active:
-                mine.append(Change(name, Action.START))
-            elif engine.swarm is SwarmState.LOCKED:  # after a reboot, say; one that is started here is unlocked at once
-                mine.append(Change(name, Action.UNLOCK))
-            changes += mine
+                host_changes.append(Change(name, Action.START))
+            elif engine.swarm is SwarmState.LOCKED:  # for example after a reboot; starting an engine also unlocks it
+                host_changes.append(Change(name, Action.UNLOCK))
+            changes += host_changes
         return changes
 
     def apply(self, book: Book, wanted: DesiredEngines, seen: Mapping[str, Engine], changes: list[Change]) -> None:
         hosts = by_host(changes)
-        refuse_unknown([change for mine in hosts.values() for change in mine], _APPLY)
+        refuse_unknown([change for host_changes in hosts.values() for change in host_changes], _APPLY)
 
         def prepare(host: Host) -> None:
-            # Before the first change, so that 90 can undo a run that stopped at any point.
+            # Record the original state before the first change, so that notebook 90 can undo an interrupted run.
             if not seen[host.name].drop_in:
                 host.run(lines(sh("@!{claim} || exit", claim=claim(book.cluster.name)), _keep_record(seen[host.name])))
             for change in hosts[host.name]:
@@ -155,14 +155,14 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
 
         try:
             book.fleet.each(prepare, hosts)
-            # One after the other, and each with its tasks well again before the next goes: two managers, two Consul
-            # servers or two Galera members away at once may be one too many.
+            # Restart one engine at a time, and wait for its tasks to recover. Stopping two managers, Consul servers or
+            # Galera members at once can lose quorum.
             for change in changes:
                 if change.action is Action.RESTART:
                     restart(book, book.fleet[change.host], seen[change.host])
         except EngineUnavailable:
-            # The others' turn has not come: what was written for it would count at their next reboot.
-            with contextlib.suppress(SwarmbookError):  # why an engine does not start says more than this could
+            # Roll back the engines that have not restarted yet, or their next reboot would apply the new settings.
+            with contextlib.suppress(SwarmbookError):  # the original startup error is more useful
                 book.fleet.each(lambda host: host.run(TAKE_BACK), hosts)
             raise
 
@@ -173,13 +173,13 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         for name, engine in seen.items():
             state = f"{engine.version} {'running' if engine.active else 'stopped'}"
             boots = ", starts at boot" if engine.enabled else ""
-            fine = engine.active and engine.enabled
-            has = labels <= set(engine.labels)
+            healthy = engine.active and engine.enabled
+            has_labels = labels <= set(engine.labels)
             driver = driver_for(params.storage_driver, engine.driver, engine.settings)
             rows += [
-                Check(name, "engine", "running, starts at boot", f"{state}{boots}", fine),
+                Check(name, "engine", "running, starts at boot", f"{state}{boots}", healthy),
                 equal(name, "storage driver", driver, engine.driver),
-                Check(name, "labels", " ".join(sorted(labels)), " ".join(sorted(engine.labels)), has),
+                Check(name, "labels", " ".join(sorted(labels)), " ".join(sorted(engine.labels)), has_labels),
                 equal(
                     name,
                     f"API on {params.docker_api_port} (mutual TLS)",
@@ -193,12 +193,12 @@ class Configure(Step[Mapping[str, Engine], DesiredEngines]):
         return [found(name, Kind.SERVER, "docker", engine.version) for name, engine in seen.items()]
 
     def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Engine] | None) -> Mapping[str, Engine]:
-        # What its data lies on is for 02 to make: that may not have mounted the disk yet.
+        # Ignore the current data file system: notebook 02 may not have mounted the second disk yet.
         return {name: replace((seen or {}).get(name) or Engine(), under=()) for name in params.nodes}
 
     def forecast(self, ahead: Forecast, seen: Mapping[str, Engine], changes: list[Change]) -> None:
-        # An engine that the book has never set up holds nothing of ours; one that it has, and that does not run, may
-        # hold anything.
+        # An engine that swarmbook never configured contains none of its objects. The contents of a configured but
+        # unreachable engine are unknown.
         ahead.absent |= {name for name, engine in seen.items() if not engine.drop_in}
         down = [name for name, engine in seen.items() if engine.drop_in and not engine.api.startswith("answers")]
         locked = [change.host for change in changes if change.action is Action.UNLOCK]
@@ -229,27 +229,27 @@ def _refuse_swarm(name: str, engine: Engine) -> None:
     )
 
 
-def _plan(wanted: DesiredEngines, target: Target, engine: Engine) -> list[Change]:
-    name, params = target.node.name, wanted.params
+def _plan(desired: DesiredEngines, target: Target, engine: Engine) -> list[Change]:
+    name, params = target.node.name, desired.params
     changes = []
     if not engine.version:
         changes.append(Change(name, Action.INSTALL_ENGINE, (params.docker_source,)))
     names = api_names(target.node)
-    beside = (engine.authority.encode(), engine.key) == (
-        wanted.trusted,
+    key_and_ca_match = (engine.authority.encode(), engine.key) == (
+        desired.trusted,
         hashlib.sha256(target.leaf.key).hexdigest(),
     )
-    if engine.certificate.encode() != target.leaf.certificate or not beside:
+    if engine.certificate.encode() != target.leaf.certificate or not key_and_ca_match:
         renew = timedelta(days=params.certificate_renew_days)
-        reason = reason_to_renew(engine.certificate.encode(), wanted.issuer, names, KeyUsage.SERVER, renew)
-        why = reason or ("a new certificate was issued" if beside else "its key or CA does not match")
+        reason = reason_to_renew(engine.certificate.encode(), desired.issuer, names, KeyUsage.SERVER, renew)
+        why = reason or ("a new certificate was issued" if key_and_ca_match else "its key or CA does not match")
         because = why if engine.certificate else ""
         changes.append(Change(name, Action.CERTIFICATE, tuple(names), because=because))
     if engine.settings != target.settings:
         changes.append(Change(name, Action.SETTINGS, (SETTINGS,)))
     if target.drop_in is None or engine.drop_in != target.drop_in:
         port = params.docker_api_port
-        # Not the address itself: in a plan of machines that are still to come it is not known.
+        # Omit the address itself, which is unknown when planning for machines that do not exist yet.
         where = "loopback" if target.node.tunnelled(port) else "private address"
         changes.append(Change(name, Action.LISTEN, (where, str(port))))
     if not engine.enabled:
@@ -265,32 +265,31 @@ def _drop_in(params: Params, node: Node, start_line: str) -> str:
 # -- apply -------------------------------------------------------------------------------------------------------------
 
 
-def _install(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
-    for command in wanted.targets[host.name].commands:
+def _install(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+    for command in desired.targets[host.name].commands:
         run_with_packages(host, command, book.params.wait_timeout)
 
 
-def _put_certificate(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
-    leaf = wanted.targets[host.name].leaf
+def _put_certificate(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+    leaf = desired.targets[host.name].leaf
     put_all(
         host,
         {
-            f"{FOLDER}/ca.pem": (wanted.trusted, 0o644),
+            f"{FOLDER}/ca.pem": (desired.trusted, 0o644),
             f"{FOLDER}/key.pem": (leaf.key, 0o600),
             f"{FOLDER}/cert.pem": (leaf.certificate, 0o644),
         },
     )
 
 
-def _put_settings(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
+def _put_settings(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
     host.run(keep_undo())
-    host.put(SETTINGS, wanted.targets[host.name].settings)
-    # While it still runs on what was there before: an engine that only learns of a mistake at its start is down by
-    # then.
-    if engine.active and (mistake := host.run(VALIDATE, check=False)).exit == MISTAKEN:
+    host.put(SETTINGS, desired.targets[host.name].settings)
+    # Validate while the engine still runs with the old settings. An error found at startup would leave it down.
+    if engine.active and (validation := host.run(VALIDATE, check=False)).exit == MISTAKEN:
         host.run(TAKE_BACK)
         raise does_not_start(
-            host, "the new configuration failed validation and was rolled back before the restart", mistake.stdout
+            host, "the new configuration failed validation and was rolled back before the restart", validation.stdout
         )
 
 
@@ -315,32 +314,32 @@ was=@{was}
         kept=EngineBefore.HELD,
         record=_RECORD,
         settings=SETTINGS,
-        before=_BEFORE,
+        before=_SETTINGS_BACKUP,
     )
 
 
-def _listen(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
-    # The line of an engine that was installed just now is not known yet.
+def _listen(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+    # The start command of a newly installed engine has not been probed yet.
     line = engine.start_line or host.ask(ENGINE).start_line
     host.run(keep_undo())
-    host.put(DROP_IN, _drop_in(wanted.params, host.node, line))
+    host.put(DROP_IN, _drop_in(desired.params, host.node, line))
 
 
-def _enable(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
-    # A link for the next boot: systemd need not read all units again for that.
+def _enable(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+    # This only creates a link for the next boot, so systemd does not need to reload.
     host.run(sh("systemctl enable -q --no-reload docker.service"))
 
 
-def _start(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
+def _start(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
     bring_up(book, host, engine)
 
 
-def _unlock(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
+def _unlock(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
     unlock_manager(book, host.name)
 
 
-def _later(book: Book, host: Host, wanted: DesiredEngines, engine: Engine) -> None:
-    """Do nothing yet: restarts come when every node is prepared, one after the other."""
+def _defer_restart(book: Book, host: Host, desired: DesiredEngines, engine: Engine) -> None:
+    """Do nothing: restarts run one at a time, after every node has been prepared."""
 
 
 _APPLY: Mapping[Action, Callable[[Book, Host, DesiredEngines, Engine], None]] = {
@@ -350,6 +349,6 @@ _APPLY: Mapping[Action, Callable[[Book, Host, DesiredEngines, Engine], None]] = 
     Action.LISTEN: _listen,
     Action.ENABLE: _enable,
     Action.START: _start,
-    Action.RESTART: _later,
+    Action.RESTART: _defer_restart,
     Action.UNLOCK: _unlock,
 }

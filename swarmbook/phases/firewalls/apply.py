@@ -27,11 +27,11 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
 
 #: Seconds for the first attempt at a connection between two nodes. A dropped connection takes all of it.
-_TRY_S = 2
-_NEW = f"{RULES}.new"
+_CONNECT_TIMEOUT_S = 2
+_NEW_RULES = f"{RULES}.new"
 
-#: Before anything listens, and before the network is up. A restart of Debian's own nftables.service flushes all tables:
-#: ours comes back.
+#: Loads the rules before the network is up and before any service listens. Restarting Debian's nftables.service flushes
+#: all tables, so this unit restarts with it.
 _UNIT = f"""[Unit]
 Description=swarmbook's wall: the cluster's ports are for its nodes
 DefaultDependencies=no
@@ -51,30 +51,30 @@ ExecStart=/usr/sbin/nft -f {RULES}
 WantedBy=sysinit.target
 """
 
-#: Brings back what was confirmed before, or nothing.
-_FALL = sh(
+#: Restores the last confirmed rules, or removes the table if there are none.
+_ROLLBACK = sh(
     "rm -f @{new}; nft delete table inet @{table}; [ ! -e @{rules} ] || nft -f @{rules}",
-    new=_NEW,
+    new=_NEW_RULES,
     table=TABLE,
     rules=RULES,
 )
 
 
 def put_up(host: Host, rules: str) -> None:
-    """Load a node's rules; they are rolled back after the host's timeout unless they are confirmed.
+    """Load a node's rules. They are rolled back after the host's timeout unless they are confirmed.
 
-    A run that was killed may have left a timer: what it guards falls first, so that nothing stands unguarded for a
-    moment.
+    If a killed run left a rollback timer, that rollback runs first, so unconfirmed rules are never loaded without a
+    timer.
 
     Raises:
-        CommandFailed: The kernel does not take them; nothing was loaded.
+        CommandFailed: The kernel rejected the rules. Nothing was loaded.
     """
     host.run(sh("install -d -m 700 @{folder}", folder=FOLDER))
-    host.put(_NEW, rules, mode=0o600)
+    host.put(_NEW_RULES, rules, mode=0o600)
     host.run(
         lines(
             sh("set -e"),
-            sh("nft -c -f @{new}", new=_NEW),
+            sh("nft -c -f @{new}", new=_NEW_RULES),
             sh(
                 """if systemctl is-active -q @{timer}; then systemctl start @{service} || true; systemctl stop @{timer}; fi
 systemctl reset-failed @{timer} @{service} 2>/dev/null || true""",
@@ -85,38 +85,38 @@ systemctl reset-failed @{timer} @{service} 2>/dev/null || true""",
                 "systemd-run --quiet --collect --unit=@{undo} --on-active=@{seconds} --timer-property=AccuracySec=1s /bin/sh -c @{fall}",
                 undo=UNDO,
                 seconds=int(host.patience_s),
-                fall=_FALL,
+                fall=_ROLLBACK,
             ),
-            sh("nft -f @{new}", new=_NEW),
+            sh("nft -f @{new}", new=_NEW_RULES),
         )
     )
 
 
-def take_back(host: Host) -> None:
-    """Let a wall fall now; where the node cannot be asked, its timer does it."""
+def roll_back(host: Host) -> None:
+    """Roll back the unconfirmed rules now. An unreachable node rolls back when its timer expires."""
     with contextlib.suppress(SwarmbookError):
         host.run(
             sh(
                 "if systemctl is-active -q @{timer}; then systemctl start @{service} || true; systemctl stop @{timer}; fi; rm -f @{new}",
                 timer=f"{UNDO}.timer",
                 service=f"{UNDO}.service",
-                new=_NEW,
+                new=_NEW_RULES,
             ),
             timeout_s=10,
         )
 
 
 def confirm_all(book: Book, names: Sequence[str]) -> None:
-    """Make walls stay, over a boot as well.
+    """Confirm the new rules, and make them persistent across reboots.
 
     Raises:
-        WorldError: One has fallen meanwhile.
+        WorldError: A node has already rolled back.
     """
 
-    def one(host: Host) -> None:
+    def confirm(host: Host) -> None:
         host.put(UNIT_FILE, _UNIT)
         if not host.run(sh("systemctl is-active -q @{timer}", timer=f"{UNDO}.timer"), check=False).ok:
-            raise _taken_back(
+            raise _rolled_back_error(
                 host.name,
                 f"the new rules are confirmed within {host.patience_s:g} s",
                 "the rollback timer expired first",
@@ -129,7 +129,7 @@ def confirm_all(book: Book, names: Sequence[str]) -> None:
                     timer=f"{UNDO}.timer",
                     seconds=int(host.patience_s),
                 ),
-                sh("mv -f @{new} @{rules}", new=_NEW, rules=RULES),
+                sh("mv -f @{new} @{rules}", new=_NEW_RULES, rules=RULES),
                 sh("@!{listed} > @{loaded}", listed=LISTED, loaded=LOADED),
                 sh("systemctl daemon-reload && systemctl enable -q @{unit}", unit=UNIT),
                 sh("systemctl restart @{unit}", unit=UNIT),
@@ -137,28 +137,22 @@ def confirm_all(book: Book, names: Sequence[str]) -> None:
             )
         )
 
-    book.fleet.each(one, names)
+    book.fleet.each(confirm, names)
 
 
-def pull_down(host: Host) -> None:
-    """Remove a wall with all that belongs to it."""
+def remove_firewall(host: Host) -> None:
+    """Remove the firewall's table, unit and files."""
     host.run(PULL_DOWN)
 
 
-# -- what must go on working -------------------------------------------------------------------------------------------
+# -- connectivity checks ---
 
 
 def unanswered_from(
-    others: Sequence[Node], ports: Sequence[Port], within_s: int = _TRY_S
+    others: Sequence[Node], ports: Sequence[Port], within_s: int = _CONNECT_TIMEOUT_S
 ) -> Probe[frozenset[tuple[str, int]]]:
-    """Ask a node from which ports of the others nothing at all comes back; a refusal is an answer, too.
-
-    Args:
-        others: The other nodes.
-        ports: Which ports are tried: those of TCP.
-        within_s: Seconds that a connection may take.
-    """
-    tries = [
+    """Build a probe for the other nodes' TCP ports that time out. A refused connection counts as a response."""
+    attempts = [
         sh(
             "(timeout @{within} bash -c @{open} >/dev/null 2>&1; [ $? != 124 ] || echo @{name} @{number}) &",
             within=within_s,
@@ -175,30 +169,29 @@ def unanswered_from(
         pairs = [line.split() for line in facts["silent"] if line]
         return frozenset((name(other), number(port, 65535)) for other, port in pairs)
 
-    return Probe(sh("bash -c @{inner} | as silent", inner=lines(*tries, sh("wait"))), read)
+    return Probe(sh("bash -c @{inner} | as silent", inner=lines(*attempts, sh("wait"))), read)
 
 
-def unanswered(book: Book, ports: Sequence[Port], within_s: int = _TRY_S) -> dict[str, frozenset[tuple[str, int]]]:
-    """Ask every node from which ports of the others nothing comes back."""
+def unanswered(
+    book: Book, ports: Sequence[Port], within_s: int = _CONNECT_TIMEOUT_S
+) -> dict[str, frozenset[tuple[str, int]]]:
+    """Return, for each node, the other nodes' ports that time out."""
     nodes = book.nodes
-    among = [port for port in ports if Users.NODES in port.users]
+    inter_node_ports = [port for port in ports if Users.NODES in port.users]
 
-    def one(host: Host) -> frozenset[tuple[str, int]]:
-        return host.ask(unanswered_from([node for node in nodes if node.name != host.name], among, within_s))
+    def probe_host(host: Host) -> frozenset[tuple[str, int]]:
+        return host.ask(unanswered_from([node for node in nodes if node.name != host.name], inter_node_ports, within_s))
 
-    return book.fleet.each(one)
+    return book.fleet.each(probe_host)
 
 
-def still_reached(book: Book, ports: Sequence[Port], before: Mapping[str, frozenset[tuple[str, int]]]) -> None:
-    """Log in to every node once more, and try the ways between them.
+def require_connectivity(book: Book, ports: Sequence[Port], before: Mapping[str, frozenset[tuple[str, int]]]) -> None:
+    """Check that new SSH logins and the connections between the nodes still work.
 
-    Args:
-        book: The open book.
-        ports: The cluster's.
-        before: What did not answer before the walls stood: that is not their doing.
+    ``before`` lists the connections that already timed out before the rules were loaded. They are ignored.
 
     Raises:
-        WorldError: Something is shut that must not be.
+        WorldError: The rules block a required connection.
     """
 
     def log_in(node: Node) -> None:
@@ -210,26 +203,27 @@ def still_reached(book: Book, ports: Sequence[Port], before: Mapping[str, frozen
 
     try:
         fan_out(log_in, {node.name: node for node in book.nodes}, HOSTS_AT_ONCE)
-        lost = {one: silent - before[one] for one, silent in unanswered(book, ports).items()}
-        if any(
-            lost.values()
-        ):  # a slow node is not a closed port; half of the time until the rollback is left for confirming
-            again = unanswered(book, ports, book.params.wait_timeout // 2)
-            lost = {one: silent & again[one] for one, silent in lost.items()}
+        lost = {source: blocked - before[source] for source, blocked in unanswered(book, ports).items()}
+        # A slow node is not a closed port, so retry. Leave half of the time until the rollback for confirming.
+        if any(lost.values()):
+            retried = unanswered(book, ports, book.params.wait_timeout // 2)
+            lost = {source: blocked & retried[source] for source, blocked in lost.items()}
     except (HostUnreachable, CommandFailed) as error:
-        raise _taken_back(error.where or "", "a new SSH login succeeds", error.seen or error.what) from None
+        raise _rolled_back_error(error.where or "", "a new SSH login succeeds", error.seen or error.what) from None
     if any(lost.values()):
-        said = [
-            f"{one} cannot reach {port}/tcp on {other}" for one, ways in lost.items() for other, port in sorted(ways)
+        failures = [
+            f"{source} cannot reach {port}/tcp on {other}"
+            for source, blocked_ports in lost.items()
+            for other, port in sorted(blocked_ports)
         ]
-        raise _taken_back(
-            ", ".join(sorted({other for ways in lost.values() for other, _ in ways})),
+        raise _rolled_back_error(
+            ", ".join(sorted({other for blocked_ports in lost.values() for other, _ in blocked_ports})),
             "all previously open connections between the nodes still work",
-            "\n".join(said[:20]),
+            "\n".join(failures[:20]),
         )
 
 
-def _taken_back(where: str, wanted: str, seen: str) -> WorldError:
+def _rolled_back_error(where: str, wanted: str, seen: str) -> WorldError:
     return WorldError(
         "the new firewall rules blocked required connections and were rolled back; "
         "unreachable nodes roll back automatically within wait_timeout",

@@ -24,19 +24,19 @@ from swarmbook.render.changes import layers_in_words
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.hosts import Host
 
-#: Seconds for which a named disk may not be there yet.
+#: Seconds to wait for a named disk to appear.
 _SETTLE_S = 10
 
 
 @dataclass(frozen=True)
 class Target:
-    """How one node's disk should be.
+    """The desired state of one node's disk.
 
     Args:
-        layout: What it gets.
-        bare: Whether the file system lies on the whole of it, without a partition.
-        layers: What is missing, from below.
-        wipe: It has to be emptied first.
+        layout: The layout to create.
+        bare: Whether the file system uses the whole disk, without a partition.
+        layers: The missing layers, from the bottom up.
+        wipe: Whether the disk must be wiped first.
     """
 
     layout: Layout
@@ -47,14 +47,14 @@ class Target:
 
 @dataclass(frozen=True)
 class DesiredDisks:
-    """How every disk should be; no target where the disks are left alone (``storage_layout: existing``)."""
+    """The desired state of all disks. There are no targets with ``storage_layout: existing``."""
 
     params: Params
     targets: Mapping[str, Target] = field(default_factory=dict)
 
 
-def _named(book: Book) -> dict[str, str]:
-    """Return the disk of each node: the parameter's, else the provider's; empty where it has to be found."""
+def _configured_devices(book: Book) -> dict[str, str]:
+    """Return each node's device from the parameters or the provider. An empty string means auto-detection."""
     chosen = book.params.docker_disk
     return {node.name: node.disk if chosen == "auto" else chosen for node in book.nodes}
 
@@ -63,23 +63,23 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
     """Lay out the second disk and mount it at ``/var/lib/docker``.
 
     Raises:
-        WorldError: A disk is missing or cannot be identified, or the node cannot carry the layout.
-        ForeignData: A disk holds data that is not ours, and its node is not named in ``wipe_disks``; or something lies
-            under the mount point. Nothing was touched on any node.
+            WorldError: A disk is missing or cannot be identified, or the node does not support the layout.
+            ForeignData: A disk holds foreign data and its node is not in ``wipe_disks``, or the mount point is not
+                empty. No node was changed.
         ConfirmationMissing: A disk is to be wiped, and the parameter ``confirm`` is not ``DESTROY``.
     """
 
     name = "second disk"
 
     def observe(self, book: Book) -> Mapping[str, Disk]:
-        named = _named(book)
-        if book.params.storage_layout == "existing":  # nothing is looked for where nothing is touched
+        named = _configured_devices(book)
+        if book.params.storage_layout == "existing":  # the disks are left alone, so skip the detection
 
             def left_alone(host: Host) -> Disk:
                 return replace(host.ask(second_disk(named[host.name] or "/dev/null")), device="")
 
             return book.fleet.each(left_alone)
-        return book.fleet.each(lambda host: _named_disk(host, named[host.name]))
+        return book.fleet.each(lambda host: _probe_disk(host, named[host.name]))
 
     def want(self, book: Book, seen: Mapping[str, Disk]) -> DesiredDisks:
         return wanted_disks(book.params, seen)
@@ -95,12 +95,12 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
         refuse_unknown(changes, COMMANDS)
         hosts = by_host(changes)
 
-        def one(host: Host) -> None:
+        def apply_to_host(host: Host) -> None:
             for change in hosts[host.name]:
                 for command in COMMANDS[change.action](wanted.targets[host.name], change):
                     host.run(command, timeout_s=book.params.wait_timeout)
 
-        book.fleet.each(one, hosts)
+        book.fleet.each(apply_to_host, hosts)
 
     def verify(self, wanted: DesiredDisks, seen: Mapping[str, Disk]) -> list[Check]:
         rows: list[Check] = []
@@ -119,7 +119,7 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
                 )
             )
             if layout.options:
-                rows += _mounted(name, layout, disk)
+                rows += _mount_checks(name, layout, disk)
         return rows
 
     def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, Disk] | None) -> Mapping[str, Disk]:
@@ -130,31 +130,31 @@ class LayOut(Step[Mapping[str, Disk], DesiredDisks]):
 lay_out = LayOut()
 
 
-def wanted_disks(params: Params, seen: Mapping[str, Disk]) -> DesiredDisks:
-    """Return how the disks should be.
+def wanted_disks(params: Params, disks: Mapping[str, Disk]) -> DesiredDisks:
+    """Return the desired state of the disks.
 
     Raises:
-        WorldError: A disk is missing or cannot be identified, or the kernel or the engine cannot carry the layout.
-        ForeignData: A disk holds data that is not ours, and its node is not named in ``wipe_disks``.
+        WorldError: A disk is missing or cannot be identified, or the kernel or engine does not support the layout.
+        ForeignData: A disk holds foreign data, and its node is not in ``wipe_disks``.
     """
     if params.storage_layout == "existing":
         return DesiredDisks(params)
-    return DesiredDisks(params, {name: _target(params, name, disk) for name, disk in seen.items()})
+    return DesiredDisks(params, {name: _target(params, name, disk) for name, disk in disks.items()})
 
 
 def _target(params: Params, name: str, disk: Disk) -> Target:
-    _there(name, disk)
-    layout = _layout(params, name, disk)
+    _require_second_disk(name, disk)
+    layout = _choose_layout(params, name, disk)
     bare, content, unfinished = disk.bare, disk.content, disk.unfinished
     wipe = bool(content) and layout not in layouts.matching(content)
     if wipe:
-        _may_be_wiped(params, name, disk)
+        _require_wipe_allowed(params, name, disk)
         content, unfinished = (), False
-    elif content and content[0] != layouts.TABLE:  # as it was made where no partitions could be had, and good enough
+    elif content and content[0] != layouts.TABLE:  # keep a layout that was created without partition support
         bare = True
     missing = layout.on(bare)[len(layouts.finished(content, unfinished)) :]
     if missing:
-        _can_carry(params, name, disk, layout, bare)
+        _require_layout_support(params, name, disk, layout, bare)
     return Target(layout, bare, missing, wipe)
 
 
@@ -166,7 +166,7 @@ def _plan(params: Params, name: str, target: Target, disk: Disk) -> list[Change]
     if target.layers:
         things: tuple[str, ...] = (device, layout.name, *target.layers)
         if disk.kernel is None and params.storage_layout == "auto":
-            things = (device,)  # which layout that is says its kernel
+            things = (device,)  # the layout depends on the kernel, which has not been probed yet
         begun = bool(disk.content) and not target.wipe
         changes.append(Change(name, Action.LAY_OUT, things, because="finished" if begun else ""))
     if not layout.options:
@@ -207,16 +207,16 @@ def _plan(params: Params, name: str, target: Target, disk: Disk) -> list[Change]
     return changes
 
 
-# -- the commands of each change: the disk that was approved is the one that is named ----------------------------------
+# -- commands for each change; they use the device that the approved change names ---
 
 
 def _wipe(target: Target, change: Change) -> list[Script]:
     return layouts.wipe_commands(change.things[0])
 
 
-def _make(target: Target, change: Change) -> list[Script]:
+def _create_layout(target: Target, change: Change) -> list[Script]:
     device, *rest = change.things
-    # A plan that was made before the kernel could be asked names the device alone; by now it is asked.
+    # A plan made before the kernel was probed names only the device. The target has the layers by now.
     layers = tuple(rest[1:]) or target.layers
     return layouts.make_commands(target.layout, device, layers, target.bare)
 
@@ -229,21 +229,21 @@ def _remount(target: Target, change: Change) -> list[Script]:
     return layouts.mount_commands(target.layout, change.things[0], target.bare, "remount")
 
 
-def _enter(target: Target, change: Change) -> list[Script]:
+def _write_fstab(target: Target, change: Change) -> list[Script]:
     return layouts.mount_commands(target.layout, change.things[0], target.bare, "")
 
 
 COMMANDS: Mapping[Action, Callable[[Target, Change], list[Script]]] = {
     Action.WIPE_DISK: _wipe,
-    Action.LAY_OUT: _make,
+    Action.LAY_OUT: _create_layout,
     Action.MOUNT: _mount,
     Action.REMOUNT: _remount,
-    Action.FSTAB: _enter,
-    Action.GUARD: _enter,
+    Action.FSTAB: _write_fstab,
+    Action.GUARD: _write_fstab,
 }
 
 
-def _mounted(name: str, layout: Layout, disk: Disk) -> list[Check]:
+def _mount_checks(name: str, layout: Layout, disk: Disk) -> list[Check]:
     at = MOUNT_POINT if disk.options else ", ".join(disk.mounts) or "nowhere"
     entered = disk.fstab == _fstab(layout)
     return [
@@ -258,25 +258,25 @@ def _fstab(layout: Layout) -> str:
     return layouts.fstab_options(layout)
 
 
-def _named_disk(host: Host, device: str) -> Disk:
+def _probe_disk(host: Host, device: str) -> Disk:
     """Look up a node's second disk.
 
     A named disk that is missing may still appear, because a freshly booted machine detects its disks one at a time.
     """
-    seen: list[Disk] = []
+    attempts: list[Disk] = []
 
-    def there() -> tuple[bool, str]:
-        seen.append(host.ask(second_disk(device)))
-        return not device or bool(seen[-1].size), seen[-1].absent
+    def present() -> tuple[bool, str]:
+        attempts.append(host.ask(second_disk(device)))
+        return not device or bool(attempts[-1].size), attempts[-1].absent
 
-    with contextlib.suppress(WaitTimeout):  # what is wrong, the plan says
+    with contextlib.suppress(WaitTimeout):  # planning reports the missing disk
         wait_for(
-            f"{device} appears on {host.name}", there, timeout_s=scaled(_SETTLE_S, host.patience_s), where=host.name
+            f"{device} appears on {host.name}", present, timeout_s=scaled(_SETTLE_S, host.patience_s), where=host.name
         )
-    return seen[-1]
+    return attempts[-1]
 
 
-def _there(name: str, disk: Disk) -> None:
+def _require_second_disk(name: str, disk: Disk) -> None:
     if not disk.device:
         listed = "\n".join(disk.others) or "no disks"
         raise WorldError(
@@ -304,10 +304,13 @@ def _there(name: str, disk: Disk) -> None:
         )
 
 
-def _layout(params: Params, name: str, disk: Disk) -> Layout:
-    every = frozenset().union(*(layout.needs for layout in LAYOUTS.values()))
+def _choose_layout(params: Params, name: str, disk: Disk) -> Layout:
+    all_features = frozenset().union(*(layout.needs for layout in LAYOUTS.values()))
     layout = layouts.choose(
-        params.storage_layout, tuple(every) if disk.kernel is None else disk.kernel, disk.content, disk.unfinished
+        params.storage_layout,
+        tuple(all_features) if disk.kernel is None else disk.kernel,
+        disk.content,
+        disk.unfinished,
     )
     if layout is None:
         raise WorldError(
@@ -320,17 +323,17 @@ def _layout(params: Params, name: str, disk: Disk) -> Layout:
     return layout
 
 
-def _can_carry(params: Params, name: str, disk: Disk, layout: Layout, bare: bool) -> None:
-    """Refuse by name what the node cannot do, before anything is touched anywhere."""
+def _require_layout_support(params: Params, name: str, disk: Disk, layout: Layout, bare: bool) -> None:
+    """Refuse a layout that the node does not support, before any node is changed."""
     kernel = layout.needs if disk.kernel is None else frozenset(disk.kernel)
     if lacks := layout.needs - kernel:
-        words = {"dm": "device-mapper", "thin": "thin pools (dm_thin_pool)", "btrfs": "btrfs", "xfs": "xfs"}
+        descriptions = {"dm": "device-mapper", "thin": "thin pools (dm_thin_pool)", "btrfs": "btrfs", "xfs": "xfs"}
         fits = [other for other in layouts.AUTO if LAYOUTS[other].needs <= kernel]
         raise WorldError(
             f"the kernel of {name} does not support the layout {layout.name}",
             where=name,
-            wanted=", ".join(words[word] for word in sorted(layout.needs)),
-            seen=f"no {', no '.join(words[word] for word in sorted(lacks))}",
+            wanted=", ".join(descriptions[feature] for feature in sorted(layout.needs)),
+            seen=f"no {', no '.join(descriptions[feature] for feature in sorted(lacks))}",
             next=f"storage_layout: {fits[0] if fits else 'existing'}"
             + (", or auto" if fits else f", with a file system at {MOUNT_POINT}"),
         )
@@ -343,7 +346,7 @@ def _can_carry(params: Params, name: str, disk: Disk, layout: Layout, bare: bool
         )
 
 
-def _may_be_wiped(params: Params, name: str, disk: Disk) -> None:
+def _require_wipe_allowed(params: Params, name: str, disk: Disk) -> None:
     if disk.shared:
         raise ForeignData(
             f"the second disk of {name} belongs to a volume group that includes other disks; it was not wiped",
@@ -354,13 +357,13 @@ def _may_be_wiped(params: Params, name: str, disk: Disk) -> None:
     if name in params.wipe_disks:
         return
     mounted = f", mounted at {', '.join(disk.mounts)}" if disk.mounts else ""
-    ours = [layout.name for layout in layouts.matching(disk.content)]
-    if ours:
+    known_layouts = [layout.name for layout in layouts.matching(disk.content)]
+    if known_layouts:
         raise ForeignData(
             f"the second disk of {name} already has a swarmbook layout other than {params.storage_layout}; nothing was changed",
             where=f"{name}: {disk.device}",
             wanted=params.storage_layout,
-            seen=f"{' or '.join(ours)}{mounted}",
+            seen=f"{' or '.join(known_layouts)}{mounted}",
             next=(
                 f"to keep the layout, set storage_layout: auto; to erase the disk, set wipe_disks: [{name}]; "
                 "or, to delete the cluster and its layouts, set undo_storage: true, then: swarmbook destroy PARAMS"

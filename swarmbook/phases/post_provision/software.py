@@ -20,20 +20,20 @@ from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
 
-#: Lists of packages that are older than this say nothing of updates, seconds.
-_FRESH_S = 3600
+#: Package lists older than this many seconds are too stale to show whether updates are pending.
+_MAX_LISTS_AGE_S = 3600
 
 
 @dataclass(frozen=True)
 class System:
-    """What a node runs, and what it has of what is wanted.
+    """A node's operating system and installed packages.
 
     Args:
-        release: Its os-release.
-        installed: Packages that are there, of those that any layout or the parameters may want.
-        updates: How many updates wait, by the lists that are there; 0 when they were not asked for.
-        lists_age: How old those lists are, seconds; None when there are none, or they were not asked for.
-        disk: Its second disk: which layout it gets decides what has to be installed.
+        release: The contents of its os-release file.
+        installed: The installed packages, among those that a layout or the parameters may require.
+        updates: The number of pending updates according to the current package lists; 0 if not queried.
+        lists_age: The age of the package lists in seconds; None if there are no lists or they were not queried.
+        disk: Its second disk, whose layout determines the tools to install.
     """
 
     release: Mapping[str, str]
@@ -44,7 +44,7 @@ class System:
 
     @property
     def name(self) -> str:
-        """For people."""
+        """The system's display name."""
         return (
             self.release.get("PRETTY_NAME")
             or f"{self.release.get('ID', '')} {self.release.get('VERSION_ID', '')}".strip()
@@ -53,13 +53,7 @@ class System:
 
 @dataclass(frozen=True)
 class DesiredSoftware:
-    """What every node should have.
-
-    Args:
-        update: Whether the system is brought up to date.
-        families: By node.
-        packages: By node.
-    """
+    """The desired software: whether to update the system, and each node's OS family and packages."""
 
     update: bool
     families: Mapping[str, Family]
@@ -70,27 +64,32 @@ class DesiredSoftware:
         return tuple(package for package in self.packages[host] if package not in system.installed)
 
     def stale(self, system: System) -> str:
-        """Say why a system has to be brought up to date; empty where it need not."""
+        """Return the reason why a system needs an update, or an empty string."""
         if not self.update:
             return ""
         if system.updates:
             return f"pending updates: {system.updates}"
-        if system.lists_age is None or system.lists_age > _FRESH_S:
+        if system.lists_age is None or system.lists_age > _MAX_LISTS_AGE_S:
             return "the package lists are out of date"
         return ""
 
 
-def wanted_packages(params: Params, seen: Mapping[str, System]) -> DesiredSoftware:
-    """Return what every node should have.
+def desired_software(params: Params, systems: Mapping[str, System]) -> DesiredSoftware:
+    """Return the desired software of every node.
 
     Raises:
-        WorldError: A node runs a system that the book does not know.
+        WorldError: A node runs an unsupported operating system.
     """
-    families = {host: family_of(host, system.release) for host, system in seen.items()}
+    families = {host: family_of(host, system.release) for host, system in systems.items()}
     packages = {
         host: tuple(
             dict.fromkeys(
-                [*family.packages([*_tools(params, seen[host].disk), *_wall(params), "certificates"]), *params.packages]
+                [
+                    *family.packages(
+                        [*_disk_tools(params, systems[host].disk), *_firewall_packages(params), "certificates"]
+                    ),
+                    *params.packages,
+                ]
             )
         )
         for host, family in families.items()
@@ -98,25 +97,25 @@ def wanted_packages(params: Params, seen: Mapping[str, System]) -> DesiredSoftwa
     return DesiredSoftware(params.system_update, families, packages)
 
 
-def _wall(params: Params) -> tuple[str, ...]:
+def _firewall_packages(params: Params) -> tuple[str, ...]:
     return ("wall",) if params.walled() else ()
 
 
-def _tools(params: Params, disk: Disk) -> tuple[str, ...]:
+def _disk_tools(params: Params, disk: Disk) -> tuple[str, ...]:
     if params.storage_layout == "existing":
         return ()
-    every: set[str] = set().union(*(layout.needs for layout in layouts.LAYOUTS.values()))
-    kernel = tuple(every) if disk.kernel is None else disk.kernel
+    all_features: set[str] = set().union(*(layout.needs for layout in layouts.LAYOUTS.values()))
+    kernel = tuple(all_features) if disk.kernel is None else disk.kernel
     layout = layouts.choose(params.storage_layout, kernel, disk.content, disk.unfinished)
-    if layout is None:  # the next step says so by name
+    if layout is None:  # the disk step reports the unsupported kernel
         return ()
-    # No partition is made where the kernel would not read it, nor on a disk that has its layout.
+    # Partitioning tools are not needed if the kernel cannot read partitions, or the disk already has its layout.
     return tuple(tool for tool in layout.tools if tool != "partitions" or not (disk.bare or disk.content))
 
 
-def _of_family(params: Params, family: Family) -> Script:
-    every = dict.fromkeys([*family.names.values(), *params.packages])
-    script = [sh("@!{which} | as installed", which=family.which(every))]
+def _package_query(params: Params, family: Family) -> Script:
+    candidates = dict.fromkeys([*family.names.values(), *params.packages])
+    script = [sh("@!{which} | as installed", which=family.which(candidates))]
     if params.system_update:
         script += [
             sh("{ @!{updates}; } | as updates", updates=family.updates),
@@ -126,11 +125,7 @@ def _of_family(params: Params, family: Family) -> Script:
 
 
 def packages_on(params: Params) -> Probe[System]:
-    """Ask what a node runs, and which packages it has; nothing is fetched for it.
-
-    Args:
-        params: Their ``packages`` and ``system_update`` say what is asked.
-    """
+    """Build a probe for a node's operating system and packages. It downloads nothing."""
     script = sh(
         """@!{release}
 if command -v dpkg-query >/dev/null; then @!{apt}
@@ -138,8 +133,8 @@ elif command -v rpm >/dev/null; then @!{dnf}
 fi
 true""",
         release=OS_RELEASE,
-        apt=_of_family(params, FAMILIES["debian"]),
-        dnf=_of_family(params, FAMILIES["rhel"]),
+        apt=_package_query(params, FAMILIES["debian"]),
+        dnf=_package_query(params, FAMILIES["rhel"]),
     )
 
     def read(facts: Facts) -> System:
@@ -153,7 +148,7 @@ true""",
 
 
 def _versions(family: Family, packages: tuple[str, ...]) -> Probe[list[tuple[str, str]]]:
-    """Ask for name and version of packages that are installed."""
+    """Build a probe for the names and versions of installed packages."""
 
     def read(facts: Facts) -> list[tuple[str, str]]:
         pairs = [line.split(" ") for line in facts["versions"] if line]
@@ -163,10 +158,10 @@ def _versions(family: Family, packages: tuple[str, ...]) -> Probe[list[tuple[str
 
 
 class Software(Step[Mapping[str, System], DesiredSoftware]):
-    """Bring the system up to date (when asked) and install what is missing.
+    """Install the missing packages, and update the system if requested.
 
     Raises:
-        WorldError: A node runs a system that the book does not know; nothing was touched on any node.
+        WorldError: A node runs an unsupported operating system. No node was changed.
     """
 
     name = "system packages"
@@ -177,17 +172,17 @@ class Software(Step[Mapping[str, System], DesiredSoftware]):
         named = {node.name: node.disk if chosen == "auto" else chosen for node in book.nodes}
         probe = packages_on(params)
 
-        def one(host: Host) -> System:
+        def observe_host(host: Host) -> System:
             system = host.ask(probe, timeout_s=params.wait_timeout)
             if params.storage_layout == "existing":
                 return system
             disk = host.ask(second_disk(named[host.name]))
             return System(system.release, system.installed, system.updates, system.lists_age, disk)
 
-        return book.fleet.each(one)
+        return book.fleet.each(observe_host)
 
     def want(self, book: Book, seen: Mapping[str, System]) -> DesiredSoftware:
-        return wanted_packages(book.params, seen)
+        return desired_software(book.params, seen)
 
     def plan(self, wanted: DesiredSoftware, seen: Mapping[str, System]) -> list[Change]:
         changes = []
@@ -202,44 +197,44 @@ class Software(Step[Mapping[str, System], DesiredSoftware]):
         refuse_unknown(changes, {Action.UPDATE: None, Action.INSTALL: None})
         hosts = by_host(changes)
 
-        def one(host: Host) -> None:
+        def apply_to_host(host: Host) -> None:
             for change in hosts[host.name]:
                 command = command_for(wanted.families[host.name], change)
                 run_with_packages(host, command, book.params.wait_timeout)
 
-        book.fleet.each(one, hosts)
+        book.fleet.each(apply_to_host, hosts)
 
     def verify(self, wanted: DesiredSoftware, seen: Mapping[str, System]) -> list[Check]:
         rows = []
         for host, system in seen.items():
             packages, missing = " ".join(wanted.packages[host]), wanted.missing(host, system)
-            there = f"missing: {' '.join(missing)}" if missing else packages
-            rows.append(Check(host, f"packages ({system.name})", packages, there, not missing))
+            actual = f"missing: {' '.join(missing)}" if missing else packages
+            rows.append(Check(host, f"packages ({system.name})", packages, actual, not missing))
             if wanted.update:
                 rows.append(equal(host, "updates waiting", 0, system.updates))
         return rows
 
     def materials(self, book: Book, wanted: DesiredSoftware, seen: Mapping[str, System]) -> list[Material]:
-        def one(host: Host) -> list[Material]:
+        def host_materials(host: Host) -> list[Material]:
             family, release = wanted.families[host.name], seen[host.name].release
-            there = host.ask(_versions(family, wanted.packages[host.name]), timeout_s=book.params.wait_timeout)
+            versions = host.ask(_versions(family, wanted.packages[host.name]), timeout_s=book.params.wait_timeout)
             id, kind = release.get("ID", ""), Kind.DEB if family.name == "debian" else Kind.RPM
-            # Debian's next release has no number.
+            # Debian testing has no version number.
             system = found(
                 host.name, Kind.SERVER, id, release.get("VERSION_ID") or release.get("VERSION_CODENAME", "none")
             )
-            return [system, *(found(host.name, kind, *package, origin=id) for package in there)]
+            return [system, *(found(host.name, kind, *package, origin=id) for package in versions)]
 
-        return [material for rows in book.fleet.each(one, seen).values() for material in rows]
+        return [material for rows in book.fleet.each(host_materials, seen).values() for material in rows]
 
     def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, System] | None) -> Mapping[str, System]:
-        # A machine that is not there is taken for a Debian that lacks everything.
+        # Assume that a machine that does not exist yet is a Debian system with none of the packages.
         bare = System({"ID": "debian"})
         return {name: (seen or {}).get(name) or bare for name in params.nodes}
 
 
 def command_for(family: Family, change: Change) -> Script:
-    """Return what a change runs on its node."""
+    """Return the command that applies a change on its node."""
     if change.action is Action.UPDATE:
         return sh("@!{refresh} && @!{upgrade}", refresh=family.refresh, upgrade=family.upgrade)
     return family.install_command(change.things)

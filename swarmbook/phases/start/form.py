@@ -21,8 +21,8 @@ from swarmbook.params import Params, load_params, mistakes_in
 from swarmbook.render.widgets import somebody_watches
 from swarmbook.state.active_params import follow
 
-#: What a reader sets first; the rest is folded away.
-_FIRST = (
+#: The parameters that the form shows first. The rest are in a collapsed section.
+_MAIN_PARAMETERS = (
     "cluster", "nodes", "provider", "hosts", "ssh_key_file", "swarm_managers", "datacenter", "storage_layout", "docker_disk", "overlay_subnet",
     "mariadb_cluster_name", "mariadb_port", "mariadb_database", "mariadb_user",
 )  # fmt: skip
@@ -37,45 +37,39 @@ def _yaml(value: Any) -> str:
 
 
 def rewrite(text: str, values: Mapping[str, Any]) -> str:
-    """Rewrite a parameter file with other values; comments, order, and what stays the same are left as they are.
+    """Return a parameter file's text with new values, preserving comments, order and unchanged lines.
 
-    Args:
-        text: The file.
-        values: All parameters that should not have their default.
-
-    Returns:
-        The file as it should be. A key that was there and is to have its default again keeps its line, with the
-        default.
+    ``values`` holds every parameter that differs from its default. Any other key in the file keeps its line, and is set
+    to the default.
     """
     root = yaml.compose(text, Loader=yaml.SafeLoader)
     loader = yaml.SafeLoader("")
     spans: list[tuple[int, int, str]] = []
-    there = set()
+    existing = set()
     for key_node, value_node in root.value if root is not None else ():
         name = str(key_node.value)
-        there.add(name)
-        wanted = values[name] if name in values else Params.model_fields[name].default
-        if loader.construct_object(value_node, deep=True) != wanted:
-            # To YAML, a list in several lines ends where the next thing begins, comments and all: here, with its last
-            # entry.
-            in_lines = isinstance(value_node, yaml.SequenceNode) and not value_node.flow_style
-            end = value_node.value[-1].end_mark.index if in_lines else value_node.end_mark.index
+        existing.add(name)
+        value_to_set = values[name] if name in values else Params.model_fields[name].default
+        if loader.construct_object(value_node, deep=True) != value_to_set:
+            # PyYAML extends a block list up to the next item, including any comments. End at the last entry instead.
+            block_list = isinstance(value_node, yaml.SequenceNode) and not value_node.flow_style
+            end = value_node.value[-1].end_mark.index if block_list else value_node.end_mark.index
             start = value_node.start_mark.index
-            if value_node.start_mark.line > key_node.end_mark.line:  # below its key: onto the key's line
+            if value_node.start_mark.line > key_node.end_mark.line:  # move the value up to the key's line
                 start = text.index(":", key_node.end_mark.index) + 1
-            spans.append((start, end, (" " if start != value_node.start_mark.index else "") + _yaml(wanted)))
+            spans.append((start, end, (" " if start != value_node.start_mark.index else "") + _yaml(value_to_set)))
     for start, end, new in sorted(spans, reverse=True):
         text = text[:start] + new + text[end:]
-    added = [f"{name}: {_yaml(value)}\n" for name, value in values.items() if name not in there]
+    added = [f"{name}: {_yaml(value)}\n" for name, value in values.items() if name not in existing]
     return text + ("" if not added or not text or text.endswith("\n") else "\n") + "".join(added)
 
 
 class Form:
-    """The form of one file, as widgets.
+    """A widget form for one parameter file.
 
     Args:
-        path: The file; made when it is saved for the first time. Another cluster's name makes another file beside it.
-        root: The book's folder, whose notebooks follow the file once it is saved.
+        path: The file, which is created on the first save. Changing the cluster's name saves a new file beside it.
+        root: The book's folder. Its notebooks use the file once it is saved.
     """
 
     def __init__(self, path: Path, root: Path) -> None:
@@ -92,10 +86,10 @@ class Form:
             field.observe(lambda _: self.check(), "value")
         self.save.on_click(lambda _: self.write())
         rest = w.Accordion(
-            [w.VBox([self._row(name) for name in Params.model_fields if name not in _FIRST])],
+            [w.VBox([self._row(name) for name in Params.model_fields if name not in _MAIN_PARAMETERS])],
             titles=("Other parameters",),
         )
-        self.box = w.VBox([*(self._row(name) for name in _FIRST), rest, w.HBox([self.save, self.status])])
+        self.box = w.VBox([*(self._row(name) for name in _MAIN_PARAMETERS), rest, w.HBox([self.save, self.status])])
         self.check()
 
     def _row(self, name: str) -> Any:
@@ -105,29 +99,29 @@ class Form:
         return w.VBox([w.HBox([self.fields[name], help]), self.notes[name]])
 
     def values(self) -> dict[str, Any]:
-        """Return what is typed, read as YAML is; what cannot be read stays text, and is a mistake then."""
-        return {name: _read(name, field.value) for name, field in self.fields.items()}
+        """Return the entered values, converted to their types. Invalid input stays a string and fails validation."""
+        return {name: _parse_field(name, field.value) for name, field in self.fields.items()}
 
     def check(self) -> bool:
-        """Show below each field what is wrong with it; tell whether all is fine."""
-        wrong: dict[str, str] = {}
+        """Show the validation error below each field, and return whether all fields are valid."""
+        errors: dict[str, str] = {}
         for mistake in mistakes_in(self.values()):
-            wrong.setdefault(mistake.key, f"✘ {mistake.what}; {mistake.fix}")
-        if "cluster" not in wrong and (file := self.file()) != self.path and file.exists():
-            wrong["cluster"] = f"✘ {file.name} already exists; to edit it, set its cluster name in the parameters cell"
+            errors.setdefault(mistake.key, f"✘ {mistake.what}; {mistake.fix}")
+        if "cluster" not in errors and (file := self.file()) != self.path and file.exists():
+            errors["cluster"] = f"✘ {file.name} already exists; to edit it, set its cluster name in the parameters cell"
         for name, note in self.notes.items():
-            note.value = tag("b", wrong[name]) if name in wrong else ""
-        self.save.disabled = bool(wrong)
-        self.status.value = f"✘ {len(wrong)} to fix" if wrong else f"✔ swarmbook run {escape(self.file())}"
-        return not wrong
+            note.value = tag("b", errors[name]) if name in errors else ""
+        self.save.disabled = bool(errors)
+        self.status.value = f"✘ {len(errors)} to fix" if errors else f"✔ swarmbook run {escape(self.file())}"
+        return not errors
 
     def file(self) -> Path:
-        """Return the file for the cluster that is typed."""
+        """Return the file for the entered cluster name."""
         cluster = self.fields["cluster"].value
         return self.path if cluster == self.cluster else self.path.with_name(f"{cluster}.yaml")
 
     def write(self) -> None:
-        """Write the file, if nothing is wrong, and let the notebooks follow it."""
+        """Save the file if it is valid, and make the notebooks use it."""
         if self.check():
             defaults = {name: field.default for name, field in Params.model_fields.items()}
             chosen = {
@@ -155,32 +149,32 @@ def _widget(name: str, value: Any) -> Any:
     return w.Text(value=", ".join(value) if isinstance(value, list) else str(value), **style)
 
 
-def _read(name: str, typed: Any) -> Any:
+def _parse_field(name: str, entered: Any) -> Any:
     annotation = str(Params.model_fields[name].annotation)
-    if not isinstance(typed, str):
-        return typed
+    if not isinstance(entered, str):
+        return entered
     if "list" in annotation:
-        return [word.strip() for word in typed.split(",") if word.strip()]
+        return [word.strip() for word in entered.split(",") if word.strip()]
     if "Literal" in annotation:
-        return typed
+        return entered
     for kind in (int, float):
         if f"{kind.__name__}" in annotation and "str" not in annotation:
             try:
-                return kind(typed)
+                return kind(entered)
             except ValueError:
-                return typed
-    return typed
+                return entered
+    return entered
 
 
 @look(hosts=0)
 def edit(book: Book) -> Table:
-    """Show a form for the parameter file that the notebooks follow; in a headless run, the contents of ``params/CLUSTER.yaml``."""
+    """Show a form for the notebooks' parameter file. A headless run shows the values in ``params/CLUSTER.yaml``."""
     root, name = book.cluster.root, book.cluster.name
     path = book.file or root / "params" / f"{name}.yaml"
     params = load_params(path) if path.exists() else Params(cluster=book.cluster.name)
     fields = Params.model_fields
-    set_here = {name: value for name, value in params.model_dump().items() if value != fields[name].default}
+    non_default = {name: value for name, value in params.model_dump().items() if value != fields[name].default}
     if somebody_watches():
         display(Form(path, root).box)
-    rows = [[name, json.dumps(value), fields[name].description] for name, value in set_here.items()]
+    rows = [[name, json.dumps(value), fields[name].description] for name, value in non_default.items()]
     return Table(["parameter", "value", "meaning"], rows)

@@ -17,21 +17,20 @@ from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.providers import provider_for
 from swarmbook.render.drawing import Card, Part, topology
 
-#: What the book leaves here: environment, keys, records; and for a lab's machines their images and disks as they fill,
-#: measured with three.
-_DISK = 6 * 2**30
-_MEMORY = 3 * 2**30
-#: What the book is built on; their versions are the first question when something behaves otherwise than written.
+#: Disk space for the environment, keys and records, plus a lab's images and disks. Measured with three lab machines.
+_MIN_DISK_BYTES = 6 * 2**30
+_MIN_MEMORY_BYTES = 3 * 2**30
+#: The components that run on the nodes, and the Python packages that swarmbook depends on.
 _PARTS = ("Docker", "swarm", "Consul", "Galera")
 _PACKAGES = ("papermill", "nbclient", "ipykernel", "ipywidgets", "fabric", "docker", "PyMySQL", "SoftLayer")
 
 
 @look(hosts=0)
 def picture(book: Book) -> Table:
-    """Show what each node will be."""
+    """Show the planned roles of each node."""
     p = book.params
-    here = p.provider in ("lab", "generic")  # others would have to ask a service
-    offers = {offer.name: offer.what for offer in provider_for(book).offers(p.nodes)} if here else {}
+    offline = p.provider in ("lab", "generic")  # other providers would need an API call
+    offers = {offer.name: offer.what for offer in provider_for(book).offers(p.nodes)} if offline else {}
     managers, members = p.managers(), p.members()
     rows = [
         [
@@ -53,11 +52,11 @@ def picture(book: Book) -> Table:
 
 @look(hosts=0)
 def prerequisites(book: Book) -> CheckTable:
-    """Compare what this computer has with what the book takes."""
-    return CheckTable([*_here(book.cluster.root), *provider_for(book).prerequisites()])
+    """Check that this computer meets the requirements."""
+    return CheckTable([*_local_checks(book.cluster.root), *provider_for(book).prerequisites()])
 
 
-def _here(root: Path) -> list[Check]:
+def _local_checks(root: Path) -> list[Check]:
     free, memory = shutil.disk_usage(root).free, os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     installed = {name: _version(name) for name in _PACKAGES}
     missing = [name for name, version in installed.items() if not version]
@@ -78,9 +77,9 @@ def _here(root: Path) -> list[Check]:
             "writable" if os.access(root, os.W_OK) else f"{root}: not writable",
             os.access(root, os.W_OK),
         ),
-        Check("here", "free disk", f"{gib(_DISK)} or more", gib(free), free >= _DISK),
-        Check("here", "memory", f"{gib(_MEMORY)} or more", gib(memory), memory >= _MEMORY),
-        # Only `swarmbook ssh` and `scp` want it; the book itself does not.
+        Check("here", "free disk", f"{gib(_MIN_DISK_BYTES)} or more", gib(free), free >= _MIN_DISK_BYTES),
+        Check("here", "memory", f"{gib(_MIN_MEMORY_BYTES)} or more", gib(memory), memory >= _MIN_MEMORY_BYTES),
+        # Only `swarmbook ssh` and `swarmbook scp` need the client.
         Check(
             "here",
             "OpenSSH client",

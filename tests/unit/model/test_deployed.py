@@ -24,7 +24,7 @@ from swarmbook.model.rundir import RunFolder
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.phases.engine.step import configure
-from swarmbook.phases.post_provision.software import System, _versions, system, wanted_packages
+from swarmbook.phases.post_provision.software import System, _versions, desired_software, system
 from swarmbook.record import envelope
 from swarmbook.record.evidence import Evidence
 from swarmbook.record.reader import read_record
@@ -84,7 +84,7 @@ def test_packages_by_their_versions() -> None:
     seen = {"sw1": System({"ID": "debian", "VERSION_ID": "13"})}
     answer = [("htop", "3.4.1-5"), ("lvm2", "2.03.31-2")]
     book: Any = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", answer)), params=params)
-    uris = [material.uri for material in system.materials(book, wanted_packages(params, seen), seen)]
+    uris = [material.uri for material in system.materials(book, desired_software(params, seen), seen)]
     assert uris == ["pkg:generic/debian@13", "pkg:deb/debian/htop@3.4.1-5", "pkg:deb/debian/lvm2@2.03.31-2"]
     (asked,) = book.fleet["sw1"].asked
     assert "dpkg-query" in asked and "htop" in asked

@@ -20,7 +20,7 @@ from swarmbook.params import Params
 from swarmbook.phases.destroy import destroy
 from swarmbook.phases.destroy import step as module
 from swarmbook.phases.destroy.commands import COMMANDS, _empty
-from swarmbook.phases.destroy.plan import plan_destroy, refuse_blind, refuse_mounted, refuse_taken
+from swarmbook.phases.destroy.plan import plan_destroy, refuse_mounted, refuse_stopped_engine, refuse_taken
 from swarmbook.phases.destroy.probe import Installation, remains_on
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.probe import Probe
@@ -103,11 +103,11 @@ def test_what_is_emptied_is_named() -> None:
 def test_an_engine_that_cannot_be_asked_is_not_taken_for_an_empty_one(before: EngineBefore | None) -> None:
     down = Installation(files=("/etc/docker/swarmbook", "/etc/swarmbook"), before=before)
     with pytest.raises(WorldError, match="cannot be listed; nothing was removed"):
-        refuse_blind("sw1", down)
-    refuse_blind("sw1", replace(down, up=True))
-    refuse_blind("sw1", replace(down, before=EngineBefore.ABSENT))
-    refuse_blind("sw1", replace(down, files=("/etc/swarmbook",)))  # killed after it was set back
-    refuse_blind("sw1", Installation())
+        refuse_stopped_engine("sw1", down)
+    refuse_stopped_engine("sw1", replace(down, up=True))
+    refuse_stopped_engine("sw1", replace(down, before=EngineBefore.ABSENT))
+    refuse_stopped_engine("sw1", replace(down, files=("/etc/swarmbook",)))  # killed after it was set back
+    refuse_stopped_engine("sw1", Installation())
 
 
 def test_nothing_is_emptied_across_a_mount() -> None:
@@ -167,9 +167,9 @@ def test_a_listing_that_fails_ends_the_probe(asked: Callable[[str], Any], fails:
 
 
 def test_an_engine_that_does_not_answer_has_not_stopped_its_tasks(asked: Callable[..., Any]) -> None:
-    done = asked("ps", module._RUNNING)
+    done = asked("ps", module._RUNNING_TASKS)
     assert done.returncode == 1 and "no answer" in done.stderr
-    assert module._RUNNING.answer(asked("-", module._RUNNING).stdout, "sw1") == ("x",)
+    assert module._RUNNING_TASKS.answer(asked("-", module._RUNNING_TASKS).stdout, "sw1") == ("x",)
 
 
 def test_a_worker_cannot_list_services_and_that_is_no_failure(asked: Callable[[str], Any]) -> None:
@@ -196,7 +196,7 @@ def test_only_what_was_planned_is_run(home: Path) -> None:
 
 
 def test_tasks_that_do_not_stop_are_named(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "_STOPPED_WITHIN", 0)
+    monkeypatch.setattr(module, "_STOP_TIMEOUT_S", 0)
     fleet = Fleet({"sw1": Host("sw1", ("galera_sw1.1.x",))})
     book: Any = SimpleNamespace(fleet=fleet, params=Params(), cluster=Cluster("lab"))
     changes = [

@@ -14,7 +14,7 @@ from swarmbook.components.firewall.nftables import FirewallState, rules_for, sum
 from swarmbook.components.firewall.ports import Port, Users, wanted_ports
 from swarmbook.model.node import Endpoint, Jump, Node
 from swarmbook.params import Params
-from swarmbook.phases.firewalls.step import stands, wanted_walls
+from swarmbook.phases.firewalls.step import desired_firewalls, firewall_check
 
 ON = Params(firewall="always", nodes=["sw1", "sw2"], swarm_managers=1, mariadb_port=3306)
 
@@ -29,7 +29,7 @@ NODES = [machine(), machine("sw2", "10.0.0.2", "198.51.100.2")]
 def rules(**changes: Any) -> list[str]:
     """The rules of sw1, one a line."""
     params = ON.model_copy(update=changes)
-    text = wanted_walls(params.view("03"), NODES, {}).rules["sw1"]
+    text = desired_firewalls(params.view("03"), NODES, {}).rules["sw1"]
     return [line.strip() for line in text.split("chain entrance {")[1].splitlines() if line.startswith("    ")]
 
 
@@ -64,9 +64,9 @@ def test_only_a_node_gets_in_everywhere() -> None:
 def test_clients_are_those_of_the_parameters() -> None:
     assert (
         "elements = { 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16 }"
-        in wanted_walls(ON.view("03"), NODES, {}).rules["sw1"]
+        in desired_firewalls(ON.view("03"), NODES, {}).rules["sw1"]
     )
-    no_one = wanted_walls(ON.model_copy(update={"mariadb_clients": []}).view("03"), NODES, {}).rules["sw1"]
+    no_one = desired_firewalls(ON.model_copy(update={"mariadb_clients": []}).view("03"), NODES, {}).rules["sw1"]
     assert "set clients_3306 {\n    type ipv4_addr; flags interval; auto-merge\n  }" in no_one
 
 
@@ -75,7 +75,7 @@ def test_a_name_server_of_the_users_at_another_address_is_left_alone() -> None:
 
 
 def test_a_node_more_changes_the_rules_of_all() -> None:
-    before, after = (wanted_walls(ON.view("03"), NODES[:count], {}).rules["sw1"] for count in (1, 2))
+    before, after = (desired_firewalls(ON.view("03"), NODES[:count], {}).rules["sw1"] for count in (1, 2))
     assert sum_of(before) != sum_of(after) and "10.0.0.2" in after
 
 
@@ -86,7 +86,7 @@ def test_this_computer_is_let_in_where_it_reaches_ports_without_ssh() -> None:
 
 def test_what_another_database_has_written_is_kept() -> None:
     seen = {"sw1": FirewallState(databases={3307: ("10.1.0.0/16",), 3306: ("0.0.0.0/0",)})}
-    wanted = wanted_walls(ON.view("03"), NODES, seen)
+    wanted = desired_firewalls(ON.view("03"), NODES, seen)
     assert wanted.clients == {3306: tuple(ON.mariadb_clients), 3307: ("10.1.0.0/16",)}
     assert all("# database 3307: 10.1.0.0/16\n" in text for text in wanted.rules.values())
 
@@ -101,7 +101,7 @@ def test_what_another_database_has_written_is_kept() -> None:
     ],
 )
 def test_a_wall_that_does_not_stand_is_reported(wall: FirewallState, seen: str) -> None:
-    check = stands("sw1", wall)
+    check = firewall_check("sw1", wall)
     assert (check.seen, check.ok) == (seen, seen == "stands")
 
 

@@ -162,7 +162,7 @@ def test_packages(file: Path) -> None:
             )
             for name, raw in case["observed"].items()
         }
-        return lambda: software.system.plan(software.wanted_packages(params, systems), systems)
+        return lambda: software.system.plan(software.desired_software(params, systems), systems)
 
     check(file, "02", prepare)
 
@@ -344,7 +344,7 @@ def test_walls(file: Path, node: MakeNode) -> None:
             name: FirewallState(databases={port: tuple(of) for port, of in raw.pop("databases", {}).items()})
             for name, raw in case["observed"].items()
         }
-        wanted = walls.wanted_walls(params, nodes, there)
+        wanted = walls.desired_firewalls(params, nodes, there)
         seen = {}
         for name, raw in case["observed"].items():
             state = dict(raw)

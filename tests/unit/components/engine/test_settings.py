@@ -149,7 +149,7 @@ def test_the_record_says_what_the_engine_was(
 ) -> None:
     record = tmp_path / "etc" / "engine-before"
     for name, path in {
-        "MOUNT_POINT": tmp_path / "data", "_RECORD": record, "SETTINGS": tmp_path / "daemon.json", "_BEFORE": tmp_path / "before",
+        "MOUNT_POINT": tmp_path / "data", "_RECORD": record, "SETTINGS": tmp_path / "daemon.json", "_SETTINGS_BACKUP": tmp_path / "before",
     }.items():  # fmt: skip
         monkeypatch.setattr(step, name, str(path))
     if file:
