@@ -1,19 +1,19 @@
-"""A member's agent: keeps the writer open and the other members read-only, and reports the role over HTTP.
+"""A member's agent: keeps the writer writable and the other members read-only, and reports the role over HTTP.
 
-    GET /writer   200 this member is the writer, and open; 404 it is about to hand over: no new client; 503 neither
-    GET /reader   200 it is Synced; 503 it is not
-                  With X-Galera-Cluster: 200 it takes readers; 404 it keeps its sessions, but takes no new ones; 503 neither
-    GET /         200 all of that as JSON
-    GET /wake     200 look at the server often for a while: the writer is about to hand over
-    GET /metrics  200 the same for Prometheus, and when the member's certificates end
+    GET /writer   200 writable writer; 404 draining before a handover; 503 not the writer
+    GET /reader   200 Synced; 503 not Synced
+                  With X-Galera-Cluster: 200 accepts readers; 404 draining; 503 not a reader
+    GET /         200 the full status as JSON
+    GET /wake     200 poll the server at the full rate for a while, because a handover is about to happen
+    GET /metrics  200 the status and the certificate expiry times, for Prometheus
 
-An answer is given from a look that is at most a second old. An agent that was stopped, or whose server hangs, does not
-know, and says 504: HAProxy sends no one there then, and leaves those who are there alone. One that is asked for another
-cluster (X-Galera-Cluster) says 503: its address was that of a member there. The server is asked by MariaDB's own
-client, which stays connected, through the unix socket.
+Responses come from a poll that is at most a second old. If the agent was paused or its server hangs, the role checks
+return 504: HAProxy then sends no new connections, but keeps the existing ones. A request whose X-Galera-Cluster header
+names another cluster gets 503, because this address may have belonged to a member of that cluster.
 
-Environment: GALERA_CLUSTER, GALERA_MEMBER, GALERA_EVENTS. SIGTERM: hand over, where there is something to hand over,
-and end.
+The agent queries the server through a persistent ``mariadb`` client on the Unix socket.
+
+Environment: GALERA_CLUSTER, GALERA_MEMBER, GALERA_EVENTS. On SIGTERM, a writer hands over before the agent exits.
 """
 
 from __future__ import annotations
@@ -30,26 +30,26 @@ from dataclasses import replace
 from datetime import datetime, timezone
 
 from swarmbook.agent import commit_index, durability
-from swarmbook.agent.client import ANSWER_S, LOCK_S, Client, NoServer, ServerError
+from swarmbook.agent.client import LOCK_TIMEOUT_S, QUERY_TIMEOUT_S, Client, NoServer, ServerError
 from swarmbook.agent.election import Action, Decision, MemberId, Memory, Observation, Row, decide
 from swarmbook.agent.events import Events
-from swarmbook.agent.eviction import Eviction, end
+from swarmbook.agent.eviction import Eviction, signal_server
 from swarmbook.agent.evs_timeouts import LARGE, PATIENT, TimeoutPolicy, as_options, statements
 from swarmbook.agent.http_server import Pollers, Server
 from swarmbook.agent.links import Links
 from swarmbook.agent.paths import SAVED_VIEW
 from swarmbook.agent.peers import PORT, own_report
-from swarmbook.agent.polling import CALM_S, EVERY_S, FRESH_S, PollInterval
-from swarmbook.agent.replica import QUERY as _FOLLOWING
+from swarmbook.agent.polling import MAX_STATUS_AGE_S, POLL_INTERVAL_S, STABLE_AFTER_S, PollInterval
+from swarmbook.agent.replica import QUERY as _REPLICATION_QUERY
 from swarmbook.agent.replica import ReplicaControl, read_following
 from swarmbook.agent.status import Status, metrics
 
-#: Seconds at most between the word that no new client is to come, and the fence: HAProxy asks every 100 ms, and on a
-#: busy machine later. Who is there goes on meanwhile. One that came after the fence would be refused, and again at its
-#: second try.
-NOTICE_S = 5.0
+#: Maximum time between draining HAProxy and setting read_only, in seconds. HAProxy checks every 100 ms, or less often
+#: under load. Existing sessions continue meanwhile. Without the drain, a new client would fail at the fence and again
+#: on its retry.
+DRAIN_TIMEOUT_S = 5.0
 
-_STATUS = (
+_STATUS_VARIABLES = (
     "wsrep_cluster_status",
     "wsrep_cluster_state_uuid",
     "wsrep_local_state_comment",
@@ -60,23 +60,23 @@ _STATUS = (
     "Threads_connected",
 )
 _VARIABLES = ("read_only", "event_scheduler", "max_connections", durability.VARIABLE)
-_ROW = "SELECT 'row', term, uuid, name, asked FROM swarmbook.writer WHERE id = 1;"
-#: Sessions that a fence is for, those that are just logging in among them: not the server's own, and no one's who may
-#: write all the same.
-_CLIENTS = (
+_ELECTION_QUERY = "SELECT 'row', term, uuid, name, asked FROM swarmbook.writer WHERE id = 1;"
+#: The sessions that fencing must kill, including those still logging in. Server threads and accounts that may write
+#: despite read_only are excluded.
+_CLIENT_SESSIONS = (
     "SELECT 'id', ID FROM information_schema.PROCESSLIST WHERE USER NOT IN ('root', 'mysql', 'system user', 'event_scheduler') "
     "AND COMMAND <> 'Daemon' AND CONCAT('''', USER, '''@''%''') NOT IN "
     "(SELECT GRANTEE FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE IN ('READ_ONLY ADMIN', 'READ ONLY ADMIN'))"
 )
 
-#: Those of them that stand still before the fence. One may hold a row that another one waits for, and the fence comes
-#: behind that one: each would wait for the next until LOCK_S is over. One that commits is not sent away: its client
-#: could not know what became of it.
-_STOPPED = f"{_CLIENTS} AND STATE = 'Waiting for backup lock' AND INFO NOT LIKE 'COMMIT%'"
-#: Seconds for which the fence waits before it sends them away, again and again until it stands.
-HELD_UP_S = 0.1
+#: Client sessions that wait for the fence's read lock. Such a session may hold a row lock that blocks a statement which
+#: the read lock is waiting for, and that deadlock would last until LOCK_TIMEOUT_S. Committing sessions are not killed,
+#: because their clients could not know the outcome.
+_BLOCKED_SESSIONS = f"{_CLIENT_SESSIONS} AND STATE = 'Waiting for backup lock' AND INFO NOT LIKE 'COMMIT%'"
+#: Seconds between attempts to kill those sessions while the fence waits for its lock.
+KILL_INTERVAL_S = 0.1
 #: Seconds between two rounds of the writer's background work.
-_DUTIES_S = 0.5
+_WRITER_TASKS_INTERVAL_S = 0.5
 
 
 def log(text: str) -> None:
@@ -85,412 +85,447 @@ def log(text: str) -> None:
 
 
 class Agent:
-    """Looks, decides, and does."""
+    """The control loop of one member: observes the server, decides, acts and publishes the status."""
 
     def __init__(self, cluster: str, name: str) -> None:
         self._cluster, self._name = cluster, name
         self._server = Client()
         self._memory = Memory()
-        self._follower = ReplicaControl(self._server.ask, log)
+        self._replication = ReplicaControl(self._server.query, log)
         self._network = os.environ.get("GALERA_NETWORK", "lan")
-        self._patience = TimeoutPolicy(self._network)
+        self._timeout_policy = TimeoutPolicy(self._network)
         self._links = Links()
-        self._outcast = Eviction()
-        self._view = ""  # the view in which the row was read behind everything else
-        self._seen_view = ""
-        self._leaving = False
-        self._looked = 0.0
-        self._said = self._state = self._status = self._history = ""
-        self._changing = self._full = self._scheduler = False
-        self._elected = threading.Event()  # set while this member is the open writer
-        self._others_read = False  # while it is the writer: another member can take the readers
+        self._eviction = Eviction()
+        self._causal_view = ""  # the last view in which the election row was read with wsrep_sync_wait
+        self._current_view = ""
+        self._handing_over = False
+        self._last_poll = 0.0
+        self._last_logged = self._local_state = self._cluster_status = self._cluster_uuid = ""
+        self._membership_changing = self._connections_full = self._scheduler_on = False
+        self._elected = threading.Event()  # set while this member is the writer and writable
+        self._other_readers_exist = False  # on the writer: whether another member can serve reads
         self._addresses: dict[str, str] = {}
         self._peers: list[str] = []
-        self._word = Status()
-        self._stirred = time.monotonic()  # when something last changed
-        self.heard = Pollers()
-        self.http = Server(self.answer, self.heard, self._may_hold)
+        self._status = Status()
+        self._last_change = time.monotonic()
+        self.pollers = Pollers()
+        self.http = Server(self.answer, self.pollers, self._may_hold)
         self.stop = threading.Event()
 
     @property
-    def word(self) -> Status:
-        """What the agent reports. Setting a different report sends the answers that were being delayed."""
-        return self._word
+    def status(self) -> Status:
+        """The published status. A change releases the delayed HTTP responses."""
+        return self._status
 
-    @word.setter
-    def word(self, word: Status) -> None:
-        before, self._word = self._word, word
-        if replace(before, at=word.at, replica=word.replica) != word:
-            self._stirred = time.monotonic()
+    @status.setter
+    def status(self, status: Status) -> None:
+        previous, self._status = self._status, status
+        if replace(previous, observed_at=status.observed_at, replica=status.replica) != status:
+            self._last_change = time.monotonic()
             self.http.changed()
 
-    def _calm(self) -> bool:
-        return time.monotonic() - self._stirred > CALM_S and not self.stop.is_set()
+    def _is_stable(self) -> bool:
+        return time.monotonic() - self._last_change > STABLE_AFTER_S and not self.stop.is_set()
 
     def _may_hold(self, path: str) -> bool:
-        """Tell whether an answer may be delayed. That delays noticing an unresponsive writer, which matters only on a fast network."""
-        urgent = path == "/writer" and self.word.writer == 200 and self._network == "fast"
-        return not urgent and self._calm() and time.monotonic() - self.word.at <= FRESH_S
+        """Tell whether a response may be delayed.
+
+        A delay postpones detecting an unresponsive writer, which matters only on a fast network.
+        """
+        urgent = path == "/writer" and self.status.writer == 200 and self._network == "fast"
+        return not urgent and self._is_stable() and time.monotonic() - self.status.observed_at <= MAX_STATUS_AGE_S
 
     def run(self) -> None:
-        """Look and act until asked to stop, and then until nothing is left to hand over."""
-        until, pace = 0.0, PollInterval()
+        """Run the control loop until the agent is asked to stop and has handed over the writer role."""
+        deadline, interval = 0.0, PollInterval()
         while True:
-            begun, answered, listens, view = time.monotonic(), True, True, _view_version()
+            started, answered, listening, view = time.monotonic(), True, True, _view_version()
             if self.stop.is_set() and not self._memory.stopping:
                 self._memory = replace(self._memory, stopping=True)
-                until = begun + 10
+                deadline = started + 10
             try:
-                done = self._once()
+                done = self._step()
             except ServerError as error:
-                self._note(f"the server does not respond: {error}")
-                self.word = replace(Status(), why=str(error))
-                self._view = self._status = ""
-                done, answered, listens = True, False, not isinstance(error, NoServer)
-            if (how := self._outcast.due(self._status, time.monotonic())) is not None:
-                log(f"the server has left the cluster and cannot rejoin; sending {how.name} to restart it")
-                end(how)
-            if self._memory.stopping and (done or time.monotonic() > until):
+                self._log_change(f"the server does not respond: {error}")
+                self.status = replace(Status(), why=str(error))
+                self._causal_view = self._cluster_status = ""
+                done, answered, listening = True, False, not isinstance(error, NoServer)
+            if (signal_to_send := self._eviction.next_signal(self._cluster_status, time.monotonic())) is not None:
+                log(f"the server has left the cluster and cannot rejoin; sending {signal_to_send.name} to restart it")
+                signal_server(signal_to_send)
+            if self._memory.stopping and (done or time.monotonic() > deadline):
                 return
-            took_s = time.monotonic() - begun
-            easy = not self.word.term or (self._calm() and self.word.reader == 200)
-            self._rest(pace.pause(took_s, answered=answered, easy=easy, listens=listens), view, watchful=easy)
+            took_s = time.monotonic() - started
+            idle = not self.status.term or (self._is_stable() and self.status.reader == 200)
+            self._sleep(
+                interval.pause(took_s, answered=answered, idle=idle, listening=listening), view, wake_on_change=idle
+            )
 
-    def _rest(self, seconds: float, view: object, *, watchful: bool) -> None:
-        """Sleep until the next look. A member at ease sleeps longer, so it checks cheap signs of a change every EVERY_S."""
-        until, stirred = time.monotonic() + seconds, self._stirred
-        while watchful and until - time.monotonic() > EVERY_S:
-            time.sleep(EVERY_S)
-            broken = self._patience.quick and self._links.broken(self._peers)
-            if broken or view != _view_version() or (self.word.writer == 200 and not self._still_the_writer()):
-                self._stirred = time.monotonic()
-            if self._stirred != stirred or self.stop.is_set():
+    def _sleep(self, seconds: float, view: object, *, wake_on_change: bool) -> None:
+        """Sleep until the next poll. With ``wake_on_change``, run cheap checks meanwhile and return on a change."""
+        deadline, last_change = time.monotonic() + seconds, self._last_change
+        while wake_on_change and deadline - time.monotonic() > POLL_INTERVAL_S:
+            time.sleep(POLL_INTERVAL_S)
+            broken = self._timeout_policy.is_short and self._links.broken(self._peers)
+            if broken or view != _view_version() or (self.status.writer == 200 and not self._is_still_writer()):
+                self._last_change = time.monotonic()
+            if self._last_change != last_change or self.stop.is_set():
                 return
-        time.sleep(max(until - time.monotonic(), 0.0))
+        time.sleep(max(deadline - time.monotonic(), 0.0))
 
-    def _still_the_writer(self) -> bool:
-        """Tell whether the election's row is unchanged. Without dirty reads, the query fails as soon as the quorum is lost."""
+    def _is_still_writer(self) -> bool:
+        """Tell whether the election row is unchanged.
+
+        Dirty reads are turned off, so that the query fails as soon as quorum is lost.
+        """
         with contextlib.suppress(ServerError):
-            rows = self._server.ask("SET SESSION wsrep_dirty_reads = OFF;", _ROW, "SET SESSION wsrep_dirty_reads = ON;")
-            return [[*row[:2], *row[3:]] for row in rows] == [["row", str(self.word.term), self._name, ""]]
+            rows = self._server.query(
+                "SET SESSION wsrep_dirty_reads = OFF;", _ELECTION_QUERY, "SET SESSION wsrep_dirty_reads = ON;"
+            )
+            return [[*row[:2], *row[3:]] for row in rows] == [["row", str(self.status.term), self._name, ""]]
         return False
 
-    def _once(self) -> bool:
-        """Look once and do what follows; tell whether there is nothing to hand over."""
-        begun = time.monotonic()
-        seen = self._look(causal=False)
-        if time.monotonic() - self._looked > FRESH_S and self._looked:
-            # It was frozen, or its server was: the others may have gone on without it, and it does not know yet. What
-            # it would commit is refused then, and it is not called the writer before it has read the row behind all
-            # that the others committed.
-            self._view = ""
-            seen = self._look(causal=False)
-        self._looked = begun
-        mine = seen.row is not None and seen.row.writer.uuid == seen.me.uuid
-        if mine and seen.row is not None and (self._memory.stopping or seen.row.asked or not seen.synced):
-            self._memory = replace(self._memory, able=tuple(self._able(seen)))
-        decision = decide(seen, self._memory, time.monotonic())
-        if decision.action is Action.LOOK_AGAIN:
-            seen = self._look(causal=True)
-            decision = decide(seen, decision.memory, time.monotonic())
+    def _step(self) -> bool:
+        """Observe, decide and act once. Return True if this member has no writer role to hand over."""
+        started = time.monotonic()
+        observation = self._observe(causal=False)
+        if time.monotonic() - self._last_poll > MAX_STATUS_AGE_S and self._last_poll:
+            # The agent or its server was frozen, so the others may have elected a new writer. Galera would reject this
+            # member's commits. Require a new causal read before reporting it as the writer.
+            self._causal_view = ""
+            observation = self._observe(causal=False)
+        self._last_poll = started
+        is_writer = observation.row is not None and observation.row.writer.uuid == observation.me.uuid
+        if (
+            is_writer
+            and observation.row is not None
+            and (self._memory.stopping or observation.row.asked or not observation.synced)
+        ):
+            self._memory = replace(self._memory, candidates=tuple(self._synced_candidates(observation)))
+        decision = decide(observation, self._memory, time.monotonic())
+        if decision.action is Action.CAUSAL_READ:
+            observation = self._observe(causal=True)
+            decision = decide(observation, decision.memory, time.monotonic())
         self._memory = decision.memory
-        if decision.action not in (Action.NOTHING, Action.LOOK_AGAIN):
-            self._note(f"{decision.action.value}: {decision.why}")
-        if self._act(decision, seen):  # what it says now holds from the next look on
-            seen = self._look(causal=False)
-            if decision.action is Action.CLAIM and seen.row is not None and seen.row.writer.uuid == seen.me.uuid:
-                return self._once()  # clients are waiting, so open without a pause
-        self._follower.look(seen.following, seen.serves, mine and not self._memory.stopping, time.monotonic())
-        self._speak(seen)
-        if self._scheduler and seen.row is not None and not self._elected.is_set():
-            self._server.ask("SET GLOBAL event_scheduler = OFF;")
-        self._be_patient(seen)
-        return seen.row is None or seen.row.writer.uuid != seen.me.uuid or not seen.primary
+        if decision.action not in (Action.NOTHING, Action.CAUSAL_READ):
+            self._log_change(f"{decision.action.value}: {decision.why}")
+        if self._act(decision, observation):  # observe again to publish the result of the action
+            observation = self._observe(causal=False)
+            if (
+                decision.action is Action.CLAIM
+                and observation.row is not None
+                and observation.row.writer.uuid == observation.me.uuid
+            ):
+                return self._step()  # clients are waiting, so open without a pause
+        self._replication.reconcile(
+            observation.following, observation.serves, is_writer and not self._memory.stopping, time.monotonic()
+        )
+        self._publish_status(observation)
+        if self._scheduler_on and observation.row is not None and not self._elected.is_set():
+            self._server.query("SET GLOBAL event_scheduler = OFF;")
+        self._update_evs_timeouts(observation)
+        return observation.row is None or observation.row.writer.uuid != observation.me.uuid or not observation.primary
 
-    # -- what it sees ----------------------------------------------------------------------------------------------
+    # -- observing -------------------------------------------------------------------------------------------------
 
-    def _look(self, *, causal: bool) -> Observation:
-        # Behind everything that was committed: the server waits until that is applied here, or gives up.
+    def _observe(self, *, causal: bool) -> Observation:
+        # A causal read waits until this member has applied everything that the cluster has committed, or times out.
         # With dirty reads, the server ignores wsrep_sync_wait.
         session = "SET SESSION wsrep_sync_wait = {}, wsrep_dirty_reads = {};".format
-        row = [session(1, "OFF"), _ROW, session(0, "ON")] if causal else [_ROW]
-        names = ", ".join(f"'{name}'" for name in _STATUS)
-        rows = self._server.ask(
+        row = [session(1, "OFF"), _ELECTION_QUERY, session(0, "ON")] if causal else [_ELECTION_QUERY]
+        names = ", ".join(f"'{name}'" for name in _STATUS_VARIABLES)
+        rows = self._server.query(
             *row,
-            _FOLLOWING,
+            _REPLICATION_QUERY,
             f"SHOW GLOBAL STATUS WHERE Variable_name IN ({names});",
             " UNION ALL ".join(f"SELECT '{name}', @@GLOBAL.{name}" for name in _VARIABLES) + ";",
             "SELECT 'member', node_uuid, node_name, node_incoming_address FROM mysql.wsrep_cluster_members;",
         )
-        facts = {each[0]: each[1] for each in rows if len(each) == 2}
-        status = {name: facts.get(name, "") for name in _STATUS}
-        found = [each for each in rows if each[0] == "row"]
+        values = {each[0]: each[1] for each in rows if len(each) == 2}
+        status = {name: values.get(name, "") for name in _STATUS_VARIABLES}
+        election_rows = [each for each in rows if each[0] == "row"]
         errors = [each[0] for each in rows if each[0].startswith("ERROR")]
-        followed = [each for each in rows if each[0] == "following"]
-        # No database, or no table: there is no election, and no one is followed. Any other error says nothing of
-        # either.
-        known = all(error.startswith(("ERROR 1049", "ERROR 1146")) for error in errors)
+        source_rows = [each for each in rows if each[0] == "following"]
+        # A missing database or table means that there is no election or no replication source. After any other error,
+        # both are unknown.
+        tables_readable = all(error.startswith(("ERROR 1049", "ERROR 1146")) for error in errors)
         state = status["wsrep_local_state_comment"]
-        self._be_durable(state, facts.get(durability.VARIABLE, ""))
-        view = self._seen_view = f"{status['wsrep_gcomm_uuid']} {status['wsrep_cluster_conf_id']}"
-        if causal and known:
-            self._view = view
+        self._update_durability(state, values.get(durability.VARIABLE, ""))
+        view = self._current_view = f"{status['wsrep_gcomm_uuid']} {status['wsrep_cluster_conf_id']}"
+        if causal and tables_readable:
+            self._causal_view = view
         members = [each for each in rows if each[0] == "member" and len(each) == 4]
         self._addresses = {each[2]: each[3].partition(":")[0] for each in members}
-        seen = Observation(
+        observation = Observation(
             MemberId(status["wsrep_gcomm_uuid"], self._name),
-            primary=known and status["wsrep_cluster_status"] == "Primary" and status["wsrep_ready"] == "ON",
+            primary=tables_readable and status["wsrep_cluster_status"] == "Primary" and status["wsrep_ready"] == "ON",
             synced=state == "Synced",
             donor=state == "Donor/Desynced",
-            read_only=facts.get("read_only") not in ("0", "OFF"),
+            read_only=values.get("read_only") not in ("0", "OFF"),
             view=tuple(MemberId(each[1], each[2]) for each in members),
-            row=Row(int(found[0][1]), MemberId(found[0][2], found[0][3]), found[0][4]) if found else None,
-            current=self._view == view,
-            following=read_following(followed[0]) if followed else None,
+            row=Row(int(election_rows[0][1]), MemberId(election_rows[0][2], election_rows[0][3]), election_rows[0][4])
+            if election_rows
+            else None,
+            row_is_current=self._causal_view == view,
+            following=read_following(source_rows[0]) if source_rows else None,
         )
-        self._state, self._status = state, status["wsrep_cluster_status"]
-        self._history = status["wsrep_cluster_state_uuid"]
-        self._changing = status["wsrep_evs_state"] != "OPERATIONAL"
-        self._scheduler = facts.get("event_scheduler") == "ON"
-        self._full = int(status["Threads_connected"] or 0) >= int(facts.get("max_connections", 1))
-        return seen
+        self._local_state, self._cluster_status = state, status["wsrep_cluster_status"]
+        self._cluster_uuid = status["wsrep_cluster_state_uuid"]
+        self._membership_changing = status["wsrep_evs_state"] != "OPERATIONAL"
+        self._scheduler_on = values.get("event_scheduler") == "ON"
+        self._connections_full = int(status["Threads_connected"] or 0) >= int(values.get("max_connections", 1))
+        return observation
 
-    def _be_durable(self, state: str, now: str) -> None:
-        """Set whether each commit waits for the disk: where a member serves again, before this agent says that it does."""
-        wanted = durability.wanted(state, now)
-        # An error is a row. It is not logged: the next look, in a tenth of a second, tries again, and 08 shows what
-        # stays wrong.
-        if not now or wanted == now or self._server.ask(f"SET GLOBAL {durability.VARIABLE} = {wanted};"):
+    def _update_durability(self, state: str, current: str) -> None:
+        """Set the redo log flush mode, so that commits are durable before the agent reports that the member serves."""
+        desired = durability.desired_value(state, current)
+        # The query returns a row only on error. That is not logged: the next poll retries in 0.1 s, and notebook 08
+        # reports a value that stays wrong.
+        if not current or desired == current or self._server.query(f"SET GLOBAL {durability.VARIABLE} = {desired};"):
             return
-        if wanted == durability.AT_ONCE:
-            self._server.ask("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS;")
-        log(f"set {durability.VARIABLE} to {wanted}")
+        if desired == durability.EACH_COMMIT:
+            self._server.query("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS;")
+        log(f"set {durability.VARIABLE} to {desired}")
 
-    def _able(self, seen: Observation) -> Iterator[str]:
-        """Give the names of the other members that say that they are Synced; while only a wish is open, of no one but its member."""
-        assert seen.row is not None
-        only = "" if self._memory.stopping or not seen.synced else seen.row.asked
-        names = (each.name for each in seen.view if each.uuid != seen.me.uuid and only in ("", each.name))
-        return (name for name in names if _is_able(self._addresses.get(name, "")))
+    def _synced_candidates(self, observation: Observation) -> Iterator[str]:
+        """Yield the other members that report Synced. For a requested switchover, only the target is checked."""
+        assert observation.row is not None
+        requested = "" if self._memory.stopping or not observation.synced else observation.row.asked
+        names = (
+            each.name for each in observation.view if each.uuid != observation.me.uuid and requested in ("", each.name)
+        )
+        return (name for name in names if _is_synced(self._addresses.get(name, "")))
 
-    # -- what it does ----------------------------------------------------------------------------------------------
+    # -- acting ----------------------------------------------------------------------------------------------------
 
-    def _act(self, decision: Decision, seen: Observation) -> bool:
-        action, row = decision.action, seen.row
-        if self._status == "Disconnected":  # it cannot commit again before it restarts, and a fence would hang it
+    def _act(self, decision: Decision, observation: Observation) -> bool:
+        action, row = decision.action, observation.row
+        # The server cannot commit until it restarts, and fencing it would hang.
+        if self._cluster_status == "Disconnected":
             return False
         if action is Action.OPEN:
-            self._server.ask("SET GLOBAL read_only = 0;")
+            self._server.query("SET GLOBAL read_only = 0;")
         elif action is Action.FENCE:
-            self._fence(kill=seen.primary)
+            self._fence(kill=observation.primary)
         elif action is Action.CLAIM and row is not None:
             gone = "NOT EXISTS (SELECT 1 FROM mysql.wsrep_cluster_members m WHERE m.node_uuid = swarmbook.writer.uuid)"
-            self._change(row, seen.me, decision.why, f" AND {gone}")
+            self._set_writer(row, observation.me, decision.why, f" AND {gone}")
         elif action is Action.HAND_OVER and row is not None:
             self._hand_over(row, decision)
-        elif action is Action.FORGET and row is not None:
-            self._server.ask(f"UPDATE swarmbook.writer SET asked = '' WHERE id = 1 AND term = {row.term};")  # noqa: S608 - a number
+        elif action is Action.CANCEL_SWITCHOVER and row is not None:
+            self._server.query(f"UPDATE swarmbook.writer SET asked = '' WHERE id = 1 AND term = {row.term};")  # noqa: S608 - a number
         else:
             return False
         return True
 
     def _fence(self, *, kill: bool) -> None:
-        """Let no one write any more: what is being committed is waited for, and who is in a transaction then is sent away.
+        """Set read_only. With ``kill``, first wait for running commits, and then kill all client sessions.
 
-        Everything stands still until all have been sent away: a session that came up against the fence before that
-        would fail at it, and once more when it is sent away, which a client that tries again once does not survive.
+        The read lock is held until all sessions are killed. Otherwise a session could fail once on read_only and again
+        when it is killed, and a client that retries only once would give up.
         """
-        still = ["FLUSH TABLES WITH READ LOCK;"] if kill else []
+        lock = ["FLUSH TABLES WITH READ LOCK;"] if kill else []
         for attempt in range(3):
-            with _unknotted() if kill else contextlib.nullcontext():
-                rows = self._server.ask(*still, "SET GLOBAL read_only = 1;", timeout_s=2 * LOCK_S + ANSWER_S)
-            failed = [each[0] for each in rows if each[0].startswith("ERROR")]
+            with _kill_blockers() if kill else contextlib.nullcontext():
+                rows = self._server.query(
+                    *lock, "SET GLOBAL read_only = 1;", timeout_s=2 * LOCK_TIMEOUT_S + QUERY_TIMEOUT_S
+                )
+            errors = [each[0] for each in rows if each[0].startswith("ERROR")]
             if kill:
-                _send_away(self._server, _CLIENTS)
-                self._server.ask("UNLOCK TABLES;")
-            if not failed:
+                _kill_sessions(self._server, _CLIENT_SESSIONS)
+                self._server.query("UNLOCK TABLES;")
+            if not errors:
                 return
-            log(f"cannot set read_only (attempt {attempt + 1}): {failed[0]}")
-        raise ServerError(failed[0])
+            log(f"cannot set read_only (attempt {attempt + 1}): {errors[0]}")
+        raise ServerError(errors[0])
 
-    def _others(self, seen: Observation) -> list[str]:
-        """Return the addresses of the other members."""
-        return [self._addresses.get(place.name, "") for place in seen.view if place.uuid != seen.me.uuid]
+    def _peer_addresses(self, observation: Observation) -> list[str]:
+        return [
+            self._addresses.get(member.name, "") for member in observation.view if member.uuid != observation.me.uuid
+        ]
 
-    def _be_patient(self, seen: Observation) -> None:
-        """Set how long the others may be silent, where that is to change."""
-        now, was_quick, others = time.monotonic(), self._patience.quick, self._others(seen)
+    def _update_evs_timeouts(self, observation: Observation) -> None:
+        """Apply the EVS timeouts that the policy calls for, if they have changed."""
+        now, was_short, others = time.monotonic(), self._timeout_policy.is_short, self._peer_addresses(observation)
         self._peers = others
-        broken = was_quick and self._links.broken(others)
-        timeouts = self._patience.due(self._seen_view, seen.primary and seen.synced, now, len(seen.view), broken)
+        broken = was_short and self._links.broken(others)
+        timeouts = self._timeout_policy.next_timeouts(
+            self._current_view, observation.primary and observation.synced, now, len(observation.view), broken
+        )
         if timeouts is None:
             return
-        # The first that does not say so is enough: while they are asked, this member's own word grows old.
-        if not was_quick and timeouts not in (PATIENT, LARGE) and not all(map(_is_able, others)):
-            self._patience.put_off(now)
+        # Stop at the first member that is not Synced, because this agent's status ages during the requests.
+        if not was_short and timeouts not in (PATIENT, LARGE) and not all(map(_is_synced, others)):
+            self._timeout_policy.postpone(now)
             return
-        rows = self._server.ask(*statements(timeouts))
-        if any(each[0].startswith("ERROR 1193") for each in rows):  # an unknown variable: 10.11
-            rows = self._server.ask(*as_options(timeouts))
-        failed = [each[0] for each in rows if each[0].startswith("ERROR")]
-        self._patience.is_set(timeouts)
+        rows = self._server.query(*statements(timeouts))
+        if any(each[0].startswith("ERROR 1193") for each in rows):  # unknown variable on MariaDB 10.11
+            rows = self._server.query(*as_options(timeouts))
+        errors = [each[0] for each in rows if each[0].startswith("ERROR")]
+        self._timeout_policy.record_applied(timeouts)
         log(
-            f"cannot set the timeouts: {failed[0]}"
-            if failed
+            f"cannot set the timeouts: {errors[0]}"
+            if errors
             else f"set evs.suspect_timeout to {timeouts.suspect_s:g} s"
         )
 
     def serve_as_writer(self) -> None:
-        """Do the writer's work that may block, in a thread of its own: find other members for the readers, and run the events."""
+        """Run the writer's blocking tasks in a separate thread: check for other readers, and manage scheduled events."""
         events, term, logged = Events(log), 0, ""
         while self._elected.wait():
-            self._others_read = any(map(_is_able, self._peers))
-            if term != self.word.term:
-                term = self.word.term
+            self._other_readers_exist = any(map(_is_synced, self._peers))
+            if term != self.status.term:
+                term = self.status.term
                 events.resign()
             try:
-                events.keep()
-                if not self._scheduler and os.environ.get("GALERA_EVENTS") != "OFF":
+                events.sync_statuses()
+                if not self._scheduler_on and os.environ.get("GALERA_EVENTS") != "OFF":
                     events.start_scheduler()
             except ServerError as error:
                 if logged != str(error):
                     logged = str(error)
                     log(f"scheduled events: {error}")
-            time.sleep(_DUTIES_S)
+            time.sleep(_WRITER_TASKS_INTERVAL_S)
             if not self._elected.is_set():
                 events.resign()
 
     def _hand_over(self, row: Row, decision: Decision) -> None:
-        self.word = replace(self.word, writer=404, at=time.monotonic())
-        self._leaving = True
+        self.status = replace(self.status, writer=404, observed_at=time.monotonic())
+        self._handing_over = True
         self._elected.clear()
         if decision.to is not None:
-            _status_of(self._addresses.get(decision.to.name, ""), "/wake")
-        self.heard.wait(NOTICE_S)
+            _http_status(self._addresses.get(decision.to.name, ""), "/wake")
+        self.pollers.wait(DRAIN_TIMEOUT_S)
         try:
-            self._follower.stop()
+            self._replication.stop()
             self._fence(kill=True)
-            self.word = replace(self.word, writer=503, at=time.monotonic())
-            self._change(row, decision.to or MemberId("", ""), decision.why)
+            self.status = replace(self.status, writer=503, observed_at=time.monotonic())
+            self._set_writer(row, decision.to or MemberId("", ""), decision.why)
         finally:
-            self._leaving = False
+            self._handing_over = False
 
-    def _change(self, row: Row, to: MemberId, why: str, only: str = "") -> None:
+    def _set_writer(self, row: Row, to: MemberId, why: str, condition: str = "") -> None:
         text = why.replace("\\", "").replace("'", "")[:120]
-        rows = self._server.ask(
-            # A member's name has no quote, and an id neither.
+        rows = self._server.query(
+            # Member names and UUIDs cannot contain quotes.
             f"UPDATE swarmbook.writer SET term = term + 1, uuid = '{to.uuid}', name = '{to.name}', asked = '', why = '{text}', "  # noqa: S608
-            f"since = UTC_TIMESTAMP(3) WHERE id = 1 AND term = {row.term}{only};"
+            f"since = UTC_TIMESTAMP(3) WHERE id = 1 AND term = {row.term}{condition};"
         )
         for each in rows:
             if each[0].startswith("ERROR"):
                 log(f"cannot change the writer to {to.name or 'none'}: {each[0]}")
 
-    # -- what it says ----------------------------------------------------------------------------------------------
+    # -- reporting -------------------------------------------------------------------------------------------------
 
-    def _speak(self, seen: Observation) -> None:
-        mine = seen.row is not None and seen.row.writer.uuid == seen.me.uuid
-        open_ = seen.serves and not seen.read_only and seen.current
-        (self._elected.set if mine and open_ else self._elected.clear)()
-        self.word = Status(
-            writer=200 if mine and open_ else 503,
-            reader=200 if seen.primary and seen.synced else 503,
-            reads=503 if not seen.primary or (mine and open_ and self._others_read) else 200 if seen.synced else 404,
-            full=self._full,
-            at=time.monotonic(),
-            state=self._state,
-            who=seen.row.writer.name if seen.row else "",
-            term=seen.row.term if seen.row else 0,
-            asked=seen.row.asked if seen.row else "",
-            primary=seen.primary,
-            component=self._status,
-            history=self._history,
-            members=len(seen.view),
-            changing=self._changing,
-            read_only=seen.read_only,
-            follows=seen.following.source if seen.following is not None else "",
-            replica=self._follower.replica if mine else None,
+    def _publish_status(self, observation: Observation) -> None:
+        is_writer = observation.row is not None and observation.row.writer.uuid == observation.me.uuid
+        writable = observation.serves and not observation.read_only and observation.row_is_current
+        (self._elected.set if is_writer and writable else self._elected.clear)()
+        self.status = Status(
+            writer=200 if is_writer and writable else 503,
+            reader=200 if observation.primary and observation.synced else 503,
+            reads=503
+            if not observation.primary or (is_writer and writable and self._other_readers_exist)
+            else 200
+            if observation.synced
+            else 404,
+            full=self._connections_full,
+            observed_at=time.monotonic(),
+            state=self._local_state,
+            writer_name=observation.row.writer.name if observation.row else "",
+            term=observation.row.term if observation.row else 0,
+            asked=observation.row.asked if observation.row else "",
+            primary=observation.primary,
+            component=self._cluster_status,
+            history=self._cluster_uuid,
+            members=len(observation.view),
+            changing=self._membership_changing,
+            read_only=observation.read_only,
+            follows=observation.following.source if observation.following is not None else "",
+            replica=self._replication.replica if is_writer else None,
         )
-        text = "writer" if self.word.writer == 200 else "reader" if self.word.reader == 200 else "not serving"
-        fence = "read-only" if seen.read_only else "writable"
-        self._note(f"{text}: {self._state}, {fence}, term {self.word.term}, writer {self.word.who or 'none'}")
+        text = "writer" if self.status.writer == 200 else "reader" if self.status.reader == 200 else "not serving"
+        fence = "read-only" if observation.read_only else "writable"
+        self._log_change(
+            f"{text}: {self._local_state}, {fence}, term {self.status.term}, writer {self.status.writer_name or 'none'}"
+        )
 
-    def _note(self, text: str) -> None:
-        if text != self._said:
-            self._said = text
+    def _log_change(self, text: str) -> None:
+        if text != self._last_logged:
+            self._last_logged = text
             log(text)
 
     def answer(self, path: str, cluster: str = "") -> tuple[int, str]:
-        """Return the status and the body for a path, and for the cluster that is asked for; an empty one is this one."""
+        """Return the HTTP status and body for a path. An empty ``cluster`` means this cluster."""
         if cluster not in ("", self._cluster):
             return 503, f"of {self._cluster}"
-        word = self.word
-        fresh = self._leaving or time.monotonic() - word.at <= FRESH_S
-        writer, reader, reads = (word.writer, word.reader, word.reads) if fresh else (504, 504, 504)
+        status = self.status
+        fresh = self._handing_over or time.monotonic() - status.observed_at <= MAX_STATUS_AGE_S
+        writer, reader, reads = (status.writer, status.reader, status.reads) if fresh else (504, 504, 504)
         if path == "/":
             report = own_report()
-            said = {
-                "member": self._name, "writer": writer == 200, "reader": reader == 200, "leaving": writer == 404, "read_only": word.read_only,
-                "state": word.state, "primary": word.primary, "members": word.members, "term": word.term, "writer_is": word.who, "asked": word.asked, "fresh": fresh, "why": word.why,
-                "reads": reads == 200, "full": word.full, "changing": word.changing, "standby": word.standby() if word.follows else None,
-                "component": word.component, "history": word.history, "forks": report.pop("forks", []), "startup": report,
+            body = {
+                "member": self._name, "writer": writer == 200, "reader": reader == 200, "leaving": writer == 404, "read_only": status.read_only,
+                "state": status.state, "primary": status.primary, "members": status.members, "term": status.term, "writer_is": status.writer_name, "asked": status.asked, "fresh": fresh, "why": status.why,
+                "reads": reads == 200, "full": status.full, "changing": status.changing, "standby": status.standby() if status.follows else None,
+                "component": status.component, "history": status.history, "forks": report.pop("forks", []), "startup": report,
                 "view": None,  # members of release 0.1.0 ignore the forks in an answer without this key
             }  # fmt: skip
-            return 200, json.dumps(said)
+            return 200, json.dumps(body)
         if path == "/wake":
-            self._stirred = time.monotonic()
-            return 200, word.state
+            self._last_change = time.monotonic()
+            return 200, status.state
         if path == "/metrics":
-            return 200, metrics(word, writer == 200, reader == 200, fresh, own_report().get("waits_for", ()))
+            return 200, metrics(status, writer == 200, reader == 200, fresh, own_report().get("waits_for", ()))
         code = {"/writer": writer, "/reader": reads if cluster else reader}.get(path, 400)
-        return code, word.state
+        return code, status.state
 
 
 def _view_version() -> tuple[int, int] | None:
     """Return a value that changes whenever Galera installs a primary view."""
     with contextlib.suppress(OSError):
-        found = SAVED_VIEW.stat()
-        return found.st_ino, found.st_mtime_ns
+        stat = SAVED_VIEW.stat()
+        return stat.st_ino, stat.st_mtime_ns
     return None
 
 
-def _send_away(server: Client, whom: str) -> None:
-    ids = [each[1] for each in server.ask(f"{whom};") if each[0] == "id"]
+def _kill_sessions(server: Client, selection: str) -> None:
+    ids = [each[1] for each in server.query(f"{selection};") if each[0] == "id"]
     if ids:
-        server.ask(*(f"KILL {int(each)};" for each in ids))
+        server.query(*(f"KILL {int(each)};" for each in ids))
 
 
 @contextlib.contextmanager
-def _unknotted() -> Iterator[None]:
-    """Send those away who hold the fence up, for as long as this lasts."""
-    stands, beside = threading.Event(), Client()
+def _kill_blockers() -> Iterator[None]:
+    """Keep killing the sessions that could block the read lock, until the context exits."""
+    finished, client = threading.Event(), Client()
 
-    def watch() -> None:
+    def kill_until_finished() -> None:
         with contextlib.suppress(ServerError):
-            while not stands.wait(HELD_UP_S):
-                _send_away(beside, _STOPPED)
-        beside.close()
+            while not finished.wait(KILL_INTERVAL_S):
+                _kill_sessions(client, _BLOCKED_SESSIONS)
+        client.close()
 
-    watching = threading.Thread(target=watch, daemon=True)
-    watching.start()
+    thread = threading.Thread(target=kill_until_finished, daemon=True)
+    thread.start()
     try:
         yield
     finally:
-        stands.set()
-        watching.join()
+        finished.set()
+        thread.join()
 
 
-def _is_able(address: str) -> bool:
-    """Ask another member's agent whether that member is Synced; one without an address, or that says nothing, is not."""
-    return _status_of(address, "/reader") == b"200"
+def _is_synced(address: str) -> bool:
+    """Ask another member's agent whether it is Synced. Return False without an address or a response."""
+    return _http_status(address, "/reader") == b"200"
 
 
-def _status_of(address: str, path: str) -> bytes:
+def _http_status(address: str, path: str) -> bytes:
     """Send a request to another member's agent, and return the status code; empty if there is no answer."""
     if address:
-        with contextlib.suppress(OSError), socket.create_connection((address, PORT), timeout=0.3) as to:
-            to.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
-            return to.recv(64)[9:12]
+        with contextlib.suppress(OSError), socket.create_connection((address, PORT), timeout=0.3) as connection:
+            connection.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
+            return connection.recv(64)[9:12]
     return b""
 
 

@@ -1,4 +1,4 @@
-"""Create a new database: system tables, accounts and init scripts, and a copy for the members that start with the founder."""
+"""Create a new database with its system tables, accounts and init scripts, and copy it to the other members."""
 
 from __future__ import annotations
 
@@ -15,32 +15,32 @@ from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SCRIPT, SOCKET, VISIB
 from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, log, show_errors
 from swarmbook.agent.settings import Settings
 
-_MARK, _USED, _DONE = ROOT / "bootstrap", ROOT / "bootstrap.used", ROOT / "bootstrapped"
+_MARKER, _USED_MARKER, _DONE_MARKER = ROOT / "bootstrap", ROOT / "bootstrap.used", ROOT / "bootstrapped"
 _SCRIPTS = ROOT / "init.d"
 _DECOMPRESS = {".gz": "gzip", ".xz": "xz", ".zst": "zstd", ".bz2": "bzip2"}
-#: The port of state transfers, which the founder does not need yet.
+#: The state transfer port, which is still free on the bootstrapping member.
 _PORT = 4444
 
 
-def is_ordered(settings: Settings) -> bool:
-    """Tell whether phase 07 has ordered this member to create the database.
+def is_requested(settings: Settings) -> bool:
+    """Tell whether phase 07 has asked this member to create the database.
 
     Raises:
-        Failure: The order must not be followed, or an earlier attempt was interrupted.
+        Failure: Bootstrapping would be unsafe, or an earlier attempt was interrupted.
     """
-    if not _MARK.exists():
-        if _USED.exists() and not _DONE.exists():
+    if not _MARKER.exists():
+        if _USED_MARKER.exists() and not _DONE_MARKER.exists():
             raise Failure(
                 "an earlier bootstrap did not finish. Run notebook 07 again: it moves the incomplete datadir aside and starts over"
             )
         return False
-    if _DONE.exists():
-        raise Failure(f"{_MARK} exists, but this member has already bootstrapped a cluster. Remove that file")
-    if datadir.holds_data():
-        raise Failure(f"{_MARK} exists, but {DATA} is not empty. Remove that file, or move the data away")
-    if not settings.founding or _MARK.read_text("utf-8").strip() != settings.founding:
+    if _DONE_MARKER.exists():
+        raise Failure(f"{_MARKER} exists, but this member has already bootstrapped a cluster. Remove that file")
+    if datadir.has_data():
+        raise Failure(f"{_MARKER} exists, but {DATA} is not empty. Remove that file, or move the data away")
+    if not settings.bootstrap_token or _MARKER.read_text("utf-8").strip() != settings.bootstrap_token:
         raise Failure(
-            f"{_MARK} belongs to another deployment, so no cluster is bootstrapped. Run notebook 07 to remove it"
+            f"{_MARKER} belongs to another deployment, so no cluster is bootstrapped. Run notebook 07 to remove it"
         )
     return True
 
@@ -51,12 +51,12 @@ def create(settings: Settings, processes: Processes) -> None:
     Raises:
         Failure: A program or an init script failed.
     """
-    _MARK.replace(_USED)  # first, so that no restart can bootstrap a second cluster
+    _MARKER.replace(_USED_MARKER)  # first, so that no restart can bootstrap a second cluster
     datadir.sync(ROOT)
     log(f"bootstrapping the cluster {settings.cluster}")
-    together = TOGETHER.exists()
+    share_copy = TOGETHER.exists()
     # The agent must not report a server as primary that is going to stop again.
-    path = SOCKET.with_name("founding.sock") if together else SOCKET
+    path = SOCKET.with_name("founding.sock") if share_copy else SOCKET
     client = ["mariadb", "--user=root", f"--socket={path}", "--batch", "--skip-column-names"]
     environment = settings.configure(settings.peers, socket=path)
     # Hundreds of syncs would take most of the time. One sync at the end replaces them.
@@ -69,7 +69,7 @@ def create(settings: Settings, processes: Processes) -> None:
         show_errors(RUN / "install.log")
         raise Failure("mariadb-install-db failed")
     processes.start_server("--wsrep-new-cluster", environment=environment)
-    if together:
+    if share_copy:
         VISIBLE.touch()
     deadline = time.monotonic() + settings.timeout_s
     state = [*client, "-e", "SHOW GLOBAL STATUS LIKE 'wsrep_local_state_comment'"]
@@ -82,12 +82,12 @@ def create(settings: Settings, processes: Processes) -> None:
     for name in datadir.read(_SCRIPTS / ".run").splitlines():
         _run_script(processes, name, [*client, *([f"--database={settings.database}"] if settings.database else [])])
     datadir.remove(_SCRIPTS)  # they can be as large and as confidential as the data
-    if together and processes.stop_server():
+    if share_copy and processes.stop_server():
         raise Failure("the server did not stop cleanly; see above")
-    datadir.keep_series()
+    datadir.record_series()
     subprocess.run(["sync", "--file-system", DATA], check=True)
     uuid = datadir.saved_state().uuid
-    datadir.write(_DONE, f"{uuid} {time.strftime('%FT%TZ', time.gmtime())}\n")
+    datadir.write(_DONE_MARKER, f"{uuid} {time.strftime('%FT%TZ', time.gmtime())}\n")
     log(f"created the cluster {settings.cluster}: {uuid}")
 
 
@@ -135,8 +135,8 @@ def _tls(settings: Settings) -> str:
     return f"cafile={settings.tls}/ca.pem,cert={settings.tls}/cert.pem,key={settings.tls}/key.pem"
 
 
-def give_copy(settings: Settings, processes: Processes) -> subprocess.Popen[bytes] | None:
-    """Offer the new datadir to the other members, so that none needs a state transfer. Return the process that serves it."""
+def serve_copy(settings: Settings, processes: Processes) -> subprocess.Popen[bytes] | None:
+    """Serve the new datadir to the other members, so that none needs a state transfer. Return the serving process."""
     archive, output = ROOT / "tmp" / "copy.tar", RUN / "copy.log"
     files = [each for each in sorted(os.listdir(DATA)) if not each.endswith(("galera.cache", "gvwstate.dat", "_upgrade_info"))]  # fmt: skip
     # Nearly all of the 145 MB are zeros. cp turns them into holes, which tar skips.
@@ -153,16 +153,16 @@ def give_copy(settings: Settings, processes: Processes) -> subprocess.Popen[byte
     return processes.start([*AS_MYSQL, "socat", "-U", listen, f"OPEN:{archive},rdonly"], stderr=subprocess.DEVNULL)
 
 
-def take_copy(settings: Settings, processes: Processes, founder: str) -> bool:
-    """Fetch the founder's datadir, if the founder offers it by now. Both sides must present a member's certificate."""
+def fetch_copy(settings: Settings, processes: Processes, first_member: str) -> bool:
+    """Fetch the new datadir, or return False if it is not served yet. Both sides must present a member certificate."""
     try:
-        socket.create_connection((founder, _PORT), timeout=1).close()  # much cheaper than an attempt with socat
+        socket.create_connection((first_member, _PORT), timeout=1).close()  # much cheaper than an attempt with socat
     except OSError:
         return False
     copy = ROOT / "copy"
     datadir.remove(copy)
     datadir.make_datadir(copy)
-    source = f"OPENSSL:{founder}:{_PORT},{_tls(settings)},{settings.connect_limit}"
+    source = f"OPENSSL:{first_member}:{_PORT},{_tls(settings)},{settings.connect_limit}"
     receive = [*AS_MYSQL, "socat", "-T", "10", "-u", source, "STDOUT"]
     socat = processes.start(receive, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     assert socat.stdout is not None
@@ -178,7 +178,7 @@ def take_copy(settings: Settings, processes: Processes, founder: str) -> bool:
     subprocess.run(["sync", "--file-system", copy], check=True)
     with contextlib.suppress(OSError):  # refused if the datadir has a lost+found; a state transfer fills it instead
         copy.replace(DATA)
-        log(f"copied the data of {founder}, which has just created the cluster")
+        log(f"copied the data of {first_member}, which has just created the cluster")
     return True
 
 

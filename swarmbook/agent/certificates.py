@@ -1,4 +1,4 @@
-"""Install a member's certificates for its server: at each start, and with ``galera-certificates reload`` while it runs."""
+"""Install a member's certificates at startup, or at runtime with ``galera-certificates reload``."""
 
 from __future__ import annotations
 
@@ -16,15 +16,14 @@ from swarmbook.agent.settings import write_private
 #: A certificate that expires within this many seconds counts as expired, so that a run which has just begun can finish.
 EXPIRING_S = 3600
 _SECRETS = Path("/run/secrets")
-#: Phase 03 puts certificates here when those of the service have expired. The member could not start again without
-#: them.
+#: Phase 03 puts new certificates here if the service's secrets have expired, so that the member can restart.
 _RENEWED = ROOT / "renewed"
 #: The CA, the certificate and the key for each purpose.
 _FILES = {
     "replication": ("ca.pem", "cert.pem", "key.pem"),
     "database": ("client_ca.pem", "server_cert.pem", "server_key.pem"),
 }
-#: Only a standby has these, for the cluster that it follows.
+#: Only a standby has these files, which it uses to connect to its source cluster.
 _SOURCE = ("source_ca.pem", "source_cert.pem", "source_key.pem")
 
 
@@ -37,8 +36,8 @@ def install() -> Path:
     """Copy the certificates and keys to a tmpfs where the server can read them, and return that folder.
 
     Raises:
-        Failure: A file is missing or invalid. Otherwise this would show only as a failed handshake in another member's
-            log.
+        Failure: A file is missing or invalid. Without this check, the only symptom would be a failed handshake in
+            another member's log.
     """
     in_memory = f" {RUN} tmpfs " in Path("/proc/mounts").read_text("utf-8")
     folder = RUN / "tls" if in_memory else Path("/dev/shm/galera-tls")  # noqa: S108 - private to the container
@@ -54,8 +53,8 @@ def install() -> Path:
         source = _RENEWED if (_RENEWED / certificate).exists() and (_RENEWED / key).exists() else _SECRETS
         for path in (_SECRETS / ca, source / certificate, source / key):
             write_private(folder / path.name, path.read_text("utf-8"))
-        end = _check(folder / ca, folder / certificate, folder / key)
-        metrics += f'swarmbook_certificate_end_seconds{{purpose="{purpose}"}} {end}\n'
+        expiry = _check(folder / ca, folder / certificate, folder / key)
+        metrics += f'swarmbook_certificate_end_seconds{{purpose="{purpose}"}} {expiry}\n'
     for name in _SOURCE:
         if (_SECRETS / name).exists():
             write_private(folder / name, (_SECRETS / name).read_text("utf-8"))
@@ -75,8 +74,8 @@ def _check(ca: Path, certificate: Path, key: Path) -> int:
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key)
     except ssl.SSLError:
         raise Failure(f"{key.name} is not the key of {certificate.name}") from None
-    end = _openssl("x509", "-in", certificate, "-noout", "-enddate").stdout
-    return ssl.cert_time_to_seconds(end.strip().partition("=")[2])
+    expiry = _openssl("x509", "-in", certificate, "-noout", "-enddate").stdout
+    return ssl.cert_time_to_seconds(expiry.strip().partition("=")[2])
 
 
 def main() -> None:

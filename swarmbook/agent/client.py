@@ -9,36 +9,36 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-#: Seconds that an answer of the server's may take.
-ANSWER_S = 5.0
+#: Default query timeout, in seconds.
+QUERY_TIMEOUT_S = 5.0
 _SOCKET = "/run/mysqld/mysqld.sock"
-#: The sockets of this container, one a line: the fourth word holds flags, the last one the path.
+#: Lists this container's Unix sockets. The fourth column holds the flags, and the last column the path.
 _SOCKETS = Path("/proc/net/unix")
-_ACCEPTS = 0x10000  # __SO_ACCEPTCON of the kernel: someone listens
-#: Seconds for which a statement waits for others: open ones and commits, say, that a fence is to come behind.
-LOCK_S = 2
+_SO_ACCEPTCON = 0x10000  # kernel flag of a listening socket
+#: The session's lock_wait_timeout. It limits how long fencing waits for running statements and commits.
+LOCK_TIMEOUT_S = 2
 
 
 class ServerError(Exception):
-    """The server does not answer, or not as it should."""
+    """The server is unresponsive or returned an unexpected error."""
 
 
 class NoServer(ServerError):
-    """No server listens yet. To have found that out cost next to nothing."""
+    """The server is not listening yet. This is detected cheaply, without starting a client."""
 
 
 class Client:
-    """MariaDB's client in the background, connected for as long as that lasts."""
+    """A persistent ``mariadb`` client process, which is restarted when needed."""
 
     def __init__(self) -> None:
         self._client: subprocess.Popen[bytes] | None = None
-        self._asked = 0
+        self._query_count = 0
 
-    def ask(self, *statements: str, timeout_s: float = ANSWER_S) -> list[list[str]]:
-        """Run statements, each of one line, and return the rows of all of them; an error is a row that begins with ERROR."""
+    def query(self, *statements: str, timeout_s: float = QUERY_TIMEOUT_S) -> list[list[str]]:
+        """Run one-line statements and return all their rows. An SQL error is a row that starts with ERROR."""
         client = self._client
         if client is None or client.poll() is not None:
-            if not _listens():  # a client that is started in vain costs more than a look
+            if not _is_listening():  # much cheaper than starting a client that fails
                 raise NoServer("the server is not listening yet")
             client = self._client = subprocess.Popen(
                 [
@@ -55,48 +55,48 @@ class Client:
                 stderr=subprocess.STDOUT,
             )
             statements = (
-                f"SET SESSION wsrep_sync_wait = 0, wsrep_dirty_reads = ON, lock_wait_timeout = {LOCK_S};",
+                f"SET SESSION wsrep_sync_wait = 0, wsrep_dirty_reads = ON, lock_wait_timeout = {LOCK_TIMEOUT_S};",
                 *statements,
             )
         assert client.stdin is not None and client.stdout is not None
-        self._asked += 1
-        end = f"end {self._asked}"
+        self._query_count += 1
+        sentinel = f"end {self._query_count}"
         try:
-            client.stdin.write("\n".join([*statements, f"SELECT '{end}';", ""]).encode())
+            client.stdin.write("\n".join([*statements, f"SELECT '{sentinel}';", ""]).encode())
             client.stdin.flush()
-            return list(self._rows(client.stdout.fileno(), end, time.monotonic() + timeout_s))
+            return list(self._read_rows(client.stdout.fileno(), sentinel, time.monotonic() + timeout_s))
         except (OSError, ServerError) as error:
             self.close()
             raise ServerError(str(error)) from None
 
     @staticmethod
-    def _rows(pipe: int, end: str, until: float) -> Iterator[list[str]]:
-        left = b""
+    def _read_rows(pipe: int, sentinel: str, deadline: float) -> Iterator[list[str]]:
+        partial = b""
         while True:
-            ready, _, _ = select.select([pipe], [], [], max(0.0, until - time.monotonic()))
+            ready, _, _ = select.select([pipe], [], [], max(0.0, deadline - time.monotonic()))
             if not ready:
                 raise ServerError("the query timed out")
-            read = os.read(pipe, 65536)
-            if not read:
-                raise ServerError((left or b"the client exited").decode(errors="replace").strip()[:200])
-            *lines, left = (left + read).split(b"\n")
+            chunk = os.read(pipe, 65536)
+            if not chunk:
+                raise ServerError((partial or b"the client exited").decode(errors="replace").strip()[:200])
+            *lines, partial = (partial + chunk).split(b"\n")
             for line in lines:
                 text = line.decode(errors="replace")
-                if text == end:
+                if text == sentinel:
                     return
                 if text.startswith(("ERROR 20", "ERROR 1045", "ERROR 1040")):
                     raise ServerError(text[:200])
                 yield text.split("\t")
 
     def close(self) -> None:
-        """End the client, whatever it is at."""
+        """Kill the client, even during a query."""
         if self._client is not None:
             self._client.kill()
             self._client.communicate()
             self._client = None
 
 
-def _listens() -> bool:
-    """Tell whether the server listens; the socket's file is there a moment before that."""
-    found = (line.split() for line in _SOCKETS.read_text().splitlines() if line.endswith(f" {_SOCKET}"))
-    return any(int(each[3], 16) & _ACCEPTS for each in found)
+def _is_listening() -> bool:
+    """Tell whether the server is listening. The socket file appears shortly before that."""
+    entries = (line.split() for line in _SOCKETS.read_text().splitlines() if line.endswith(f" {_SOCKET}"))
+    return any(int(each[3], 16) & _SO_ACCEPTCON for each in entries)

@@ -1,4 +1,4 @@
-"""The commands that report on a member from inside its container: galera-status, galera-health and galera-script.
+"""Commands that report on a member from inside its container: galera-status, galera-health and galera-script.
 
 They run often, so this module imports as little as possible.
 """
@@ -14,8 +14,8 @@ import time
 
 from swarmbook.agent.paths import READY, REPORT, SCRIPT, SOCKET, STARTING, VISIBLE
 
-#: The key in the output of galera-status, and the server's name for the value.
-_TEXTS = {
+#: Maps the keys in the output of galera-status to the server's variable names.
+_TEXT_FIELDS = {
     "state_comment": "wsrep_local_state_comment",
     "cluster_status": "wsrep_cluster_status",
     "cluster_state_uuid": "wsrep_cluster_state_uuid",
@@ -23,7 +23,7 @@ _TEXTS = {
     "provider_version": "wsrep_provider_version",
     "version": "version",
 }
-_NUMBERS = {
+_NUMBER_FIELDS = {
     "state": "wsrep_local_state",
     "cluster_size": "wsrep_cluster_size",
     "last_committed": "wsrep_last_committed",
@@ -35,7 +35,7 @@ _QUERY = (
     "SET SESSION wsrep_sync_wait = 0; SHOW GLOBAL STATUS LIKE 'wsrep%'; "
     "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('wsrep_node_name', 'version')"
 )
-#: The index of a member that is in no group.
+#: The value of wsrep_local_index outside a group.
 _NO_INDEX = str(2**64 - 1)
 
 
@@ -46,12 +46,14 @@ class _NoAnswer(Exception):
 def _sql(query: str, timeout_s: float) -> str:
     command = ["mariadb", "--user=root", "--batch", "--skip-column-names", "-e", query]
     try:
-        done = subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=timeout_s, check=False)
+        result = subprocess.run(
+            command, capture_output=True, text=True, errors="replace", timeout=timeout_s, check=False
+        )
     except subprocess.TimeoutExpired:
         raise _NoAnswer(f"no answer within {timeout_s} s") from None
-    if done.returncode:
-        raise _NoAnswer(" ".join(done.stderr.split()) or f"the client exited with code {done.returncode}")
-    return done.stdout
+    if result.returncode:
+        raise _NoAnswer(" ".join(result.stderr.split()) or f"the client exited with code {result.returncode}")
+    return result.stdout
 
 
 def _variables(timeout_s: float) -> dict[str, str]:
@@ -79,17 +81,17 @@ def status() -> None:
         if (report := json.loads(REPORT.read_text("utf-8")))["waits_for"]:
             facts["waiting"] = report["why"]
     try:
-        seen = _variables(timeout_s)
-        facts |= {key: seen.get(name, "") for key, name in _TEXTS.items()}
-        for key, name in _NUMBERS.items():
-            value = seen.get(name, "")
+        variables = _variables(timeout_s)
+        facts |= {key: variables.get(name, "") for key, name in _TEXT_FIELDS.items()}
+        for key, name in _NUMBER_FIELDS.items():
+            value = variables.get(name, "")
             facts[key] = int(value) if value.removeprefix("-").isdecimal() and value != _NO_INDEX else None
-        facts |= {key: seen.get(f"wsrep_{key}") == "ON" for key in ("ready", "connected")}
-        began, paused = time.monotonic_ns(), None
+        facts |= {key: variables.get(f"wsrep_{key}") == "ON" for key in ("ready", "connected")}
+        started, paused = time.monotonic_ns(), None
         if "--flow" in sys.argv and facts["ready"]:
             time.sleep(0.5)
-            paused_ns = int(_variables(timeout_s).get(_PAUSED, 0)) - int(seen.get(_PAUSED, 0))
-            paused = round(paused_ns / (time.monotonic_ns() - began), 3)
+            paused_ns = int(_variables(timeout_s).get(_PAUSED, 0)) - int(variables.get(_PAUSED, 0))
+            paused = round(paused_ns / (time.monotonic_ns() - started), 3)
         facts |= {"writer": _is_writer(), "paused": paused}
     except _NoAnswer as error:
         facts["error"] = str(error)
@@ -104,25 +106,25 @@ def health() -> None:
     healthy when it is Synced, or when the other members must find it after an outage. After that, it is unhealthy only
     if a restart would help. In particular, a member without a quorum stays healthy.
     """
-    # Starting a check costs a tenth of a second of CPU, so one check keeps looking for a while.
+    # Starting a check costs 0.1 s of CPU time, so each check polls for a while.
     deadline = time.monotonic() + 2
     while True:
         ready = READY.exists()
-        healthy, words = _alive() if ready else _started()
+        healthy, message = _running_health() if ready else _startup_health()
         if healthy or ready or time.monotonic() > deadline:
-            sys.stdout.write(f"{words}\n")
+            sys.stdout.write(f"{message}\n")
             sys.exit(not healthy)
         time.sleep(0.2)
 
 
 def _state(timeout_s: float) -> tuple[str, ...]:
-    seen = _variables(timeout_s)
+    variables = _variables(timeout_s)
     return tuple(
-        seen.get(f"wsrep_{name}", "") for name in ("local_state_comment", "cluster_status", "ready", "connected")
+        variables.get(f"wsrep_{name}", "") for name in ("local_state_comment", "cluster_status", "ready", "connected")
     )
 
 
-def _started() -> tuple[bool, str]:
+def _startup_health() -> tuple[bool, str]:
     with contextlib.suppress(FileNotFoundError):
         return VISIBLE.exists(), f"starting: {STARTING.read_text('utf-8').strip()}"
     if not SOCKET.exists():
@@ -138,7 +140,7 @@ def _started() -> tuple[bool, str]:
     return READY.exists() or VISIBLE.exists(), ", ".join(state[:2])
 
 
-def _alive() -> tuple[bool, str]:
+def _running_health() -> tuple[bool, str]:
     try:
         state, component, _, connected = _state(40)
     except _NoAnswer as error:

@@ -4,9 +4,9 @@ The binary log holds only each statement's start time. So every member runs a ca
 begins. The read waits until the member has applied everything that the cluster had committed, which makes the sample
 valid on a lagging reader too. Outside the primary component the read fails, and no sample is recorded.
 
-A sample that begins at ``t0``, ends at ``t1`` and returns number ``N`` answers the seconds from ``ceil(t1)`` to
+A sample that begins at ``t0``, ends at ``t1`` and returns number ``N`` covers the seconds from ``ceil(t1)`` to
 ``floor(t0) + 1``: nothing up to ``N`` was committed after such a second began, and everything committed more than one
-second earlier is included. Numbers only rise, so two samples with the same number also answer every second between
+second earlier is included. Numbers only increase, so two samples with the same number also cover every second between
 them.
 
 The files are named ``UUID.HOUR`` and hold one line ``FIRST LAST NUMBER`` per number. They are not synced: a second that
@@ -29,16 +29,16 @@ FOLDER = Path("/var/lib/galera/commit-index")
 #: Touched when the server runs without a binary log. Its logs then lack transactions, although they look continuous.
 UNLOGGED = "unlogged"
 #: How far into each second a sample begins. The rest of the second is the time that the server has to answer.
-_AT_S = 0.8
+_SAMPLE_OFFSET_S = 0.8
 #: Longer than Galera's own timeout for a causal read, so that waiting reads do not pile up.
-_ANSWER_S = 35.0
+_TIMEOUT_S = 35.0
 #: Lines have a fixed width that divides a disk sector, so the last line can be rewritten in place.
-_WIDTH = 64
+_LINE_WIDTH = 64
 _HOUR_S = 3600
 #: Seconds between samples while the server writes no binary log.
-_UNLOGGED_S = 60
+_UNLOGGED_INTERVAL_S = 60
 #: Files are kept as long as the binary logs, and this long if the logs never expire.
-_LONGEST_S = 100 * 24 * _HOUR_S
+_DEFAULT_RETENTION_S = 100 * 24 * _HOUR_S
 _UUID = re.compile(r"(?!0{8}-0{4})[0-9a-f-]{36}")
 #: Dirty reads, which the client enables, turn wsrep_sync_wait off.
 _SAMPLE = (
@@ -50,11 +50,7 @@ _SAMPLE = (
 
 
 class Index:
-    """The index files of one member.
-
-    Args:
-        folder: Where the files are.
-    """
+    """The index files of one member."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -66,14 +62,14 @@ class Index:
         file, first = self.folder / f"{history}.{int(ended) // _HOUR_S}", math.ceil(ended)
         if file != self._file:
             for old in self.folder.glob("*.*"):
-                if old.stat().st_mtime < ended - (keep_s or _LONGEST_S):
+                if old.stat().st_mtime < ended - (keep_s or _DEFAULT_RETENTION_S):
                     old.unlink()
         descriptor = os.open(file, os.O_WRONLY | os.O_CREAT, 0o640)
         try:
             if (file, number) != (self._file, self._number):
-                self._offset = os.fstat(descriptor).st_size // _WIDTH * _WIDTH
+                self._offset = os.fstat(descriptor).st_size // _LINE_WIDTH * _LINE_WIDTH
                 self._file, self._number, self._first = file, number, first
-            line = f"{self._first} {int(began) + 1} {number}".ljust(_WIDTH - 1) + "\n"
+            line = f"{self._first} {int(began) + 1} {number}".ljust(_LINE_WIDTH - 1) + "\n"
             os.pwrite(descriptor, line.encode(), self._offset)
         finally:
             os.close(descriptor)
@@ -82,10 +78,10 @@ class Index:
 def sample(server: Client, index: Index) -> bool:
     """Take one sample, and return False if the server writes no binary log."""
     began = time.time()
-    rows = server.ask(*_SAMPLE, timeout_s=_ANSWER_S)
+    rows = server.query(*_SAMPLE, timeout_s=_TIMEOUT_S)
     ended = time.time()
     match rows:
-        # A temporary server without Galera has no UUID, and says nothing about the member.
+        # A temporary server without Galera has no UUID. Its state is ignored.
         case [["at", logged, domain, gtids, keep_s], [_, history]] if _UUID.fullmatch(history):
             if logged in ("0", "OFF"):
                 (index.folder / UNLOGGED).touch()
@@ -99,12 +95,12 @@ def sample(server: Client, index: Index) -> bool:
 def _record(folder: Path) -> None:
     server, index = Client(), Index(folder)
     while True:
-        time.sleep((_AT_S - time.time()) % 1)
-        # A server that does not answer, or a full disk, leaves this second to the other members.
+        time.sleep((_SAMPLE_OFFSET_S - time.time()) % 1)
+        # If the server is unresponsive or the disk is full, rely on the other members' samples for this second.
         with contextlib.suppress(ServerError, OSError):
             if not sample(server, index):
                 server.close()
-                time.sleep(_UNLOGGED_S)
+                time.sleep(_UNLOGGED_INTERVAL_S)
 
 
 def start(folder: Path = FOLDER) -> None:

@@ -1,17 +1,17 @@
 """Register a member and its health with the Consul agent on its node.
 
-GALERA_CLUSTER, the member as Galera has it:
+The service GALERA_CLUSTER reflects the member's Galera state:
 
-    passing   Synced in a primary component and ready
-    warning   ready and in a primary component, but a donor, or not caught up yet: Consul's DNS still names it
-    critical  anything else, so that DNS does not: also a joiner, which refuses every query while it is not ready
+    passing   Synced and ready in a primary component
+    warning   ready in a primary component, but a donor or still catching up; Consul's DNS still returns it
+    critical  any other state, including a joiner that is not ready; Consul's DNS omits it
 
-And once there is an election, GALERA_CLUSTER-writer and GALERA_CLUSTER-reader: passing while the member is that,
-critical otherwise. Who is silent for too long is critical by itself: each check has a time to live.
+Once writer election is enabled, the services GALERA_CLUSTER-writer and GALERA_CLUSTER-reader are passing while the
+member has that role, and critical otherwise. Each check has a TTL, so an unresponsive member becomes critical.
 
-This file runs in the member's container as root, who alone can read the token (Python 3, no package), and is imported
-by the book's tests. Environment: GALERA_CLUSTER, GALERA_MEMBER, CONSUL_ADDR, CONSUL_SERVICE_ADDRESS,
-CONSUL_SERVICE_PORT. SIGTERM: out of Consul, and end.
+This program runs as root, because only root can read the Consul token. On SIGTERM, it deregisters the member and exits.
+
+Environment: GALERA_CLUSTER, GALERA_MEMBER, CONSUL_ADDR, CONSUL_SERVICE_ADDRESS, CONSUL_SERVICE_PORT.
 """
 
 from __future__ import annotations
@@ -30,27 +30,27 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
-#: Read for each connection, so that a member need not start again when Consul's authority is replaced.
-_AUTHORITY, _TOKEN = Path("/etc/swarmbook/consul-ca/consul-ca.pem"), Path("/run/secrets/consul_token")
-#: What the entrypoint still has to do before the member serves.
+#: Read for each connection, so that Consul's CA can be replaced without restarting the member.
+_CA_FILE, _TOKEN = Path("/etc/swarmbook/consul-ca/consul-ca.pem"), Path("/run/secrets/consul_token")
+#: Describes the startup step that must finish before the member serves.
 _STARTING = Path("/run/galera/starting")
 _AGENT = ("127.0.0.1", 9200)
-#: Seconds from one look to the next, and those that Consul may take to answer.
-_EVERY_S, _ANSWER_S = 0.25, 3.0
-#: Bytes of an answer: what is longer is none of Consul's.
-_MOST = 64 << 10
-#: Seconds for which the last word holds when the agent has no newer one: on a busy machine a look comes late.
-_HOLDS_S = 5.0
+#: The polling interval and the timeout for Consul requests, in seconds.
+_POLL_INTERVAL_S, _TIMEOUT_S = 0.25, 3.0
+#: Consul's responses are never larger than this.
+_MAX_RESPONSE_BYTES = 64 << 10
+#: Seconds for which the last fresh status stays valid, because polls can be late under load.
+_STALE_GRACE_S = 5.0
 
 
 @dataclass(frozen=True)
 class Check:
-    """What Consul is to know of the member in one of its services.
+    """The health of one of the member's Consul services.
 
     Args:
-        role: ``writer`` or ``reader``; empty for the member as such.
-        status: As Consul names it.
-        note: What a person reads beside it.
+        role: ``writer`` or ``reader``, or empty for the member's main service.
+        status: ``passing``, ``warning`` or ``critical``.
+        note: The check's human-readable output.
     """
 
     role: str
@@ -59,20 +59,20 @@ class Check:
 
     @property
     def ttl_s(self) -> int:
-        """Seconds after which silence counts as critical."""
+        """Seconds without an update after which Consul marks the check as critical."""
         return 6 if self.role else 15
 
 
-def checks(said: Mapping[str, Any], before: Mapping[str, Any], starting: str) -> list[Check]:
-    """Say what Consul is to know.
+def checks(report: Mapping[str, Any], last_fresh: Mapping[str, Any], starting: str) -> list[Check]:
+    """Derive the Consul checks from the agent's status.
 
     Args:
-        said: What the member's agent says; nothing where it is silent.
-        before: What it said when it last knew, if that still holds: a writer has to be known as one, a member need not.
-        starting: What is still to be done before the member serves, in words; mostly empty.
+        report: The agent's current status, or empty if it did not respond.
+        last_fresh: The last fresh status, if it is recent enough. It keeps the main service healthy, but never a role.
+        starting: The pending startup step, or empty if there is none.
     """
     status, note = "critical", "the server does not respond (starting, joining, or down)"
-    if known := said if said.get("fresh") else before:
+    if known := report if report.get("fresh") else last_fresh:
         state, primary = known["state"], known["primary"]
         note = f"{state}, {'Primary' if primary else 'not Primary'}, cluster size {known['members']}"
         if starting:
@@ -81,121 +81,116 @@ def checks(said: Mapping[str, Any], before: Mapping[str, Any], starting: str) ->
             status = "passing"
         elif primary and state.startswith(("Donor", "Joined", "Joining")):
             status = "warning"
-    found = [Check("", status, note)]
-    if said.get("term"):  # before there is an election there is no writer, and no name for one
-        roles = {"writer": said["writer"], "reader": said["reads"]}
-        found += [Check(role, "passing" if holds else "critical") for role, holds in roles.items()]
-    return found
+    result = [Check("", status, note)]
+    if report.get("term"):  # role services exist only once writer election is enabled
+        roles = {"writer": report["writer"], "reader": report["reads"]}
+        result += [Check(role, "passing" if active else "critical") for role, active in roles.items()]
+    return result
 
 
 class Consul:
-    """The agent of the node, by one connection for as long as that lasts.
-
-    Args:
-        address: Its host and port; its certificate is for that host.
-    """
+    """A client for the node's Consul agent at ``host:port``, with a persistent TLS connection."""
 
     def __init__(self, address: str) -> None:
         host, _, port = address.rpartition(":")
-        self._to = host.strip("[]"), int(port)
+        self._address = host.strip("[]"), int(port)
         self._connection: socket.socket | None = None
 
     def put(self, path: str, body: Mapping[str, Any]) -> str:
-        """Send a request, and return what is wrong with the answer; nothing where it is 200."""
+        """Send a PUT request. Return an error message, or an empty string for HTTP 200."""
         data = json.dumps(body).encode() if body else b""
-        for fresh in (self._connection is None, True):  # one that was kept may have been closed meanwhile
+        # Retry once, because a reused connection may have been closed.
+        for new_connection in (self._connection is None, True):
             try:
                 return self._exchange(path, data)
             except (OSError, ValueError) as error:
                 self.close()
-                if fresh:
+                if new_connection:
                     return f"no answer: {error}"
         raise AssertionError
 
     def _exchange(self, path: str, data: bytes) -> str:
         if self._connection is None:
-            plain = socket.create_connection(self._to, timeout=_ANSWER_S)
-            context = ssl.create_default_context(cafile=str(_AUTHORITY))
-            self._connection = context.wrap_socket(plain, server_hostname=self._to[0])
+            tcp = socket.create_connection(self._address, timeout=_TIMEOUT_S)
+            context = ssl.create_default_context(cafile=str(_CA_FILE))
+            self._connection = context.wrap_socket(tcp, server_hostname=self._address[0])
         token = _TOKEN.read_text("ascii").strip() if _TOKEN.exists() else ""
-        head = f"PUT {path} HTTP/1.1\r\nHost: {self._to[0]}\r\nX-Consul-Token: {token}\r\nContent-Length: {len(data)}\r\n\r\n"
+        head = f"PUT {path} HTTP/1.1\r\nHost: {self._address[0]}\r\nX-Consul-Token: {token}\r\nContent-Length: {len(data)}\r\n\r\n"
         self._connection.sendall(head.encode() + data)
-        with self._connection.makefile("rb") as answer:
-            status = answer.readline(1000).decode("latin-1").split(None, 2)
+        with self._connection.makefile("rb") as response:
+            status = response.readline(1000).decode("latin-1").split(None, 2)
             if len(status) < 2:
                 raise OSError("the connection was closed")
             length = -1
-            while (line := answer.readline(10_000)) not in (b"\r\n", b""):
+            while (line := response.readline(10_000)) not in (b"\r\n", b""):
                 name, _, value = line.partition(b":")
                 if name.lower() == b"content-length":
                     length = int(value)
-            if length > _MOST:
+            if length > _MAX_RESPONSE_BYTES:
                 raise ValueError(f"the response is too large: {length} bytes")
-            said = answer.read(length if length >= 0 else 300)
+            body = response.read(length if length >= 0 else 300)
         if length < 0:
             self.close()
-        return "" if status[1] == "200" else f"HTTP {status[1]} {said[:300].decode(errors='replace')}".strip()
+        return "" if status[1] == "200" else f"HTTP {status[1]} {body[:300].decode(errors='replace')}".strip()
 
     def close(self) -> None:
-        """Hang up."""
+        """Close the connection."""
         if self._connection is not None:
             self._connection.close()
             self._connection = None
 
 
 class Registration:
-    """Remembers what it has sent to Consul, and when.
+    """Keeps the member's services registered, and tracks what was last sent to Consul.
 
     Args:
-        put: Sends a body to a path of the agent's, and returns what went wrong.
-        about: Environment: who the member is, and where clients reach it.
+        put: Sends a request to Consul, and returns an error message or an empty string.
+        environment: The variables that give the member's name and client address.
     """
 
-    def __init__(self, put: Callable[[str, Mapping[str, Any]], str], about: Mapping[str, str]) -> None:
-        self._put, self._about = put, about
-        self._told: dict[str, tuple[Check | None, float]] = {}
-        self._wrong: str | None = None
-        self._said = ""
+    def __init__(self, put: Callable[[str, Mapping[str, Any]], str], environment: Mapping[str, str]) -> None:
+        self._put, self._environment = put, environment
+        self._sent: dict[str, tuple[Check | None, float]] = {}
+        self._last_error: str | None = None
+        self._last_logged = ""
 
-    def tell(self, found: list[Check], now: float) -> None:
-        """Tell Consul what is new, and what it would take for silence.
-
-        Args:
-            found: How things are.
-            now: Seconds, of a clock that only goes forward.
-        """
-        # A role that no one gives any more, as the agent is silent: not this member's.
-        lost = [Check(role, "critical") for role in self._told if role not in {check.role for check in found}]
-        for check in (*found, *lost):
-            before, at = self._told.get(check.role, (None, float("-inf")))
-            if check == before and now - at < check.ttl_s / 3:
+    def update(self, current: list[Check], now: float) -> None:
+        """Send the checks that have changed or have used a third of their TTL. ``now`` is monotonic time."""
+        # A role that the agent no longer reports, for example because it is unresponsive, becomes critical.
+        lost = [Check(role, "critical") for role in self._sent if role not in {check.role for check in current}]
+        for check in (*current, *lost):
+            previous, sent_at = self._sent.get(check.role, (None, float("-inf")))
+            if check == previous and now - sent_at < check.ttl_s / 3:
                 continue
-            wrong = self._send(check, known=before is not None)
-            # Consul's agent may have forgotten it: the next time it is registered again.
-            self._told[check.role] = (None, float("-inf")) if wrong else (check, now)
-            self._note(wrong, check)
+            error = self._send(check, registered=previous is not None)
+            # After an error, register again next time, because Consul may have lost the service.
+            self._sent[check.role] = (None, float("-inf")) if error else (check, now)
+            self._log_change(error, check)
 
-    def _send(self, check: Check, *, known: bool) -> str:
+    def _send(self, check: Check, *, registered: bool) -> str:
         id_ = self._id(check.role)
         state = {"Status": check.status, "Output": check.note}
-        if known and not self._put(f"/v1/agent/check/update/service:{id_}", state):
+        if registered and not self._put(f"/v1/agent/check/update/service:{id_}", state):
             return ""
         return self._put("/v1/agent/service/register", self._service(check)) or (
             self._put(f"/v1/agent/check/update/service:{id_}", state) if check.note else ""
         )
 
     def _id(self, role: str) -> str:
-        return "-".join(filter(None, (self._about["GALERA_MEMBER"], role)))
+        return "-".join(filter(None, (self._environment["GALERA_MEMBER"], role)))
 
     def _service(self, check: Check) -> dict[str, Any]:
-        """Describe the service with the state that it has, or it would be critical for a moment after every start of Consul's agent."""
+        """Return the service definition.
+
+        It includes the current status. Otherwise the service would briefly be critical after each Consul restart.
+        """
         id_ = self._id(check.role)
         return {
             "ID": id_,
-            "Name": "-".join(filter(None, (self._about["GALERA_CLUSTER"], check.role))),
-            "Tags": [self._about["GALERA_MEMBER"]],
-            "Address": self._about["CONSUL_SERVICE_ADDRESS"],
-            "Port": int(self._about["CONSUL_SERVICE_PORT"]),
+            "Name": "-".join(filter(None, (self._environment["GALERA_CLUSTER"], check.role))),
+            "Tags": [self._environment["GALERA_MEMBER"]],
+            "Address": self._environment["CONSUL_SERVICE_ADDRESS"],
+            "Port": int(self._environment["CONSUL_SERVICE_PORT"]),
             "Check": {
                 "CheckID": f"service:{id_}",
                 "Name": "agent" if check.role else "wsrep",
@@ -205,23 +200,23 @@ class Registration:
             },
         }
 
-    def _note(self, wrong: str, check: Check) -> None:
-        """Log once that Consul is away, once that it is back, and what is new of the member."""
-        if wrong:
-            if wrong != self._wrong:
-                log(f"Consul at {self._about['CONSUL_ADDR']}: {wrong}")
-        elif not check.role and (self._wrong or self._said != f"{check.status}: {check.note}"):
-            self._said = f"{check.status}: {check.note}"
-            log(self._said)
-        self._wrong = wrong
+    def _log_change(self, error: str, check: Check) -> None:
+        """Log changes in the member's health and in Consul's availability, once each."""
+        if error:
+            if error != self._last_error:
+                log(f"Consul at {self._environment['CONSUL_ADDR']}: {error}")
+        elif not check.role and (self._last_error or self._last_logged != f"{check.status}: {check.note}"):
+            self._last_logged = f"{check.status}: {check.note}"
+            log(self._last_logged)
+        self._last_error = error
 
-    def leave(self) -> None:
-        """Take the member out of Consul, its roles first, so that no client is sent to one that goes away."""
-        for role in sorted(self._told, reverse=True):
-            wrong = self._put(f"/v1/agent/service/deregister/{self._id(role)}", {})
+    def deregister(self) -> None:
+        """Deregister the member's services, roles first, so that no client is sent to a stopping member."""
+        for role in sorted(self._sent, reverse=True):
+            error = self._put(f"/v1/agent/service/deregister/{self._id(role)}", {})
             if not role:
-                log(f"deregistered{f': {wrong}' if wrong else ''}")
-        self._told.clear()
+                log(f"deregistered{f': {error}' if error else ''}")
+        self._sent.clear()
 
 
 def log(text: str) -> None:
@@ -229,14 +224,14 @@ def log(text: str) -> None:
     os.write(2, f"{datetime.now(timezone.utc):%FT%TZ} announce: {text}\n".encode())
 
 
-def _word(cluster: str) -> dict[str, Any]:
-    """Ask the member's agent; one that is silent, or half way through, says nothing."""
-    with contextlib.suppress(OSError, ValueError), socket.create_connection(_AGENT, timeout=1) as to:
+def _fetch_status(cluster: str) -> dict[str, Any]:
+    """Return the status of the member's agent, or an empty dictionary if the response is missing or incomplete."""
+    with contextlib.suppress(OSError, ValueError), socket.create_connection(_AGENT, timeout=1) as connection:
         # With this header, the agent delays an unchanged answer.
-        to.sendall(f"GET / HTTP/1.0\r\nX-Galera-Cluster: {cluster}\r\n\r\n".encode())
-        with to.makefile("rb") as answer:
-            said = json.loads(answer.read().partition(b"\r\n\r\n")[2])
-        return said if isinstance(said, dict) else {}
+        connection.sendall(f"GET / HTTP/1.0\r\nX-Galera-Cluster: {cluster}\r\n\r\n".encode())
+        with connection.makefile("rb") as response:
+            report = json.loads(response.read().partition(b"\r\n\r\n")[2])
+        return report if isinstance(report, dict) else {}
     return {}
 
 
@@ -246,17 +241,17 @@ def main() -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stop.set())
     consul = Consul(os.environ["CONSUL_ADDR"])
-    announcer = Registration(consul.put, os.environ)
-    before, at = dict[str, Any](), float("-inf")
-    while not stop.wait(_EVERY_S):
-        said, now = _word(os.environ["GALERA_CLUSTER"]), time.monotonic()
+    registration = Registration(consul.put, os.environ)
+    last_fresh, last_fresh_at = dict[str, Any](), float("-inf")
+    while not stop.wait(_POLL_INTERVAL_S):
+        report, now = _fetch_status(os.environ["GALERA_CLUSTER"]), time.monotonic()
         starting = ""
         with contextlib.suppress(OSError):
             starting = _STARTING.read_text("utf-8").strip()
-        if said.get("fresh"):
-            before, at = said, now
-        announcer.tell(checks(said, before if now - at < _HOLDS_S else {}, starting), now)
-    announcer.leave()
+        if report.get("fresh"):
+            last_fresh, last_fresh_at = report, now
+        registration.update(checks(report, last_fresh if now - last_fresh_at < _STALE_GRACE_S else {}, starting), now)
+    registration.deregister()
 
 
 if __name__ == "__main__":

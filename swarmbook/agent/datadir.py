@@ -17,12 +17,13 @@ from swarmbook.agent.startup import Orders, View
 
 #: The position that the member had when it last asked for a state transfer. Removed once the transfer is over.
 REACHED = ROOT / "reached"
-#: Names the members of a new database, the founder first. Removed before the first server starts that clients can use.
+#: Lists the members of a new database, starting with the member that creates it. Removed before the first server that
+#: clients can use starts.
 TOGETHER = ROOT / "together"
 _GRASTATE = DATA / "grastate.dat"
 _FORKS = ROOT / "forks"
 _SERIES = ROOT / "series"
-_MOST_FORKS = 100
+_MAX_FORKS = 100
 
 
 def read(path: Path) -> str:
@@ -36,11 +37,11 @@ def read(path: Path) -> str:
 def sync(*paths: Path) -> None:
     """Write files, or the entries of folders, to disk."""
     for path in paths:
-        opened = os.open(path, os.O_RDONLY)
+        descriptor = os.open(path, os.O_RDONLY)
         try:
-            os.fsync(opened)
+            os.fsync(descriptor)
         finally:
-            os.close(opened)
+            os.close(descriptor)
 
 
 def write(path: Path, text: str) -> None:
@@ -81,7 +82,7 @@ def prepare() -> None:
     remove(*RUN.iterdir(), *SOCKET.parent.iterdir())
 
 
-def holds_data() -> bool:
+def has_data() -> bool:
     """Tell whether the datadir has any content."""
     return any(name != "lost+found" for name in os.listdir(DATA))
 
@@ -89,27 +90,27 @@ def holds_data() -> bool:
 def saved_state() -> Position:
     """Return the position in grastate.dat. Its seqno is -1 unless the server stopped cleanly."""
     with as_mysql():
-        found = re.search(rf"^uuid:\s*({UUID})\nseqno:\s*(-?[0-9]+)\n", read(_GRASTATE), re.MULTILINE)
-    return Position(found[1], int(found[2])) if found else NOTHING
+        match = re.search(rf"^uuid:\s*({UUID})\nseqno:\s*(-?[0-9]+)\n", read(_GRASTATE), re.MULTILINE)
+    return Position(match[1], int(match[2])) if match else NOTHING
 
 
-def ask_innodb(processes: Processes) -> str:
+def recover_position(processes: Processes) -> str:
     """Return InnoDB's ``UUID:SEQNO[,GTID]``; empty if it has none. The server's configuration must have been written."""
     output = RUN / "recover.log"
     processes.run([*AS_MYSQL, "mariadbd", f"--defaults-file={CONFIG}", "--wsrep-recover"], output)
-    found: list[str] = re.findall(rf"WSREP: Recovered position: *({UUID}:[0-9]+(?:,[0-9-]+)?)", read(output))
-    if not found:
+    positions: list[str] = re.findall(rf"WSREP: Recovered position: *({UUID}:[0-9]+(?:,[0-9-]+)?)", read(output))
+    if not positions:
         log("InnoDB did not report a position; its errors and last lines:")
         show_errors(output)
-    return found[-1] if found else ""
+    return positions[-1] if positions else ""
 
 
 def examine(processes: Processes) -> tuple[Data, str]:
-    """Find out what the member holds. Return that, and InnoDB's answer if it was asked."""
-    forks = read_forks(read(_FORKS).split())[-_MOST_FORKS:]
+    """Inspect the datadir. Return its state, and the position that InnoDB recovered if recovery was needed."""
+    forks = read_forks(read(_FORKS).split())[-_MAX_FORKS:]
     if (DATA / ".sst").exists():
         log("discarding an incomplete state transfer")
-        # .sst goes last, so that an interruption does not leave part of a datadir that looks whole.
+        # Remove .sst last, so that an interruption cannot leave a partial datadir that looks complete.
         remove(*(path for path in DATA.iterdir() if path.name not in (".sst", "lost+found")), DATA / ".sst")
     (DATA / "sst_in_progress").unlink(missing_ok=True)
     if not (DATA / "ibdata1").exists():
@@ -118,11 +119,11 @@ def examine(processes: Processes) -> tuple[Data, str]:
     if saved.uuid != NOTHING.uuid and saved.seqno >= 0:
         return Data(Condition.SOUND, saved, forks), ""
     log("the last stop was not clean; reading the position from InnoDB")
-    answer = ask_innodb(processes)
-    position = read_position(answer)
+    recovered = recover_position(processes)
+    position = read_position(recovered)
     if position is None or position.uuid == NOTHING.uuid:
         return Data(Condition.NONE, None, forks), ""
-    return Data(Condition.SOUND if position.uuid == saved.uuid else Condition.UNSAFE, position, forks), answer
+    return Data(Condition.SOUND if position.uuid == saved.uuid else Condition.UNSAFE, position, forks), recovered
 
 
 def members(own: str) -> tuple[str, ...]:
@@ -131,22 +132,25 @@ def members(own: str) -> tuple[str, ...]:
 
 
 def orders(own: str) -> Orders:
-    """Read the member's orders. ``hold`` holds a deadline; ``recover`` a position, a deadline and possibly ``new-history``."""
-    mark = read(ROOT / "recover").split()
+    """Read the member's orders.
+
+    The file ``hold`` contains a deadline. ``recover`` contains a position, a deadline and possibly ``new-history``.
+    """
+    marker = read(ROOT / "recover").split()
 
     def valid(deadline: Sequence[str]) -> bool:
         return bool(deadline) and deadline[0].isdecimal() and time.time() <= int(deadline[0])
 
     return Orders(
         hold=valid(read(ROOT / "hold").split()),
-        chosen=read_position(mark[0]) if valid(mark[1:]) else None,
-        new_history="new-history" in mark,
-        founder=read(TOGETHER).split()[:1] == [own],
+        chosen=read_position(marker[0]) if valid(marker[1:]) else None,
+        new_history="new-history" in marker,
+        created_database=read(TOGETHER).split()[:1] == [own],
     )
 
 
-def use_up_orders() -> None:
-    """Make sure that no order applies to more than one start of the server."""
+def consume_orders() -> None:
+    """Remove the orders, so that none applies to more than one server start."""
     with contextlib.suppress(FileNotFoundError):
         (ROOT / "recover").replace(ROOT / "recover.used")
     if TOGETHER.exists():
@@ -154,7 +158,7 @@ def use_up_orders() -> None:
     sync(ROOT)
 
 
-def keep_forks(forks: Sequence[Fork]) -> None:
+def write_forks(forks: Sequence[Fork]) -> None:
     """Replace the member's list of forks."""
     write(_FORKS, "".join(f"{position}:{tag}\n" for position, tag in forks))
 
@@ -194,7 +198,7 @@ def allow_bootstrap(position: Position) -> None:
 
 
 def save_view(view: View, ticket: str) -> None:
-    """Write the view that Galera is to restore (its "primary component recovery"). An empty view removes the saved one."""
+    """Write the view for Galera's primary component recovery. An empty view removes the saved view."""
     with as_mysql():
         SAVED_VIEW.unlink(missing_ok=True)
         if view:
@@ -215,20 +219,18 @@ def image_series() -> str:
     return Path("/usr/share/swarmbook/series").read_text("ascii").strip()
 
 
-def keep_series() -> None:
+def record_series() -> None:
     """Record that the system tables belong to this image's series."""
     write(_SERIES, f"{image_series()}\n")
 
 
 def needs_upgrade() -> bool:
-    """Tell whether the system tables belong to an earlier series.
-
-    Raises:
-        Failure: They belong to a later series.
-    """
-    if not holds_data():
-        keep_series()
-    before, now = read(_SERIES).strip() or "11.8", image_series()  # images that did not record it had 11.8
-    if [int(part) for part in before.split(".")] > [int(part) for part in now.split(".")]:
-        raise Failure(f"MariaDB {now} cannot open the data of MariaDB {before}. Set mariadb_version to {before} again")
-    return before != now
+    """Tell whether the system tables belong to an earlier MariaDB series, or raise Failure if it is a later one."""
+    if not has_data():
+        record_series()
+    previous, current = read(_SERIES).strip() or "11.8", image_series()  # images that did not record it had 11.8
+    if [int(part) for part in previous.split(".")] > [int(part) for part in current.split(".")]:
+        raise Failure(
+            f"MariaDB {current} cannot open the data of MariaDB {previous}. Set mariadb_version to {previous} again"
+        )
+    return previous != current

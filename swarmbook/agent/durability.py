@@ -1,25 +1,19 @@
 """Decide when commits are flushed to disk: always, except while a member catches up. Pure.
 
-A joiner applies what it missed in thousands of small transactions, and to wait for the disk after each takes most of
-the time. It serves no one meanwhile, and what a crash takes from it the others still have: it asks for that again.
+A joiner applies thousands of small transactions, and flushing after each would take most of the time. Skipping the
+flushes is safe: the joiner serves no clients, and after a crash it fetches the lost transactions from the others.
 """
 
 from __future__ import annotations
 
 VARIABLE = "innodb_flush_log_at_trx_commit"
-#: Its values.
-AT_ONCE, EACH_SECOND = "1", "0"
+#: Values of that variable.
+EACH_COMMIT, EACH_SECOND = "1", "0"
 
 
-def wanted(state: str, now: str) -> str:
-    """Return the value that the variable should have.
-
-    Args:
-        state: wsrep's word for the member's state.
-        now: The value that it has.
-    """
+def desired_value(state: str, current: str) -> str:
+    """Return the value that the variable should have, given ``wsrep_local_state_comment`` and its current value."""
     if state.startswith("Joining"):
         return EACH_SECOND
-    # One that has applied what it missed, and still lags behind. A donor comes by this state, too, and has never let
-    # go.
-    return now if state == "Joined" else AT_ONCE
+    # Keep the value in state Joined: a joiner is still catching up, and a former donor must stay durable.
+    return current if state == "Joined" else EACH_COMMIT

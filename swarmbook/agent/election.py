@@ -1,10 +1,11 @@
 """Decide an agent's next action in the writer election. Pure.
 
-The election is a row of a table that Galera replicates: who the writer is, and its term. A claim is an UPDATE that
-holds for one term only, so certification lets one of several win. A writer that goes fences itself first and gives the
-row away after that; one that is lost has left the primary component, and without it nothing can be committed. A writer
-is known by its ``wsrep_gcomm_uuid``, which is another one after every start: who comes back under the same name is not
-the writer any more.
+The election state is one row in a replicated table, which holds the writer and its term. A claim is an UPDATE that
+matches one term, so Galera's certification lets only one of several claims win.
+
+A writer that hands over fences itself before it updates the row. A writer that has failed is outside the primary
+component and cannot commit. The writer is identified by its ``wsrep_gcomm_uuid``, which changes at every start, so a
+restarted member does not get its role back.
 """
 
 from __future__ import annotations
@@ -14,19 +15,19 @@ from enum import Enum
 
 from swarmbook.agent.replica import ReplicationSource
 
-#: Seconds that a writer which is gone from the view may take to learn that itself, before another one claims its place.
+#: Seconds to wait before claiming the role, so that a writer that has left the view can notice and fence itself.
 GRACE_S = 0.3
-#: Seconds by which each further member of the view waits longer than the one before it.
-CLAIM_S = 1.0
-#: Seconds for which a writer may be a donor, or lag, before it gives its place to a member that is Synced.
-DONOR_S = 1.0
-#: Seconds for which the member that is to be the next writer may say nothing, or lag, before the wish is dropped.
-WISH_S = 10.0
+#: Additional delay for each later member in the claim order, in seconds.
+CLAIM_STAGGER_S = 1.0
+#: Seconds for which the writer may be a donor or lag before it hands over to a Synced member.
+MAX_UNSYNCED_S = 1.0
+#: Seconds after which a switchover is cancelled if its target is unresponsive or not Synced.
+SWITCHOVER_TIMEOUT_S = 10.0
 
 
 @dataclass(frozen=True)
 class MemberId:
-    """A member as the others know it: its id in the group, of this one start; and its name."""
+    """A member's name and its ``wsrep_gcomm_uuid``, which changes at every start."""
 
     uuid: str
     name: str
@@ -34,12 +35,12 @@ class MemberId:
 
 @dataclass(frozen=True)
 class Row:
-    """The election's row.
+    """The election row.
 
     Args:
-        term: Counts the writers.
-        writer: Who it is; without an id where the last one gave its place away to no one.
-        asked: Name of the member that is to be the next one, by a person's word; mostly empty.
+        term: Increases by one with each change of writer.
+        writer: The current writer. Its UUID is empty if the last writer resigned without a successor.
+        asked: The target of a requested switchover, or empty if there is none.
     """
 
     term: int
@@ -49,18 +50,15 @@ class Row:
 
 @dataclass(frozen=True)
 class Observation:
-    """What an agent sees of its own member.
+    """The state of a member, as observed by its agent.
 
     Args:
-        me: The member itself.
-        primary: It is in the primary component, and ready.
-        synced: It is Synced.
-        donor: It is a donor, or desynced: it serves, and lags.
-        read_only: It is fenced.
-        view: All members of the component, as far as they are known.
-        row: The election's; None where there is none: 20 was not run.
-        current: The row was read behind everything that was committed before, in this very view.
-        following: Which other cluster is followed: the writer's place is held, and no one writes but the replica.
+        primary: The member is ready and in the primary component.
+        donor: The member is a donor or desynced, so it serves but may lag.
+        view: The known members of its component.
+        row: The election row, or None if notebook 20 has not been run.
+        row_is_current: The row was read with ``wsrep_sync_wait`` in the current view.
+        following: The source cluster, if this cluster is a standby. A standby elects a writer but keeps it read-only.
     """
 
     me: MemberId
@@ -70,7 +68,7 @@ class Observation:
     read_only: bool = True
     view: tuple[MemberId, ...] = ()
     row: Row | None = None
-    current: bool = False
+    row_is_current: bool = False
     following: ReplicationSource | None = None
 
     @property
@@ -80,38 +78,38 @@ class Observation:
 
 @dataclass(frozen=True)
 class Memory:
-    """What an agent keeps from one look to the next.
+    """The state that an agent carries from one decision to the next.
 
     Args:
         stopping: The member was asked to stop.
-        absent: Term of the writer that is not in the view, and since when.
-        behind: Since when the writer, this member, has not been Synced.
-        able: Names of other members that are Synced, by their own word; asked for only where it matters.
-        wish: Name of the member that is to be the next writer and does not say that it is Synced, and since when.
+        writer_absent: The term of a writer that is missing from the view, and the time when that was first seen.
+        unsynced_since: The time since which this member, as the writer, has not been Synced.
+        candidates: The other members that report Synced. Refreshed only when a handover is possible.
+        pending_switchover: A switchover target that does not report Synced, and the time when that was first seen.
     """
 
     stopping: bool = False
-    absent: tuple[int, float] | None = None
-    behind: float | None = None
-    able: tuple[str, ...] = ()
-    wish: tuple[str, float] | None = None
+    writer_absent: tuple[int, float] | None = None
+    unsynced_since: float | None = None
+    candidates: tuple[str, ...] = ()
+    pending_switchover: tuple[str, float] | None = None
 
 
 class Action(str, Enum):
-    """What an agent does."""
+    """The actions that an agent can take."""
 
     NOTHING = "nothing"
-    LOOK_AGAIN = "look-again"  # read the row behind everything that was committed
+    CAUSAL_READ = "look-again"  # read the row again with wsrep_sync_wait
     OPEN = "open"
     FENCE = "fence"
     CLAIM = "claim"
     HAND_OVER = "hand-over"
-    FORGET = "forget"  # who is to be the next one has not been Synced for a while
+    CANCEL_SWITCHOVER = "forget"  # the switchover target did not become Synced in time
 
 
 @dataclass(frozen=True)
 class Decision:
-    """What to do, and to whom the place goes when it is handed over; to no one in particular where that is None."""
+    """An action and its reason. ``to`` is the new writer, or None if a handover has no successor."""
 
     action: Action
     to: MemberId | None = None
@@ -119,73 +117,87 @@ class Decision:
     memory: Memory = field(default_factory=Memory)
 
 
-def decide(seen: Observation, memory: Memory, now: float) -> Decision:
-    """Decide what the member's agent does next.
-
-    Args:
-        seen: What it sees.
-        memory: What the decision before left.
-        now: Seconds, of a clock that only goes forward.
-    """
-    if not seen.serves:
-        memory = replace(memory, absent=None, behind=None)
-        why = "this member is not serving" if seen.primary else "no primary component"
-        return Decision(Action.NOTHING if seen.read_only else Action.FENCE, None, why, memory)
-    if seen.row is None:
-        memory = replace(memory, absent=None, behind=None)
-        if not seen.read_only:
+def decide(observation: Observation, memory: Memory, now: float) -> Decision:
+    """Decide the agent's next action. ``now`` is monotonic time, in seconds."""
+    if not observation.serves:
+        memory = replace(memory, writer_absent=None, unsynced_since=None)
+        why = "this member is not serving" if observation.primary else "no primary component"
+        return Decision(Action.NOTHING if observation.read_only else Action.FENCE, None, why, memory)
+    if observation.row is None:
+        memory = replace(memory, writer_absent=None, unsynced_since=None)
+        if not observation.read_only:
             return Decision(Action.NOTHING, memory=memory)
-        return Decision(Action.OPEN if seen.current else Action.LOOK_AGAIN, None, "writer election is disabled", memory)
-    if seen.row.writer.uuid == seen.me.uuid:
-        return _as_writer(seen, seen.row, replace(memory, absent=None), now)
-    memory = replace(memory, behind=None)
-    if not seen.read_only:
-        return Decision(Action.FENCE, None, f"the writer is {seen.row.writer.name or 'not elected yet'}", memory)
-    return _as_another(seen, seen.row, memory, now)
+        return Decision(
+            Action.OPEN if observation.row_is_current else Action.CAUSAL_READ,
+            None,
+            "writer election is disabled",
+            memory,
+        )
+    if observation.row.writer.uuid == observation.me.uuid:
+        return _as_writer(observation, observation.row, replace(memory, writer_absent=None), now)
+    memory = replace(memory, unsynced_since=None)
+    if not observation.read_only:
+        return Decision(Action.FENCE, None, f"the writer is {observation.row.writer.name or 'not elected yet'}", memory)
+    return _as_reader(observation, observation.row, memory, now)
 
 
-def _as_writer(seen: Observation, row: Row, memory: Memory, now: float) -> Decision:
-    behind = None if seen.synced else memory.behind if memory.behind is not None else now
-    memory = replace(memory, behind=behind)
-    if not seen.current:
-        return Decision(Action.LOOK_AGAIN, None, "the view has changed", memory)
-    able = {place.name: place for place in seen.view if place.uuid != seen.me.uuid and place.name in memory.able}
-    first = able[min(able)] if able else None
+def _as_writer(observation: Observation, row: Row, memory: Memory, now: float) -> Decision:
+    unsynced_since = None if observation.synced else memory.unsynced_since if memory.unsynced_since is not None else now
+    memory = replace(memory, unsynced_since=unsynced_since)
+    if not observation.row_is_current:
+        return Decision(Action.CAUSAL_READ, None, "the view has changed", memory)
+    candidates = {
+        member.name: member
+        for member in observation.view
+        if member.uuid != observation.me.uuid and member.name in memory.candidates
+    }
+    first = candidates[min(candidates)] if candidates else None
     if memory.stopping:
         return Decision(Action.HAND_OVER, first, "the writer is shutting down", memory)
-    if row.asked in able:
-        return Decision(Action.HAND_OVER, able[row.asked], "a switchover was requested", memory)
+    if row.asked in candidates:
+        return Decision(Action.HAND_OVER, candidates[row.asked], "a switchover was requested", memory)
     if row.asked:
-        # One question that finds no answer says little: on a busy machine the next one does.
-        since = memory.wish[1] if memory.wish is not None and memory.wish[0] == row.asked else now
-        memory = replace(memory, wish=(row.asked, since))
-        if row.asked not in {place.name for place in seen.view} or now - since >= WISH_S:
-            return Decision(Action.FORGET, None, f"{row.asked} is not Synced", replace(memory, wish=None))
+        # Tolerate missed responses from the target, which are common under load.
+        since = (
+            memory.pending_switchover[1]
+            if memory.pending_switchover is not None and memory.pending_switchover[0] == row.asked
+            else now
+        )
+        memory = replace(memory, pending_switchover=(row.asked, since))
+        if row.asked not in {member.name for member in observation.view} or now - since >= SWITCHOVER_TIMEOUT_S:
+            return Decision(
+                Action.CANCEL_SWITCHOVER, None, f"{row.asked} is not Synced", replace(memory, pending_switchover=None)
+            )
     else:
-        memory = replace(memory, wish=None)
-    if first is not None and behind is not None and now - behind >= DONOR_S:
+        memory = replace(memory, pending_switchover=None)
+    if first is not None and unsynced_since is not None and now - unsynced_since >= MAX_UNSYNCED_S:
         return Decision(Action.HAND_OVER, first, "the writer is not Synced", memory)
-    if seen.following is not None:
-        return Decision(Action.NOTHING if seen.read_only else Action.FENCE, None, "this cluster is a standby", memory)
+    if observation.following is not None:
+        return Decision(
+            Action.NOTHING if observation.read_only else Action.FENCE, None, "this cluster is a standby", memory
+        )
     return Decision(
-        Action.OPEN if seen.read_only else Action.NOTHING, None, f"this member is the writer of term {row.term}", memory
+        Action.OPEN if observation.read_only else Action.NOTHING,
+        None,
+        f"this member is the writer of term {row.term}",
+        memory,
     )
 
 
-def _as_another(seen: Observation, row: Row, memory: Memory, now: float) -> Decision:
-    """Claim the place of a writer that is not in the view: in the order of names, each a while after the one before."""
-    ids = {place.uuid for place in seen.view}
+def _as_reader(observation: Observation, row: Row, memory: Memory, now: float) -> Decision:
+    """Claim the role if the writer has left the view. Members take turns in name order, with staggered delays."""
+    ids = {member.uuid for member in observation.view}
     if (
-        row.writer.uuid in ids or seen.me.uuid not in ids or memory.stopping
-    ):  # a view that lacks this member is not known yet
-        return Decision(Action.NOTHING, memory=replace(memory, absent=None))
-    since = memory.absent[1] if memory.absent is not None and memory.absent[0] == row.term else now
-    memory = replace(memory, absent=(row.term, since))
-    order = sorted(seen.view, key=lambda place: (place.name, place.uuid))
-    mine = next((index for index, place in enumerate(order) if place.uuid == seen.me.uuid), len(order))
-    # A donor only where all the others had their turn.
-    turn = mine if seen.synced else mine + len(order) + 1
-    if now - since < (GRACE_S if row.writer.uuid else 0.0) + turn * CLAIM_S:
+        row.writer.uuid in ids or observation.me.uuid not in ids or memory.stopping
+    ):  # a view without this member is incomplete
+        return Decision(Action.NOTHING, memory=replace(memory, writer_absent=None))
+    since = memory.writer_absent[1] if memory.writer_absent is not None and memory.writer_absent[0] == row.term else now
+    memory = replace(memory, writer_absent=(row.term, since))
+    order = sorted(observation.view, key=lambda member: (member.name, member.uuid))
+    rank = next((index for index, member in enumerate(order) if member.uuid == observation.me.uuid), len(order))
+    # A donor claims only after all other members have had their turn.
+    turn = rank if observation.synced else rank + len(order) + 1
+    if now - since < (GRACE_S if row.writer.uuid else 0.0) + turn * CLAIM_STAGGER_S:
         return Decision(Action.NOTHING, memory=memory)
     why = f"{row.writer.name} has left the view" if row.writer.uuid else "there is no writer"
-    return Decision(Action.CLAIM, seen.me, why, memory)
+    return Decision(Action.CLAIM, observation.me, why, memory)

@@ -71,7 +71,7 @@ def _key(event: Event) -> str:
     return f"HEX(db) = '{event.db}' AND HEX(name) = '{event.name}'"
 
 
-def _restoring(event: Event, status: str) -> str:
+def _restore_statement(event: Event, status: str) -> str:
     return _RESTORE.format(
         user=_QUOTED(_USER),
         host=_HOST,
@@ -89,52 +89,47 @@ def _statuses(rows: Iterable[list[str]]) -> Statuses:
 
 
 class Events:
-    """The writer's handling of events, over a connection of its own.
-
-    Args:
-        log: Writes a line to the member's log.
-    """
+    """Manages scheduled events on the writer, over a separate connection."""
 
     def __init__(self, log: Callable[[str], None]) -> None:
         self._server, self._log = Client(), log
         self._restored = False
 
-    def _ask(self, *statements: str) -> list[list[str]]:
-        rows = self._server.ask(*statements)
+    def _query(self, *statements: str) -> list[list[str]]:
+        rows = self._server.query(*statements)
         if errors := [row[0] for row in rows if row[0].startswith("ERROR")]:
             raise ServerError(errors[0])
         return rows
 
     def _recorded(self) -> Statuses:
         try:
-            return _statuses(self._ask(_RECORDED))
+            return _statuses(self._query(_RECORDED))
         except ServerError as error:
             if not str(error).startswith("ERROR 1146"):
                 raise
-        self._ask(_CREATE)
+        self._query(_CREATE)
         return {}
 
-    def keep(self) -> None:
-        """Restore the statuses on the first call in a term, and record any change since the last call.
+    def sync_statuses(self) -> None:
+        """Restore the statuses on the first call in a term, and record any changes on later calls.
 
         Raises:
-            Trouble: The server does not answer, or a statement failed.
+            ServerError: The server is unresponsive, or a statement failed.
         """
-        if local := _statuses(self._ask(_LOCAL)):
+        if local := _statuses(self._query(_LOCAL)):
             recorded = self._recorded()
             if self._restored:
                 if statements := to_record(local, recorded):
-                    self._ask("BEGIN;", *statements, "COMMIT;")
+                    self._query("BEGIN;", *statements, "COMMIT;")
             else:
                 self._restore(to_restore(local, recorded))
         self._restored = True
 
     def _restore(self, statuses: Statuses) -> None:
         for event, status in statuses.items():
-            # A server that does not answer raises Trouble, so the next call tries again. A failed statement is only
-            # logged.
-            for row in self._server.ask(
-                "SET NAMES utf8mb4, wsrep_on = OFF, sql_log_bin = OFF;", _restoring(event, status)
+            # An unresponsive server raises ServerError, so the next call retries. A failed statement is only logged.
+            for row in self._server.query(
+                "SET NAMES utf8mb4, wsrep_on = OFF, sql_log_bin = OFF;", _restore_statement(event, status)
             ):
                 if row[0].startswith("ERROR"):
                     self._log(f"the event {bytes.fromhex(event.name).decode()!r} was not restored: {row[0]}")
@@ -142,7 +137,7 @@ class Events:
 
     def start_scheduler(self) -> None:
         """Start the event scheduler."""
-        self._ask("SET GLOBAL event_scheduler = ON;")
+        self._query("SET GLOBAL event_scheduler = ON;")
 
     def resign(self) -> None:
         """Disconnect, and restore the statuses again when this member is next the writer."""

@@ -1,9 +1,8 @@
 """Decide when to stop a server that cannot rejoin its group.
 
-Galera closes a member's connection where it cannot go on: an incremental transfer that lacked its last change
-(MDEV-36621: a donor that had joined a moment before), a vote that the member lost. The server then runs on, refuses
-everything, and only a restart leads back. A member without quorum is another matter: it stays connected, and comes back
-by itself.
+Galera disconnects a member that cannot continue, for example after it loses an inconsistency vote, or after an IST that
+lacks its last write set (MDEV-36621, when the donor has only just joined). The server keeps running but rejects every
+query until it is restarted. A member without quorum is different: it stays connected and recovers by itself.
 """
 
 from __future__ import annotations
@@ -14,38 +13,38 @@ from signal import Signals
 
 from swarmbook.agent.links import PID
 
-#: Seconds for which it has to be out, one look after the other.
-OUT_S = 5.0
-#: Seconds in which a server that was asked to end may do so.
-AGAIN_S = 30.0
+#: Seconds for which the server must be continuously disconnected before it gets SIGTERM.
+DISCONNECTED_TIMEOUT_S = 5.0
+#: Seconds between SIGTERM and SIGKILL.
+KILL_AFTER_S = 30.0
 
 
 class Eviction:
-    """Remembers since when the server has been out, and what was done about it."""
+    """Tracks how long the server has been disconnected, and whether it has been sent SIGTERM."""
 
     def __init__(self) -> None:
-        self._since = self._asked = 0.0
+        self._disconnected_since = self._terminated_at = 0.0
 
-    def due(self, status: str, now: float) -> Signals | None:
-        """Return the signal that the server is to get now, if any.
+    def next_signal(self, status: str, now: float) -> Signals | None:
+        """Return the signal to send to the server now, if any.
 
         Args:
-            status: Its ``wsrep_cluster_status``; nothing where it did not answer.
-            now: Seconds on a clock that only goes forward, more than 0.
+            status: The server's ``wsrep_cluster_status``, or empty if it did not respond.
+            now: Monotonic time in seconds, greater than 0.
         """
-        if self._asked:
-            return Signals.SIGKILL if now - self._asked >= AGAIN_S else None
+        if self._terminated_at:
+            return Signals.SIGKILL if now - self._terminated_at >= KILL_AFTER_S else None
         if status != "Disconnected":
-            self._since = 0.0
+            self._disconnected_since = 0.0
             return None
-        self._since = self._since or now
-        if now - self._since < OUT_S:
+        self._disconnected_since = self._disconnected_since or now
+        if now - self._disconnected_since < DISCONNECTED_TIMEOUT_S:
             return None
-        self._asked = now
+        self._terminated_at = now
         return Signals.SIGTERM
 
 
-def end(how: Signals) -> None:
-    """Send the server this signal; one that has ended meanwhile needs none."""
+def signal_server(signal: Signals) -> None:
+    """Send a signal to the server, unless it has already exited."""
     with contextlib.suppress(OSError, ValueError):
-        os.kill(int(PID.read_text()), how)
+        os.kill(int(PID.read_text()), signal)

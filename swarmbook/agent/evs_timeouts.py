@@ -1,13 +1,12 @@
 """Choose Galera's EVS timeouts: long while the membership changes, short once it is stable.
 
-Until the others have given up a silent member, nothing is committed anywhere, so they are to be quick about it. But a
-member that sends or receives all data, or starts beside others that do, stands still for seconds on a machine that is
-busy: quick ones leave it behind, its transfer breaks off, it begins again, and the next one is left behind in turn. So
-it is a matter of what goes on.
+No member can commit until an unresponsive member is evicted, which calls for short timeouts. But under load, a member
+can stall for seconds during an SST or while several members start. Short timeouts would evict it and abort its
+transfer, and the retry could get the next member evicted.
 
-It is a matter of size, too: what each says, each of the others confirms to all. Where fifteen members said every 0.3 s
-that they are there, and all were short of CPU, the group did nothing else (measured: two minutes without one message
-delivered). With one each second, fifteen idle members still used a whole core for it; with one every 3 s, half of one.
+Large groups always use long timeouts, because every member acknowledges each message to all the others. Measured with
+fifteen members: with a keepalive every 0.3 s and little CPU, the group delivered no message for two minutes. With one
+every second, the idle members used a whole core, and with one every 3 s, half a core.
 """
 
 from __future__ import annotations
@@ -17,119 +16,102 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Timeouts:
-    """Periods of the group's, each in seconds.
+    """A set of EVS timeouts, in seconds.
 
     Args:
-        suspect_s: After so long, a silent member is suspected.
-        inactive_s: After so long, it is left behind even if others still hear it.
-        keepalive_s: A member that has nothing to say says so after so long.
-        again_s: While the group changes, a member repeats its vote after so long.
+        suspect_s: Silence after which a member is suspected.
+        inactive_s: Silence after which a member is evicted, even if others can still reach it.
+        keepalive_s: Interval between the keepalives of an idle member.
+        join_retrans_s: Interval between join messages during a membership change.
 
-    Members that have not agreed on a change within ``inactive_s`` begin again without those that are behind; at the
-    fourth time each goes on alone. Upstream has half of that for it, and no joiner is worth the group. However quick a
-    member is, it waits until a patient one suspects the same: each of the two would go on without the other, and
-    neither alone is a majority.
+    ``inactive_s`` is also the install timeout. Members that cannot agree on a view within it retry without the slow
+    members, and after four attempts each continues alone. Galera's default is half as long, which risks the group for
+    one slow joiner. The value is the same for short and long timeouts, so that a member with short timeouts waits for
+    one with long timeouts. Otherwise the two would split, and neither would have a majority.
     """
 
     suspect_s: float
     inactive_s: float
     keepalive_s: float
-    again_s: float = 0.3
+    join_retrans_s: float = 0.3
 
 
-#: While the group changes; upstream's defaults, but for the votes: with 1 s, a join takes two seconds longer
-#: (measured).
+#: Used while the membership changes. These are Galera's defaults, except for join_retrans_s: with the default of 1 s, a
+#: join took two seconds longer.
 PATIENT = Timeouts(5.0, 15.0, 1.0)
-#: Once it is settled, by the parameter ``galera_network``. Between sites, all are left as they are.
-QUICK = {"lan": Timeouts(2.0, 15.0, 0.3), "fast": Timeouts(1.0, 15.0, 0.3)}
-#: Once a member's connection has ended, where the group is quick: its server has ended, in all likelihood.
-BROKEN = QUICK["fast"]
-#: Members up to which a group is quick.
-MOST = 7
-#: A larger one, always.
+#: Used once the group is stable, by ``galera_network``. On other networks, the timeouts are never changed.
+SHORT = {"lan": Timeouts(2.0, 15.0, 0.3), "fast": Timeouts(1.0, 15.0, 0.3)}
+#: Replaces the short timeouts when a connection to a member closes, because its server has probably exited.
+AFTER_DISCONNECT = SHORT["fast"]
+#: The largest group that uses short timeouts.
+MAX_SMALL_GROUP = 7
+#: Always used for larger groups.
 LARGE = Timeouts(10.0, 30.0, 3.0, 1.0)
-#: Seconds without a change after which the group counts as settled.
+#: Seconds without a change after which the group counts as stable.
 SETTLED_S = 10.0
 
 
 class TimeoutPolicy:
-    """What one member is to be set to, look after look.
-
-    Args:
-        network: The parameter ``galera_network``.
-    """
+    """Chooses one member's timeouts on each poll. ``network`` is the parameter ``galera_network``."""
 
     def __init__(self, network: str) -> None:
-        self._quick = QUICK.get(network)
-        self._set: Timeouts | None = PATIENT if self._quick else None  # what a server starts with
+        self._short = SHORT.get(network)
+        self._applied: Timeouts | None = PATIENT if self._short else None  # the server's initial timeouts
         self._view = ""
-        self._since = float("-inf")
+        self._stable_since = float("-inf")
 
     @property
-    def quick(self) -> bool:
-        """Whether it is set to be quick."""
-        return self._set not in (None, PATIENT, LARGE)
+    def is_short(self) -> bool:
+        """Whether the short timeouts are in effect."""
+        return self._applied not in (None, PATIENT, LARGE)
 
-    def due(self, view: str, calm: bool, now: float, members: int, broken: bool = False) -> Timeouts | None:
-        """Tell what is to be set now; None where nothing is.
+    def next_timeouts(self, view: str, synced: bool, now: float, members: int, broken: bool = False) -> Timeouts | None:
+        """Return the timeouts to apply now, or None if they need no change.
 
         Args:
-            view: The group's present view: another one after each change.
-            calm: Whether this member is Synced: it neither gives nor takes data, and lags behind no one.
-            now: Seconds of a clock that only grows.
-            members: How many are in it.
-            broken: Whether the connection to one of them has ended.
+            view: Identifies the current view.
+            synced: Whether this member is Synced.
+            now: Monotonic time, in seconds.
+            members: The size of the view.
+            broken: Whether the connection to another member has closed.
         """
-        if self._quick is None:
+        if self._short is None:
             return None
-        if view != self._view or not calm:
-            self._view, self._since = view, now
-        settled = now - self._since >= SETTLED_S
-        # A large group that falls apart is a large one still: its parts are to find each other again.
-        large = members > MOST or (self._set == LARGE and not calm)
-        quick = BROKEN if broken and self.quick else self._quick
-        wanted = LARGE if large else quick if settled else PATIENT
-        return wanted if wanted != self._set else None
+        if view != self._view or not synced:
+            self._view, self._stable_since = view, now
+        settled = now - self._stable_since >= SETTLED_S
+        # A partitioned large group keeps its timeouts, so that the partitions can merge again.
+        large = members > MAX_SMALL_GROUP or (self._applied == LARGE and not synced)
+        short = AFTER_DISCONNECT if broken and self.is_short else self._short
+        desired = LARGE if large else short if settled else PATIENT
+        return desired if desired != self._applied else None
 
-    def is_set(self, timeouts: Timeouts) -> None:
-        """Note what was set."""
-        self._set = timeouts
+    def record_applied(self, timeouts: Timeouts) -> None:
+        """Record that these timeouts were applied."""
+        self._applied = timeouts
 
-    def put_off(self, now: float) -> None:
-        """Count the time without a change from now on again: another member is not calm yet.
-
-        Args:
-            now: Seconds of the same clock.
-        """
-        self._since = now
+    def postpone(self, now: float) -> None:
+        """Restart the wait for stability, because another member is not Synced yet."""
+        self._stable_since = now
 
 
 def statements(timeouts: Timeouts) -> list[str]:
-    """Build the SQL that sets them.
-
-    Args:
-        timeouts: What is to be set.
-    """
+    """Return the SQL statements that apply the timeouts."""
     return [f"SET GLOBAL wsrep_provider_evs_{name} = {seconds:g};" for name, seconds in _steps(timeouts)]
 
 
 def as_options(timeouts: Timeouts) -> list[str]:
-    """Build the SQL that sets them on a server that has no variables for them, as MariaDB 10.11: the provider takes them in a string.
-
-    Args:
-        timeouts: What is to be set.
-    """
+    """Return the equivalent statements for MariaDB 10.11, which only has ``wsrep_provider_options``."""
     return [f"SET GLOBAL wsrep_provider_options = 'evs.{name}=PT{seconds:g}S';" for name, seconds in _steps(timeouts)]
 
 
 def _steps(timeouts: Timeouts) -> list[tuple[str, float]]:
-    # Galera refuses a suspicion, or a time to agree, that is longer than the other timeout, so that is at its longest
-    # meanwhile.
+    # Galera rejects a suspect or install timeout above the inactive timeout, so raise the inactive timeout first.
     return [
         ("inactive_timeout", LARGE.inactive_s),
         ("suspect_timeout", timeouts.suspect_s),
         ("install_timeout", timeouts.inactive_s),
         ("inactive_timeout", timeouts.inactive_s),
         ("keepalive_period", timeouts.keepalive_s),
-        ("join_retrans_period", timeouts.again_s),
+        ("join_retrans_period", timeouts.join_retrans_s),
     ]

@@ -1,4 +1,4 @@
-"""Compare the data of members: which one holds every acknowledged commit, and which one has diverged. Pure.
+"""Compare the members' data to find which holds every acknowledged commit and which has diverged. Pure.
 
 The members' supervisors and ``swarmbook recover`` both decide with :func:`choose`.
 """
@@ -27,12 +27,13 @@ class Position:
         return f"{self.uuid}:{self.seqno}"
 
 
-#: The position of a member that is known to hold no transaction. Galera writes the same for data that it does not
+#: The position of a member that is known to hold no transactions. Galera also writes it for data that it does not
 #: trust.
 NOTHING = Position("00000000-0000-0000-0000-000000000000", -1)
 
-#: A position from which the cluster continued without knowing that it was the highest, and a tag that makes it unique.
-#: The cluster gets a new UUID there. Release 0.1.0 kept the UUID, so one UUID can have several forks.
+#: A fork point: a position from which the cluster continued although another member may have been further ahead, with a
+#: tag that makes it unique. The cluster gets a new UUID there. Release 0.1.0 kept the UUID, so one UUID can have
+#: several forks.
 Fork = tuple[Position, str]
 
 
@@ -52,8 +53,7 @@ class Data:
     """The data of a member whose server is stopped.
 
     Args:
-        condition: What the datadir can be used for.
-        position: How far the data goes, or went before a state transfer began to replace it. None if that is unknown.
+        position: The last committed position, or the position before a state transfer began. None if it is unknown.
         forks: The forks in its history, oldest first.
     """
 
@@ -67,8 +67,8 @@ class Choice:
     """The member from which the cluster can continue without loss, or the reasons why there is none.
 
     Args:
-        best: The member; empty if there is none.
-        obstacles: The reasons.
+        best: The member's name, or empty if there is none.
+        obstacles: The reasons why no member qualifies.
         missing: The members that have not reported.
     """
 
@@ -98,35 +98,39 @@ def choose(members: Mapping[str, Data | None]) -> Choice:
     reported = {name: data for name, data in members.items() if data is not None}
     if unknown := [name for name, data in reported.items() if data.position is None]:
         obstacles.append(f"no position is known for {', '.join(unknown)}")
-    held = {name: data.position for name, data in reported.items() if data.position and data.position != NOTHING}
-    sound = [name for name in held if reported[name].condition is Condition.SOUND]
-    # An operator has already given up what these histories hold beyond their fork.
-    replaced = {at.uuid for name in sound for at, _ in reported[name].forks if at.uuid != held[name].uuid}
-    current = {name: at for name, at in held.items() if at.uuid not in replaced}
+    positions = {name: data.position for name, data in reported.items() if data.position and data.position != NOTHING}
+    sound = [name for name in positions if reported[name].condition is Condition.SOUND]
+    # An operator has already accepted the loss of these histories' commits after the fork.
+    replaced = {
+        position.uuid for name in sound for position, _ in reported[name].forks if position.uuid != positions[name].uuid
+    }
+    current = {name: position for name, position in positions.items() if position.uuid not in replaced}
     best = max((name for name in sound if name in current), key=lambda name: current[name].seqno, default="")
-    if len(uuids := sorted({at.uuid for at in current.values()})) > 1:
+    if len(uuids := sorted({position.uuid for position in current.values()})) > 1:
         obstacles.append(f"there are {len(uuids)} histories: {', '.join(uuids)}")
     elif not best:
-        if held or not obstacles:
+        if positions or not obstacles:
             obstacles.append("no member has data that Galera considers safe")
     else:
-        for one, other in combinations(current, 2):
-            if (seqno := parted(reported[one], reported[other])) is not None:
-                obstacles.append(f"{one} and {other} have different histories after {seqno}")
+        for first, other in combinations(current, 2):
+            if (seqno := divergence_point(reported[first], reported[other])) is not None:
+                obstacles.append(f"{first} and {other} have different histories after {seqno}")
         obstacles += [
-            f"{name} reached {at.seqno} but its data is not safe to use, and {best} has only {current[best].seqno}"
-            for name, at in current.items()
-            if at.seqno > current[best].seqno
+            f"{name} reached {position.seqno} but its data is not safe to use, and {best} has only {current[best].seqno}"
+            for name, position in current.items()
+            if position.seqno > current[best].seqno
         ]
     return Choice("" if obstacles else best, tuple(obstacles), missing)
 
 
-def parted(one: Data, other: Data) -> int | None:
+def divergence_point(first: Data, other: Data) -> int | None:
     """Return the seqno after which two members with the same UUID hold different transactions; None if they do not."""
-    if one.position is None or other.position is None or one.position.uuid != other.position.uuid:
+    if first.position is None or other.position is None or first.position.uuid != other.position.uuid:
         return None
-    least = min(one.position.seqno, other.position.seqno)
-    return min((at for at in _unshared(one.position.uuid, one.forks, other.forks) if at < least), default=None)
+    common = min(first.position.seqno, other.position.seqno)
+    return min(
+        (seqno for seqno in _unshared(first.position.uuid, first.forks, other.forks) if seqno < common), default=None
+    )
 
 
 def diverged(data: Data, uuid: str, forks: Sequence[Fork]) -> bool:
@@ -137,27 +141,29 @@ def diverged(data: Data, uuid: str, forks: Sequence[Fork]) -> bool:
         uuid: The cluster's state UUID; empty if its members do not report it.
         forks: The cluster's forks.
     """
-    at = data.position
-    if at is None or data.condition is Condition.NONE:
+    position = data.position
+    if position is None or data.condition is Condition.NONE:
         return False
-    if any(seqno < at.seqno for seqno in _unshared(at.uuid, data.forks, forks)):
+    if any(seqno < position.seqno for seqno in _unshared(position.uuid, data.forks, forks)):
         return True
-    return uuid not in ("", at.uuid) and not any(fork.uuid == at.uuid and fork.seqno >= at.seqno for fork, _ in forks)
+    return uuid not in ("", position.uuid) and not any(
+        fork.uuid == position.uuid and fork.seqno >= position.seqno for fork, _ in forks
+    )
 
 
-def _unshared(uuid: str, one: Sequence[Fork], other: Sequence[Fork]) -> list[int]:
+def _unshared(uuid: str, first: Sequence[Fork], other: Sequence[Fork]) -> list[int]:
     """Return the seqnos of the forks of a history that only one side knows."""
-    forks = (set(one[-_FORKS_COMPARED:]) - set(other)) | (set(other[-_FORKS_COMPARED:]) - set(one))
-    return [at.seqno for at, _ in forks if at.uuid == uuid]
+    forks = (set(first[-_FORKS_COMPARED:]) - set(other)) | (set(other[-_FORKS_COMPARED:]) - set(first))
+    return [position.seqno for position, _ in forks if position.uuid == uuid]
 
 
 def read_position(text: str) -> Position | None:
     """Read the ``UUID:SEQNO`` at the start of a text; None if there is none."""
-    found = re.match(rf"({UUID}):(-1|[0-9]{{1,19}})(?![0-9])", text)
-    return Position(found[1], int(found[2])) if found else None
+    match = re.match(rf"({UUID}):(-1|[0-9]{{1,19}})(?![0-9])", text)
+    return Position(match[1], int(match[2])) if match else None
 
 
 def read_forks(lines: Iterable[str]) -> tuple[Fork, ...]:
     """Read lines of ``UUID:SEQNO:TAG``, and skip any line that a power cut has damaged."""
-    found = (re.fullmatch(rf"({UUID}):([0-9]{{1,18}}):([0-9]{{1,20}})", line) for line in lines)
-    return tuple((Position(each[1], int(each[2])), each[3]) for each in found if each)
+    matches = (re.fullmatch(rf"({UUID}):([0-9]{{1,18}}):([0-9]{{1,20}})", line) for line in lines)
+    return tuple((Position(each[1], int(each[2])), each[3]) for each in matches if each)

@@ -1,11 +1,11 @@
 """Detect that another member's server has exited, from the kernel's table of TCP connections.
 
-When a process ends, its machine closes what it had open, and the other ends learn of it at once. Galera takes no
-notice: it connects again, and waits until the member has been silent for long enough. A machine that lost its power, or
-a link that is cut, closes nothing.
+When a process exits, the kernel closes its connections, and the peers notice at once. Galera ignores this: it
+reconnects and waits for the suspect timeout. A power failure or a network partition closes nothing, so it is not
+detected here.
 
-To read the kernel's table of connections takes 10 ms of CPU, so that is done once for a group. After that, the server's
-open files tell: the agent belongs to the same user, and may see them.
+Reading the table takes 10 ms of CPU time, so it is read once per membership. After that, only the server's file
+descriptors are checked. The agent can read them because it runs as the same user.
 """
 
 from __future__ import annotations
@@ -17,68 +17,65 @@ import struct
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-#: Where the server keeps the number of its process.
+#: The server's PID file.
 PID = Path("/run/mysqld/mysqld.pid")
-#: The port on which members speak, and "established", as the kernel writes them.
+#: Galera's replication port and the TCP state ESTABLISHED, as written in /proc/net/tcp.
 _PORT, _ESTABLISHED = f":{4567:04X}", "01"
 
 
 class Links:
-    """Remembers who was connected, and by which of the server's files.
-
-    Args:
-        pid: A file with the number of the server's process.
-        proc: The kernel's own folder.
-    """
+    """Tracks the server's connections to the other members. ``pid`` is the server's PID file."""
 
     def __init__(self, pid: Path = PID, proc: Path = Path("/proc")) -> None:
         self._pid, self._proc = pid, proc
         self._others: Collection[str] = ()
-        self._were: frozenset[str] = frozenset()
-        self._open: dict[str, str] = {}
+        self._ever_connected: frozenset[str] = frozenset()
+        self._sockets: dict[str, str] = {}
         self._broken = False
 
     def broken(self, others: Collection[str]) -> bool:
-        """Tell whether the connection to one of the group's members has ended.
+        """Tell whether the connection to any of these member addresses has closed.
 
-        One to which there never was a connection does not count: messages reach it by way of another member.
-
-        Args:
-            others: Addresses of all other members of the group.
+        A member that was never connected is ignored, because another member relays its messages.
         """
-        if self._broken or others != self._others or not all(_leads(file) == to for file, to in self._open.items()):
-            with contextlib.suppress(OSError, ValueError):  # a server that has just ended
-                found = connected((self._proc / "net" / "tcp").read_text("ascii"))
-                self._were = (self._were | found.keys()).intersection(others)
-                self._open = dict(self._files({found[each] for each in self._were & found.keys()}))
-                self._others, self._broken = others, not self._were <= found.keys()
+        if (
+            self._broken
+            or others != self._others
+            or not all(_link_target(file) == target for file, target in self._sockets.items())
+        ):
+            with contextlib.suppress(OSError, ValueError):  # the server has just exited
+                connections = connected((self._proc / "net" / "tcp").read_text("ascii"))
+                self._ever_connected = (self._ever_connected | connections.keys()).intersection(others)
+                self._sockets = dict(
+                    self._descriptors({connections[each] for each in self._ever_connected & connections.keys()})
+                )
+                self._others, self._broken = others, not self._ever_connected <= connections.keys()
         return self._broken
 
-    def _files(self, sockets: Collection[str]) -> Iterable[tuple[str, str]]:
-        """Find the server's files that are these sockets."""
+    def _descriptors(self, sockets: Collection[str]) -> Iterable[tuple[str, str]]:
+        """Yield the server's file descriptors that refer to these sockets, each with its socket."""
         folder = self._proc / self._pid.read_text("ascii").strip() / "fd"
         for number in os.listdir(folder):
             file = f"{folder}/{number}"
-            if (to := _leads(file)) in sockets:
-                yield file, to
+            if (target := _link_target(file)) in sockets:
+                yield file, target
 
 
-def _leads(file: str) -> str:
-    """Say where a link leads; nowhere where it is gone."""
+def _link_target(file: str) -> str:
+    """Return the target of a symbolic link, or an empty string if the link is gone."""
     with contextlib.suppress(OSError):
         return os.readlink(file)
     return ""
 
 
 def connected(table: str) -> dict[str, str]:
-    """Return the sockets by which members' traffic is exchanged, by the other end's address, no matter which end connected.
+    """Parse ``/proc/net/tcp`` and return the established replication sockets by remote address.
 
-    Args:
-        table: ``/proc/net/tcp``, whose addresses are numbers as the machine's memory holds them.
+    Both incoming and outgoing connections count. The table's addresses are in native byte order.
     """
     lines = (line.split(None, 10) for line in table.splitlines() if _PORT in line)
     return {
-        socket.inet_ntoa(struct.pack("=I", int(far.partition(":")[0], 16))): f"socket:[{inode}]"
-        for _, near, far, state, *_, inode, _ in lines
-        if state == _ESTABLISHED and _PORT in (near[-5:], far[-5:])
+        socket.inet_ntoa(struct.pack("=I", int(remote.partition(":")[0], 16))): f"socket:[{inode}]"
+        for _, local, remote, state, *_, inode, _ in lines
+        if state == _ESTABLISHED and _PORT in (local[-5:], remote[-5:])
     }

@@ -1,4 +1,4 @@
-"""Where a member keeps its files, as seen from inside its container."""
+"""File paths inside a member's container."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ CONFIG = RUN / "my.cnf"
 REPORT = RUN / "startup.json"
 #: Exists until the member may serve, and holds the reason.
 STARTING = RUN / "starting"
-#: Makes the health check pass before the member is Synced, because the members' name resolves only to healthy tasks.
+#: Makes the health check pass before the member is Synced, because Docker's DNS returns only healthy tasks.
 VISIBLE = RUN / "recovering"
 #: Created by the health check when it first finds the member Synced.
 READY = RUN / "ready"
-#: The reader's process ID, the size and the name of the init script that is running.
+#: Describes the running init script: the PID of the process that reads it, its size and its name.
 SCRIPT = RUN / "script"
 SOCKET = Path("/run/mysqld/mysqld.sock")
 #: The operator's server settings.

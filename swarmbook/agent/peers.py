@@ -17,12 +17,12 @@ from swarmbook.agent.paths import REPORT
 from swarmbook.agent.startup import Decision, Report, State
 
 PORT = 9200
-#: Seconds that all agents together have to answer.
-_ANSWER_S = 1.5
-_MOST_BYTES = 65536
+#: Overall timeout for querying all agents, in seconds.
+_TIMEOUT_S = 1.5
+_MAX_RESPONSE_BYTES = 65536
 
 
-def written(report: Report, decision: Decision) -> str:
+def to_json(report: Report, decision: Decision) -> str:
     """Return the supervisor's part of a report as JSON, with the reason for its wait."""
     return json.dumps(
         {
@@ -41,38 +41,38 @@ def written(report: Report, decision: Decision) -> str:
 
 
 def own_report() -> dict[str, Any]:
-    """Return what this member's supervisor has :func:`written`; empty before that."""
+    """Return the report that this member's supervisor has published, or an empty dictionary if there is none yet."""
     with contextlib.suppress(FileNotFoundError):
         return dict(json.loads(REPORT.read_text("utf-8")))
     return {}
 
 
 def read_report(address: str, answer: bytes) -> Report | None:
-    """Read an agent's answer to ``GET /``; None if it is not one."""
+    """Parse an agent's response to ``GET /``, or return None if it is invalid."""
     try:
-        said = json.loads(answer.partition(b"\r\n\r\n")[2])
+        body = json.loads(answer.partition(b"\r\n\r\n")[2])
         # An agent of release 0.1.0 passes on no report.
-        own: Mapping[str, Any] = said.get("startup", {"state": "unknown" if said.get("gathering") else "waiting"})
-        state = State(own.get("state", "unknown"))
-        if said["fresh"] is True and said["primary"] is True:
+        startup: Mapping[str, Any] = body.get("startup", {"state": "unknown" if body.get("gathering") else "waiting"})
+        state = State(startup.get("state", "unknown"))
+        if body["fresh"] is True and body["primary"] is True:
             state = State.PRIMARY
-        elif said["fresh"] is True and said.get("component") == "non-Primary":
+        elif body["fresh"] is True and body.get("component") == "non-Primary":
             state = State.NON_PRIMARY
         return Report(
-            _name(said["member"]),
+            _name(body["member"]),
             state,
-            _uuid(own.get("ticket", "")),
-            tuple(map(_name, own.get("members", ()))),
+            _uuid(startup.get("ticket", "")),
+            tuple(map(_name, startup.get("members", ()))),
             Data(
-                Condition(own.get("condition", "none")),
-                read_position(own.get("position", "")),
-                read_forks(said.get("forks", ())),
+                Condition(startup.get("condition", "none")),
+                read_position(startup.get("position", "")),
+                read_forks(body.get("forks", ())),
             ),
-            _uuid((state is State.PRIMARY and said.get("history")) or own.get("history", "")),
-            tuple((_name(name), _uuid(ticket)) for name, ticket in own.get("view", ())),
-            changing=said.get("changing") is True,
-            synced=said.get("reader") is True,
-            writer=bool(said.get("writer") or said.get("leaving")),
+            _uuid((state is State.PRIMARY and body.get("history")) or startup.get("history", "")),
+            tuple((_name(name), _uuid(ticket)) for name, ticket in startup.get("view", ())),
+            changing=body.get("changing") is True,
+            synced=body.get("reader") is True,
+            writer=bool(body.get("writer") or body.get("leaving")),
             address=address,
         )
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
@@ -97,15 +97,19 @@ def _checked(pattern: str, text: str) -> str:
 def resolve(name: str, subnet: str) -> list[str]:
     """Return the addresses of a name that lie in a subnet. The final dot keeps search domains out of the lookup."""
     try:
-        found = {str(each[4][0]) for each in socket.getaddrinfo(f"{name}.", None, socket.AF_INET, socket.SOCK_STREAM)}
+        addresses = {
+            str(each[4][0]) for each in socket.getaddrinfo(f"{name}.", None, socket.AF_INET, socket.SOCK_STREAM)
+        }
     except OSError:
         return []
-    return sorted(each for each in found if ipaddress.ip_address(each) in ipaddress.ip_network(subnet, strict=False))
+    return sorted(
+        each for each in addresses if ipaddress.ip_address(each) in ipaddress.ip_network(subnet, strict=False)
+    )
 
 
-def ask(addresses: Iterable[str]) -> dict[str, bytes]:
-    """Ask the agents at these addresses concurrently, and return what each has answered in time."""
-    deadline, answers = time.monotonic() + _ANSWER_S, dict.fromkeys(addresses, b"")
+def fetch(addresses: Iterable[str]) -> dict[str, bytes]:
+    """Query the agents at these addresses concurrently, and return the bytes received from each before the timeout."""
+    deadline, answers = time.monotonic() + _TIMEOUT_S, dict.fromkeys(addresses, b"")
     with contextlib.ExitStack() as stack:
         names = {stack.enter_context(socket.socket()): address for address in answers}
         for connection, address in names.items():
@@ -122,12 +126,12 @@ def ask(addresses: Iterable[str]) -> dict[str, bytes]:
                     reading.add(connection)
             for connection in readable:
                 with contextlib.suppress(OSError):
-                    answers[names[connection]] += (part := connection.recv(_MOST_BYTES))
-                    if part and len(answers[names[connection]]) < _MOST_BYTES:
+                    answers[names[connection]] += (part := connection.recv(_MAX_RESPONSE_BYTES))
+                    if part and len(answers[names[connection]]) < _MAX_RESPONSE_BYTES:
                         reading.add(connection)
     return answers
 
 
 def reports(addresses: Iterable[str]) -> list[Report]:
     """Return the reports of the members at these addresses that answer."""
-    return [report for address, answer in ask(addresses).items() if (report := read_report(address, answer))]
+    return [report for address, answer in fetch(addresses).items() if (report := read_report(address, answer))]

@@ -1,50 +1,42 @@
 """Choose the agent's polling interval. Pure.
 
-A look costs a query, and where the server does not answer, a whole process of the client's. On a busy computer looks
-take longer; an agent that looked again at once would make it busier still.
+Each poll costs a query, and also a new client process while the server is unresponsive. Polls take longer under load,
+and polling again at once would add to that load.
 """
 
 from __future__ import annotations
 
-#: Seconds from one look to the next.
-EVERY_S = 0.1
-#: ... for a member that is at ease: there is no election, or it is Synced and nothing has changed for CALM_S.
-EASY_S = 0.4
-#: Seconds without any change after which a member counts as calm.
-CALM_S = 3.0
-#: Age, in seconds, from which a look says nothing any more.
-FRESH_S = 1.0
-#: Longest pause, in seconds, while the server does not answer.
-SILENT_S = 1.0
-#: ... while none listens: it starts, or waits for its data. To see that takes no client, and others wait for the
-#: member.
-SOON_S = 0.2
-#: Longest pause, in seconds, after a look that took long.
-BUSY_S = 0.3
+#: The normal polling interval. All values here are in seconds.
+POLL_INTERVAL_S = 0.1
+#: The interval for an idle member: election is disabled, or the member is Synced and stable.
+IDLE_INTERVAL_S = 0.4
+#: Time without any change after which a member counts as stable.
+STABLE_AFTER_S = 3.0
+#: Age at which an observation is too old to report.
+MAX_STATUS_AGE_S = 1.0
+#: The longest interval while the server is unresponsive.
+MAX_BACKOFF_S = 1.0
+#: The interval while the server is not listening yet. The check needs no client, and other members are waiting.
+STARTUP_INTERVAL_S = 0.2
+#: The longest extra pause after a slow poll.
+MAX_BUSY_PAUSE_S = 0.3
 
 
 class PollInterval:
-    """Remembers for how long the server has been silent."""
+    """Computes the pause between polls, with exponential backoff while the server is unresponsive."""
 
     def __init__(self) -> None:
-        self._every = EVERY_S
+        self._interval = POLL_INTERVAL_S
 
-    def pause(self, took_s: float, *, answered: bool, easy: bool = False, listens: bool = True) -> float:
-        """Return the seconds to rest after a look.
-
-        Args:
-            took_s: Seconds that the look took.
-            answered: Whether the server answered.
-            easy: Whether the member is at ease.
-            listens: Whether a server listens at all.
-        """
-        if not listens:
-            self._every = SOON_S
+    def pause(self, took_s: float, *, answered: bool, idle: bool = False, listening: bool = True) -> float:
+        """Return the seconds to sleep after a poll that took ``took_s`` seconds."""
+        if not listening:
+            self._interval = STARTUP_INTERVAL_S
         elif answered:
-            self._every = EASY_S if easy else EVERY_S
+            self._interval = IDLE_INTERVAL_S if idle else POLL_INTERVAL_S
         else:
-            self._every = min(self._every * 2, SILENT_S)
-        # An agent that has not looked for FRESH_S takes itself for one that was frozen, and a writer steps back: the
-        # next look ends before.
-        left_s = 0.95 * FRESH_S - 2 * took_s
-        return max(self._every - took_s, min(took_s, BUSY_S, left_s), 0.0)
+            self._interval = min(self._interval * 2, MAX_BACKOFF_S)
+        # The next poll must finish within MAX_STATUS_AGE_S. Otherwise the agent assumes that it was frozen, and stops
+        # reporting the writer role.
+        left_s = 0.95 * MAX_STATUS_AGE_S - 2 * took_s
+        return max(self._interval - took_s, min(took_s, MAX_BUSY_PAUSE_S, left_s), 0.0)

@@ -17,8 +17,8 @@ from swarmbook.agent.paths import CONFIG
 
 #: Runs the rest of a command line as the server's user.
 AS_MYSQL = ("setpriv", "--no-new-privs", "--reuid=mysql", "--regid=mysql", "--init-groups")
-#: Seconds that the agent has to hand over the writer's role, and that the announcer has to leave Consul.
-_STOP_S = {"agent": 15.0, "announcer": 3.0}
+#: Seconds that the agent gets to hand over the writer role, and that the announcer gets to deregister from Consul.
+_STOP_TIMEOUTS_S = {"agent": 15.0, "announcer": 3.0}
 #: Minimum seconds between two starts of the agent or the announcer.
 _RESPAWN_S = 0.5
 
@@ -90,12 +90,12 @@ class Processes:
         command = [*AS_MYSQL, "mariadbd", f"--defaults-file={CONFIG}", *options]
         self.server = self.start(command, env={**os.environ, **environment})
 
-    def stop_server(self, how: signal.Signals = signal.SIGTERM, timeout_s: float = float("inf")) -> int:
+    def stop_server(self, stop_signal: signal.Signals = signal.SIGTERM, timeout_s: float = float("inf")) -> int:
         """Stop the server, kill it if that takes too long, and return its exit code."""
         server, self.server = self.server, None
         assert server is not None
-        server.send_signal(how)
-        if not self._ended(server, timeout_s):
+        server.send_signal(stop_signal)
+        if not self._wait_for_exit(server, timeout_s):
             server.kill()
         code = server.wait()
         return code if code >= 0 else 128 - code
@@ -129,17 +129,17 @@ class Processes:
                 self.keep_running(name, command, environment)
 
     def shut_down(self) -> int | None:
-        """Leave Consul, hand over the writer's role, and then stop the server; return its exit code if there was one."""
+        """Deregister from Consul, hand over the writer role, then stop the server and return its exit code, if any."""
         for process, *_ in self._services.values():
             process.terminate()
         if self.server is None:
             return None
         if self.server.poll() is None:
             for name, (process, *_) in self._services.items():
-                self._ended(process, _STOP_S[name])
+                self._wait_for_exit(process, _STOP_TIMEOUTS_S[name])
         return self.stop_server()
 
-    def _ended(self, process: subprocess.Popen[bytes], timeout_s: float) -> bool:
+    def _wait_for_exit(self, process: subprocess.Popen[bytes], timeout_s: float) -> bool:
         deadline = time.monotonic() + timeout_s
         while process.poll() is None and time.monotonic() < deadline:
             self._pause(0.1)

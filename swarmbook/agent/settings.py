@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from swarmbook.agent.evs_timeouts import LARGE, MOST, PATIENT, Timeouts
+from swarmbook.agent.evs_timeouts import LARGE, MAX_SMALL_GROUP, PATIENT, Timeouts
 from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, SETTINGS, SOCKET
 from swarmbook.agent.processes import Failure
 
@@ -30,7 +30,7 @@ _VARIABLES = {
 }
 _WAN = Timeouts(30.0, 60.0, 3.0, 1.0)
 #: A copy of the operator's settings, which the state transfer scripts can read as the user mysql.
-_OWN = RUN / "galera.cnf"
+_CUSTOM_CONFIG = RUN / "galera.cnf"
 
 _SERVER = """\
 [client]
@@ -107,19 +107,17 @@ class Settings:
     """A member's settings.
 
     Args:
-        cluster: The cluster's name.
-        member: The member's name.
         peers: The DNS name that resolves to all healthy members.
         subnet: The overlay network.
-        database: The application's database; may be empty.
-        user: The application's user; may be empty.
+        database: The application's database, which may be empty.
+        user: The application's user, which may be empty.
         network: ``lan``, ``fast`` or ``wan``.
         gcache_mb: The size of Galera's write-set cache.
-        timeout_s: How long the member waits for others before its container exits.
-        founding: The content that a bootstrap mark must have.
+        timeout_s: How long the member waits for the others before its container exits.
+        bootstrap_token: The content that a bootstrap marker must have.
         address: The member's address on the overlay network.
-        tls: The folder of its certificates.
-        own: The operator's server settings.
+        tls: The directory of its certificates.
+        custom_config: The operator's server settings.
         connect_limit: The socat option that limits a connection attempt.
     """
 
@@ -132,22 +130,24 @@ class Settings:
     network: str
     gcache_mb: int
     timeout_s: int
-    founding: str
+    bootstrap_token: str
     address: str
     tls: Path
-    own: str
+    custom_config: str
     connect_limit: str
 
-    def own_value(self, name: str) -> str | None:
-        """Return the value that the operator gave a server variable; None if the operator gave none."""
-        found = re.findall(rf"^\s*{name.replace('_', '[-_]')}[ \t]*(?:=[ \t]*(.*))?$", self.own, re.MULTILINE)
-        return re.sub("[\"']", "", found[-1]) if found else None
+    def custom_value(self, name: str) -> str | None:
+        """Return the operator's value for a server variable, or None if it is not set."""
+        values = re.findall(
+            rf"^\s*{name.replace('_', '[-_]')}[ \t]*(?:=[ \t]*(.*))?$", self.custom_config, re.MULTILINE
+        )
+        return re.sub("[\"']", "", values[-1]) if values else None
 
     def timeouts(self, size: int) -> Timeouts:
         """Return the group timeouts with which a server starts. The agent shortens them once the group is settled."""
-        return _WAN if self.network == "wan" else LARGE if size > MOST else PATIENT
+        return _WAN if self.network == "wan" else LARGE if size > MAX_SMALL_GROUP else PATIENT
 
-    def configuration(self, peers: str, size: int, more: Sequence[str] = (), socket: Path = SOCKET) -> str:
+    def configuration(self, peers: str, size: int, extra_lines: Sequence[str] = (), socket: Path = SOCKET) -> str:
         """Return the server's configuration.
 
         Nothing goes on the command line: the state transfer script passes that to mariadb-backup, which refuses unknown
@@ -156,7 +156,7 @@ class Settings:
         Args:
             peers: The addresses to connect to, separated by commas.
             size: The number of members.
-            more: Further lines for the server.
+            extra_lines: Additional lines for the server section.
             socket: The server's Unix socket.
         """
         timeouts = self.timeouts(size)
@@ -165,31 +165,33 @@ class Settings:
             f"gmcast.listen_addr=ssl://{self.address}:4567;ist.recv_addr={self.address}",
             f"gcache.size={self.gcache_mb}M;gcache.recover=yes",
             f"evs.inactive_check_period=PT{10 if timeouts is _WAN else 0.2}S",
-            f"evs.keepalive_period=PT{timeouts.keepalive_s:g}S;evs.join_retrans_period=PT{timeouts.again_s:g}S",
+            f"evs.keepalive_period=PT{timeouts.keepalive_s:g}S;evs.join_retrans_period=PT{timeouts.join_retrans_s:g}S",
             f"evs.suspect_timeout=PT{timeouts.suspect_s:g}S;evs.inactive_timeout=PT{timeouts.inactive_s:g}S",
             f"evs.install_timeout=PT{timeouts.inactive_s:g}S",
             # Fewer keepalives on the many connections of a large group, which also takes longer to admit a member.
             "gmcast.peer_timeout=PT9S;pc.wait_prim_timeout=PT2M" if timeouts is LARGE else "",
-            self.own_value("wsrep_provider_options"),  # last, so that it takes precedence
+            self.custom_value("wsrep_provider_options"),  # last, so that it takes precedence
         ]
-        if self.own_value("log_bin") is not None:
-            # What a member writes without Galera is counted in a GTID domain of its own.
-            checksum = int(_output("cksum", given=f"{self.member}\n").split()[0])
-            more = [*more, f"gtid_domain_id = {100_000 + checksum % 900_000}"]
+        if self.custom_value("log_bin") is not None:
+            # Writes that bypass Galera get a separate GTID domain on each member.
+            checksum = int(_output("cksum", stdin=f"{self.member}\n").split()[0])
+            extra_lines = [*extra_lines, f"gtid_domain_id = {100_000 + checksum % 900_000}"]
         return _SERVER.format(
-            **vars(self) | {"own": _OWN, "peers": peers},
+            **vars(self) | {"own": _CUSTOM_CONFIG, "peers": peers},
             socket=socket,
             data=DATA,
             root=ROOT,
             memory_mb=os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 20,
             options=";".join(filter(None, options)),
-            more="".join(f"{line}\n" for line in more),
+            more="".join(f"{line}\n" for line in extra_lines),
         )
 
-    def configure(self, peers: str, size: int = 1, more: Sequence[str] = (), socket: Path = SOCKET) -> dict[str, str]:
+    def configure(
+        self, peers: str, size: int = 1, extra_lines: Sequence[str] = (), socket: Path = SOCKET
+    ) -> dict[str, str]:
         """Write the server's :meth:`configuration`, and return the environment variables that the server needs."""
-        write_private(_OWN, self.own)
-        write_private(CONFIG, self.configuration(peers, size, more, socket))
+        write_private(_CUSTOM_CONFIG, self.custom_config)
+        write_private(CONFIG, self.configuration(peers, size, extra_lines, socket))
         # A joiner that has lost its donor stays in the group until the others have evicted the donor (see the
         # Dockerfile).
         return {"GALERA_STAY_S": f"{3 * self.timeouts(size).suspect_s + 3:g}"}
@@ -205,15 +207,15 @@ def read_settings(environment: Mapping[str, str], tls: Path) -> Settings:
     for name, (pattern, _) in _VARIABLES.items():
         if not re.fullmatch(pattern, values[name]):
             raise Failure(f"{name} must match {pattern}, but is {values[name]!r}")
-    cluster, member, peers, subnet, database, user, network, gcache_mb, timeout_s, founding = values.values()
+    cluster, member, peers, subnet, database, user, network, gcache_mb, timeout_s, bootstrap_token = values.values()
     address = re.search(r" inet ([0-9.]+)", _output("ip", "-4", "-o", "addr", "show", "to", subnet))
     if not address:
         raise Failure(f"this container has no address in GALERA_SUBNET {subnet}")
-    own = SETTINGS.read_text("utf-8") if SETTINGS.exists() else ""
+    custom_config = SETTINGS.read_text("utf-8") if SETTINGS.exists() else ""
     # Debian 12's socat treats connect-timeout on a listener as an error.
     limit = "tcp-syncnt=1" if "socat version 1.7." in _output("socat", "-V") else "connect-timeout=1"
     numbers = int(gcache_mb), int(timeout_s)
-    return Settings(cluster, member, peers, subnet, database, user, network, *numbers, founding, address[1], tls, own, limit)  # fmt: skip
+    return Settings(cluster, member, peers, subnet, database, user, network, *numbers, bootstrap_token, address[1], tls, custom_config, limit)  # fmt: skip
 
 
 def write_private(path: Path, text: str) -> None:
@@ -225,5 +227,5 @@ def write_private(path: Path, text: str) -> None:
     new.replace(path)
 
 
-def _output(*command: str, given: str = "") -> str:
-    return subprocess.run(command, input=given, stdout=subprocess.PIPE, text=True, check=False).stdout
+def _output(*command: str, stdin: str = "") -> str:
+    return subprocess.run(command, input=stdin, stdout=subprocess.PIPE, text=True, check=False).stdout

@@ -19,10 +19,10 @@ from swarmbook.agent.history import Condition, Data, Fork, Position, choose, div
 
 #: Stands in for a member's name when only an operator's decision can end the wait.
 OPERATOR = "operator"
-#: The reason with which a member confirms that it follows :attr:`Orders.hold`.
+#: The reason that a member reports to confirm that it obeys :attr:`Orders.hold`.
 HELD = "swarmbook recover is comparing the members"
-#: Seconds for which Galera gets the chance to settle by itself, and for which a new cluster waits for one more member.
-_PATIENT_S = 30.0
+#: Seconds that Galera gets to recover by itself, and that a new cluster waits for a late member.
+_GRACE_S = 30.0
 #: Seconds after which a server that has not reached its group is assumed to be stuck.
 _STUCK_S = 10.0
 
@@ -31,7 +31,7 @@ View = tuple[tuple[str, str], ...]
 
 
 class State(str, Enum):
-    """What a member is doing."""
+    """A member's startup state."""
 
     #: Its supervisor is still reading the data, or its server does not answer.
     UNKNOWN = "unknown"
@@ -47,18 +47,15 @@ class State(str, Enum):
 
 @dataclass(frozen=True)
 class Report:
-    """What a member reports about itself.
+    """A member's report about itself.
 
     Args:
-        name: Its name.
-        state: What it is doing.
         ticket: The ID of its current wait. Empty until it has read its position, and for the image of release 0.1.0.
         members: The configured members, as far as it knows.
         data: Its data when it began to wait, with its current forks.
-        history: The UUID of the cluster that its server is in or resumes; empty if unknown.
-        view: The view that it resumes.
+        history: The UUID of the cluster that its server is in or is resuming, or empty if unknown.
+        view: The view that it is resuming.
         changing: Its group is agreeing on a new membership.
-        synced: It is Synced.
         writer: It is the writer, or is handing over.
         address: Its address on the overlay network.
     """
@@ -78,23 +75,23 @@ class Report:
 
 @dataclass(frozen=True)
 class Orders:
-    """What swarmbook has told a member through files in its data folder.
+    """Instructions that swarmbook leaves for a member as files in its data folder.
 
     Args:
-        hold: ``swarmbook recover`` is comparing the members: stop a server that is not primary, and do not resume.
-        chosen: Bootstrap, if the data is at this position.
-        new_history: That gives up commits, so the cluster needs a new UUID.
-        founder: This member has just created the database, and no client has been able to use it yet.
+        hold: ``swarmbook recover`` is comparing the members. Stop a server that is not primary, and do not resume.
+        chosen: Bootstrap if the data is at this position.
+        new_history: The bootstrap discards commits, so the cluster needs a new UUID.
+        created_database: This member has just created the database, and no client has been able to use it yet.
     """
 
     hold: bool = False
     chosen: Position | None = None
     new_history: bool = False
-    founder: bool = False
+    created_database: bool = False
 
 
 class Action(str, Enum):
-    """What the supervisor does."""
+    """The actions that a supervisor can take."""
 
     WAIT = "wait"
     JOIN = "join"
@@ -135,13 +132,7 @@ class Decision:
 
 
 def decide(me: Report, peers: Sequence[Report], orders: Orders) -> Decision:
-    """Decide what a member's supervisor does next.
-
-    Args:
-        me: The member's own report.
-        peers: The reports of the other members that answered.
-        orders: The member's orders.
-    """
+    """Decide the supervisor's next action from its own report, the other members' reports and its orders."""
     if me.state in (State.PRIMARY, State.UNKNOWN):
         return Decision()
     serving = tuple(peer for peer in peers if peer.state is State.PRIMARY)
@@ -174,7 +165,7 @@ def _join(me: Report, serving: tuple[Report, ...]) -> Decision:
     return Decision(
         Action.JOIN,
         "the group's membership is changing" if changing else "a primary component is serving",
-        _PATIENT_S if changing else 0.0,
+        _GRACE_S if changing else 0.0,
         peers=serving,
         history=history,
         forks=forks,
@@ -184,9 +175,11 @@ def _join(me: Report, serving: tuple[Report, ...]) -> Decision:
 
 def _after_outage(me: Report, others: Mapping[str, Report | None], orders: Orders) -> Decision:
     usable, unsafe = me.data.condition is not Condition.NONE, me.data.condition is Condition.UNSAFE
-    if usable and (at := orders.chosen) is not None and at == me.data.position:
+    if usable and (position := orders.chosen) is not None and position == me.data.position:
         # A member that began to join has taken over forks that its own data never reached.
-        forks = tuple(takewhile(lambda fork: fork[0].uuid != at.uuid or fork[0].seqno < at.seqno, me.data.forks))
+        forks = tuple(
+            takewhile(lambda fork: fork[0].uuid != position.uuid or fork[0].seqno < position.seqno, me.data.forks)
+        )
         new_history = orders.new_history or unsafe
         return Decision(Action.BOOTSTRAP, "swarmbook chose this member", forks=forks, new_history=new_history)
     if orders.hold:
@@ -195,19 +188,19 @@ def _after_outage(me: Report, others: Mapping[str, Report | None], orders: Order
         return Decision(why="this member is not in its list of members", waits_for=(OPERATOR,))
     if usable and not others:
         return Decision(Action.BOOTSTRAP, "it is the only member")
-    there = tuple(peer for peer in others.values() if peer)
-    for peer in there:
+    reported = tuple(peer for peer in others.values() if peer)
+    for peer in reported:
         if peer.state is State.RESUMING and (me.name, me.ticket) in peer.view:
-            return _resume(me, there, peer.view, peer.history, peer.data.forks)
-    waiting = {each.name: each for each in (me, *there) if each.state is State.WAITING}
+            return _resume(me, reported, peer.view, peer.history, peer.data.forks)
+    waiting = {each.name: each for each in (me, *reported) if each.state is State.WAITING}
     choice = choose({name: waiting[name].data if name in waiting else None for name in sorted([me.name, *others])})
     if choice.best:
         best = waiting[choice.best].data
         assert best.position is not None
         view = tuple(sorted((name, each.ticket) for name, each in waiting.items()))
-        return _resume(me, there, view, best.position.uuid, best.forks)
-    if orders.founder and usable:
-        return Decision(Action.BOOTSTRAP, f"the database is new, and {choice.obstacles[0]}", _PATIENT_S)
+        return _resume(me, reported, view, best.position.uuid, best.forks)
+    if orders.created_database and usable:
+        return Decision(Action.BOOTSTRAP, f"the database is new, and {choice.obstacles[0]}", _GRACE_S)
     if choice.missing:
         # A member whose server is still running stops it only once the absent members are back.
         return _wait_for(tuple(name for name in choice.missing if others[name] is None) or choice.missing)
@@ -229,11 +222,11 @@ def _supervise(me: Report, others: Mapping[str, Report | None], serving: Sequenc
         if me.state is State.JOINING:
             return Decision()
         same = me.state is State.RESUMING or serving[0].history in ("", me.history)
-        return Decision(Action.RESTART, "a primary component is serving without it", _PATIENT_S if same else 0.0)
+        return Decision(Action.RESTART, "a primary component is serving without it", _GRACE_S if same else 0.0)
     if orders.hold:
         return Decision(Action.RESTART, HELD)
-    if moved := [name for name, ticket in me.view if (peer := others.get(name)) and peer.ticket != ticket]:
-        return Decision(Action.RESTART, f"{', '.join(moved)} restarted")
+    if restarted := [name for name, ticket in me.view if (peer := others.get(name)) and peer.ticket != ticket]:
+        return Decision(Action.RESTART, f"{', '.join(restarted)} restarted")
     if missing := tuple(name for name, peer in others.items() if peer is None):
         return Decision() if me.state is State.JOINING else _wait_for(missing)
     states = {peer.state for peer in others.values() if peer}
@@ -241,5 +234,5 @@ def _supervise(me: Report, others: Mapping[str, Report | None], serving: Sequenc
     if me.state is State.RESUMING or State.UNKNOWN in states or starting:
         return Decision()
     # A stopped member cannot merge with the running ones, so there is no point in giving Galera time for that.
-    after_s = _STUCK_S if me.state is State.JOINING else 0.0 if State.WAITING in states else _PATIENT_S
+    after_s = _STUCK_S if me.state is State.JOINING else 0.0 if State.WAITING in states else _GRACE_S
     return Decision(Action.RESTART, "all members have answered, and none is primary", after_s)

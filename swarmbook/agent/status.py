@@ -9,56 +9,55 @@ from dataclasses import dataclass
 from swarmbook.agent.paths import ROOT
 from swarmbook.agent.replica import Replica
 
-#: When the member's certificates end: they do not change while its container lives, so its entrypoint has written it
-#: down.
+#: Holds the certificate expiry metrics. The entrypoint writes it when it installs the certificates.
 CERTIFICATES = "/run/galera/certificates"
 
 
 @dataclass(frozen=True)
 class Status:
-    """What the agent says, and of when it is."""
+    """The agent's status and its timestamp. ``writer``, ``reader`` and ``reads`` are HTTP status codes."""
 
     writer: int = 503
     reader: int = 503
-    at: float = float("-inf")
+    observed_at: float = float("-inf")
     state: str = "starting"
-    who: str = ""
+    writer_name: str = ""
     term: int = 0
     asked: str = ""
     primary: bool = False
     component: str = ""
     history: str = ""
     members: int = 0
-    changing: bool = False  # the group is agreeing on who belongs to it
+    changing: bool = False  # the group is agreeing on a new membership
     read_only: bool = True
     why: str = ""
     follows: str = ""
     replica: Replica | None = None
-    reads: int = 503  # the answer to the reader endpoint
+    reads: int = 503  # the response to HAProxy's reader check
     full: bool = False  # max_connections is reached
 
     def standby(self) -> dict[str, object]:
-        """Say which cluster is followed; and how, where this is the member that does so."""
+        """Return the source cluster's name, and the replication state if this member runs the replica."""
         if self.replica is None:
             return {"of": self.follows}
-        found = self.replica
-        return {"of": self.follows, "state": found.state, "seconds": found.seconds, "received": found.received, "error": found.error}  # fmt: skip
+        replica = self.replica
+        return {"of": self.follows, "state": replica.state, "seconds": replica.seconds, "received": replica.received, "error": replica.error}  # fmt: skip
 
 
-def metrics(word: Status, writer: bool, reader: bool, fresh: bool, waits_for: Sequence[str] = ()) -> str:
-    """Say it as Prometheus reads it; of a look that is too old, that the member is neither, and in no primary component."""
-    found = {
-        "writer": writer, "synced": reader, "primary": fresh and word.primary, "open": fresh and not word.read_only, "term": word.term, "fresh": fresh,
-        "diverged_datadirs": len(list(ROOT.glob("forked-*"))), "connections_exhausted": fresh and word.full,
+def metrics(status: Status, writer: bool, reader: bool, fresh: bool, waits_for: Sequence[str] = ()) -> str:
+    """Return the status as Prometheus metrics. A stale status reports no role and no primary component."""
+    gauges = {
+        "writer": writer, "synced": reader, "primary": fresh and status.primary, "open": fresh and not status.read_only, "term": status.term, "fresh": fresh,
+        "diverged_datadirs": len(list(ROOT.glob("forked-*"))), "connections_exhausted": fresh and status.full,
     }  # fmt: skip
-    if fresh and word.follows:
-        found["follows"] = True
-    if fresh and word.replica is not None:
-        found["replica_runs"] = word.replica.state == "runs"
-        if word.replica.seconds is not None:
-            found["replica_behind_seconds"] = word.replica.seconds
+    if fresh and status.follows:
+        gauges["follows"] = True
+    if fresh and status.replica is not None:
+        gauges["replica_runs"] = status.replica.state == "runs"
+        if status.replica.seconds is not None:
+            gauges["replica_behind_seconds"] = status.replica.seconds
     lines = [
-        f"# TYPE swarmbook_member_{name} gauge\nswarmbook_member_{name} {int(value)}" for name, value in found.items()
+        f"# TYPE swarmbook_member_{name} gauge\nswarmbook_member_{name} {int(value)}" for name, value in gauges.items()
     ]
     if waits_for:
         lines.append("# TYPE swarmbook_member_waiting_for gauge")

@@ -1,4 +1,4 @@
-"""Process 1 of a member's container: observes, asks :func:`swarmbook.agent.startup.decide`, and carries out the decision."""
+"""Process 1 of a member's container. It carries out the decisions of :func:`swarmbook.agent.startup.decide`."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import time
 from dataclasses import replace
 
 from swarmbook.agent import bootstrap, certificates, datadir, peers, time_zones
-from swarmbook.agent.evs_timeouts import MOST
+from swarmbook.agent.evs_timeouts import MAX_SMALL_GROUP
 from swarmbook.agent.history import NOTHING, Condition, Data, Position
 from swarmbook.agent.paths import DATA, READY, REPORT, RUN, SOCKET, STARTING, VISIBLE
 from swarmbook.agent.processes import AS_MYSQL, Failure, Processes, ServerEnded, Stopped, as_mysql, log, show_errors
@@ -19,8 +19,8 @@ from swarmbook.agent.startup import Action, Decision, Report, State, decide
 
 #: Seconds for which a member that stopped cleanly stays out of DNS. It usually finds the cluster in that time.
 _HIDDEN_S = 3.0
-#: Seconds after which a waiting member asks the others less often.
-_EAGER_S = 30.0
+#: Seconds after which a waiting member polls the others less often.
+_FAST_POLL_S = 30.0
 
 
 def _new_uuid() -> str:
@@ -34,23 +34,23 @@ class Supervisor:
 
     def __init__(self, settings: Settings, processes: Processes) -> None:
         self._settings, self._processes = settings, processes
-        self._me = Report(settings.member)
-        self._decision, self._decided = Decision(), 0.0
+        self._report = Report(settings.member)
+        self._decision, self._decided_at = Decision(), 0.0
         self._published = ""
-        self._recovered = ""  # InnoDB's position, if it was asked
+        self._recovered = ""  # the position from InnoDB recovery, if it ran
         self._view_id = ""
-        self._began = time.monotonic()
+        self._state_since = time.monotonic()
         self._upgrade = False
         self._has_time_zones = False
-        self._giver: subprocess.Popen[bytes] | None = None
+        self._copy_server: subprocess.Popen[bytes] | None = None
 
     def run(self) -> None:
         """Supervise until the container has to exit, which is always by an exception."""
         settings, processes = self._settings, self._processes
-        create = bootstrap.is_ordered(settings)
-        if create and (there := [peer.name for peer in self._peers() if peer.state is not State.UNKNOWN]):
+        create = bootstrap.is_requested(settings)
+        if create and (running := [peer.name for peer in self._peers() if peer.state is not State.UNKNOWN]):
             raise Failure(
-                f"the cluster already has running members ({', '.join(there)}), so no second cluster is bootstrapped. Run notebook 07 again"
+                f"the cluster already has running members ({', '.join(running)}), so no second cluster is bootstrapped. Run notebook 07 again"
             )
         self._upgrade = datadir.needs_upgrade()
         self._start_services()
@@ -66,7 +66,7 @@ class Supervisor:
         try:
             self._supervise()
         except (Stopped, Failure):
-            if self._me.state is State.RESUMING:  # it has opened no data yet, and may ignore SIGTERM
+            if self._report.state is State.RESUMING:  # it has opened no data yet, and may ignore SIGTERM
                 processes.stop_server(signal.SIGKILL)
             raise
 
@@ -76,16 +76,20 @@ class Supervisor:
             if me.state is State.PRIMARY and me.synced:
                 self._finish_start()
             settled = me.state in (State.PRIMARY, State.UNKNOWN)
-            self._consider(decide(me, () if settled else self._peers(), datadir.orders(me.name)), me.state)
-            eager = time.monotonic() - self._began < _EAGER_S and len(me.members) <= MOST
-            self._processes.sleep(0.1 if eager and me.state is State.WAITING else 0.5 if eager else 1.0)
+            self._handle(decide(me, () if settled else self._peers(), datadir.orders(me.name)), me.state)
+            poll_fast = time.monotonic() - self._state_since < _FAST_POLL_S and len(me.members) <= MAX_SMALL_GROUP
+            self._processes.sleep(0.1 if poll_fast and me.state is State.WAITING else 0.5 if poll_fast else 1.0)
 
     def _start_services(self) -> None:
         settings = self._settings
-        own = settings.own_value("wsrep_provider_options") or ""
-        # The agent leaves timeouts alone that the operator has set.
-        network = "own" if "evs.suspect_timeout" in own or "evs.inactive_timeout" in own else settings.network
-        events = "OFF" if (settings.own_value("event_scheduler") or "").upper() in ("OFF", "0", "DISABLED") else "ON"
+        provider_options = settings.custom_value("wsrep_provider_options") or ""
+        # The agent does not change timeouts that the operator has set.
+        network = (
+            "own"
+            if "evs.suspect_timeout" in provider_options or "evs.inactive_timeout" in provider_options
+            else settings.network
+        )
+        events = "OFF" if (settings.custom_value("event_scheduler") or "").upper() in ("OFF", "0", "DISABLED") else "ON"
         environment = {"GALERA_NETWORK": network, "GALERA_EVENTS": events}
         self._processes.keep_running("agent", [*AS_MYSQL, "galera-agent"], environment)
         if os.environ.get("CONSUL_ADDR"):
@@ -93,62 +97,65 @@ class Supervisor:
             self._processes.keep_running("announcer", ["galera-announcer"], {**address, **os.environ})
 
     def _share_new_database(self) -> None:
-        """If the database has just been created, give a copy to the other members, or take the founder's."""
-        founder = "".join(datadir.read(datadir.TOGETHER).split()[:1])
-        if founder == self._me.name:
+        """If the database has just been created, serve a copy to the other members or fetch that copy."""
+        created_database = "".join(datadir.read(datadir.TOGETHER).split()[:1])
+        if created_database == self._report.name:
             VISIBLE.touch()
-            self._giver = bootstrap.give_copy(self._settings, self._processes)
-        elif founder and not datadir.holds_data():
-            STARTING.write_text(f"waiting for {founder} to bootstrap the cluster\n")
+            self._copy_server = bootstrap.serve_copy(self._settings, self._processes)
+        elif created_database and not datadir.has_data():
+            STARTING.write_text(f"waiting for {created_database} to bootstrap the cluster\n")
             VISIBLE.touch()
-            deadline, next_look = time.monotonic() + self._settings.timeout_s, 0.0
-            pause_s = 0.1 if len(datadir.members(self._me.name)) <= MOST else 1.0
-            while not bootstrap.take_copy(self._settings, self._processes, founder) and time.monotonic() < deadline:
-                if time.monotonic() > next_look:
+            deadline, next_check = time.monotonic() + self._settings.timeout_s, 0.0
+            pause_s = 0.1 if len(datadir.members(self._report.name)) <= MAX_SMALL_GROUP else 1.0
+            while (
+                not bootstrap.fetch_copy(self._settings, self._processes, created_database)
+                and time.monotonic() < deadline
+            ):
+                if time.monotonic() > next_check:
                     if any(peer.state is State.PRIMARY for peer in self._peers()):
                         return
-                    next_look = time.monotonic() + 2
+                    next_check = time.monotonic() + 2
                 self._processes.sleep(pause_s)
 
     # Observing
 
     def _peers(self) -> list[Report]:
-        found = peers.resolve(self._settings.peers, self._settings.subnet)
-        return peers.reports(address for address in found if address != self._settings.address)
+        addresses = peers.resolve(self._settings.peers, self._settings.subnet)
+        return peers.reports(address for address in addresses if address != self._settings.address)
 
     def _begin_wait(self) -> None:
         """Read the position of the stopped server's data, and report it with a new ticket."""
         self._settings.configure("")
         data, self._recovered = datadir.examine(self._processes)
-        self._began, self._has_time_zones = time.monotonic(), False
-        self._me = Report(self._me.name, State.WAITING, _new_uuid(), datadir.members(self._me.name), data)
+        self._state_since, self._has_time_zones = time.monotonic(), False
+        self._report = Report(self._report.name, State.WAITING, _new_uuid(), datadir.members(self._report.name), data)
         self._publish()
         log(f"data: {data.condition.value}, position {data.position or 'unknown'}")
 
     def _observe(self) -> Report:
         """Return this member's report, completed by what its agent knows about the server."""
-        self._publish(members=datadir.members(self._me.name))
-        if self._me.state is State.RESUMING and datadir.saved_view_id() != self._view_id:
+        self._publish(members=datadir.members(self._report.name))
+        if self._report.state is State.RESUMING and datadir.saved_view_id() != self._view_id:
             self._publish(state=State.JOINING, view=())
-        if self._me.state in (State.WAITING, State.RESUMING):
-            return self._me
-        me = next(iter(peers.reports(["127.0.0.1"])), self._me)
+        if self._report.state in (State.WAITING, State.RESUMING):
+            return self._report
+        me = next(iter(peers.reports(["127.0.0.1"])), self._report)
         if me.state is State.PRIMARY:
             self._publish(state=State.UNKNOWN, history=me.history)
         return me
 
     def _publish(self, **changes: object) -> None:
-        self._me = replace(self._me, **changes)  # type: ignore[arg-type]
-        if (text := peers.written(self._me, self._decision)) != self._published:
+        self._report = replace(self._report, **changes)  # type: ignore[arg-type]
+        if (text := peers.to_json(self._report, self._decision)) != self._published:
             write_private(REPORT, text)
             self._published = text
 
     # Acting
 
-    def _consider(self, decision: Decision, state: State) -> None:
+    def _handle(self, decision: Decision, state: State) -> None:
         now = time.monotonic()
         if (decision.action, decision.why) != (self._decision.action, self._decision.why):
-            self._decision, self._decided = decision, now
+            self._decision, self._decided_at = decision, now
             self._publish()
             if decision.waits_for:
                 log(f"{decision.why}. To continue without waiting, run: swarmbook recover PARAMS")
@@ -156,45 +163,45 @@ class Supervisor:
                 log(f"{decision.why}; {decision.action.value} in {decision.after_s:g} s unless that changes")
             if decision.why and state is State.WAITING:
                 STARTING.write_text(f"{decision.why}\n")
-        if decision.action is Action.RESTART and now - self._decided >= decision.after_s:
+        if decision.action is Action.RESTART and now - self._decided_at >= decision.after_s:
             self._restart(decision.why, state)
-        elif decision.action is not Action.WAIT and now - self._decided >= decision.after_s:
+        elif decision.action is not Action.WAIT and now - self._decided_at >= decision.after_s:
             self._start(decision)
         elif state in (State.WAITING, State.RESUMING):
-            if decision.action is Action.WAIT and (self._recovered or now - self._began >= _HIDDEN_S):
+            if decision.action is Action.WAIT and (self._recovered or now - self._state_since >= _HIDDEN_S):
                 VISIBLE.touch()
-            if now - self._began >= self._settings.timeout_s:
+            if now - self._state_since >= self._settings.timeout_s:
                 raise Failure(
                     f"no primary component after {self._settings.timeout_s} s: {decision.why or 'the servers do not connect'}. "
                     "To compare the members and choose one, run: swarmbook recover PARAMS"
                 )
 
     def _start(self, decision: Decision) -> None:
-        """Start the server. Whatever a later start must know is on disk before that."""
+        """Start the server, after writing to disk everything that a later start needs to know."""
         settings, action = self._settings, decision.action
-        if self._giver is not None:
-            self._giver.terminate()
-        datadir.use_up_orders()
-        data = self._to_bootstrap(decision) if action is Action.BOOTSTRAP else self._to_join(decision)
-        more = []
+        if self._copy_server is not None:
+            self._copy_server.terminate()
+        datadir.consume_orders()
+        data = self._prepare_bootstrap(decision) if action is Action.BOOTSTRAP else self._prepare_join(decision)
+        extra_lines = []
         if data.condition is Condition.SOUND and not decision.new_history:
-            if action is Action.RESUME and not self._recovered and settings.own_value("wsrep_gtid_mode") is not None:
-                self._recovered = datadir.ask_innodb(self._processes)
+            if action is Action.RESUME and not self._recovered and settings.custom_value("wsrep_gtid_mode") is not None:
+                self._recovered = datadir.recover_position(self._processes)
             gtid = self._recovered.partition(",")[2]
-            more.append(f"wsrep_start_position = {data.position}{gtid and f',{gtid}'}")
+            extra_lines.append(f"wsrep_start_position = {data.position}{gtid and f',{gtid}'}")
             if gtid and action is Action.RESUME:
                 # A server that neither bootstraps nor has a donor counts GTIDs in domain 0 (MariaDB 10.11 and 11.8).
                 write_private(RUN / "begin.sql", f"SET GLOBAL wsrep_gtid_domain_id = {gtid.partition('-')[0]};\n")
-                more.append(f"init_file = {RUN / 'begin.sql'}")
+                extra_lines.append(f"init_file = {RUN / 'begin.sql'}")
         if donors := [peer.name for peer in decision.peers if peer.synced and not peer.writer]:
             # A writer that becomes a donor has to hand over. The final comma allows any donor if these are not
             # available.
-            more.append(f"wsrep_sst_donor = {','.join(donors)},")
+            extra_lines.append(f"wsrep_sst_donor = {','.join(donors)},")
         addresses = ",".join(peer.address for peer in decision.peers)
-        size = max(len(self._me.members), len(decision.peers) + 1)
-        environment = settings.configure(addresses or settings.address, size, more)
-        datadir.save_view(decision.view, self._me.ticket)
-        self._view_id, self._began = datadir.saved_view_id(), time.monotonic()
+        size = max(len(self._report.members), len(decision.peers) + 1)
+        environment = settings.configure(addresses or settings.address, size, extra_lines)
+        datadir.save_view(decision.view, self._report.ticket)
+        self._view_id, self._state_since = datadir.saved_view_id(), time.monotonic()
         state, verb = {
             Action.JOIN: (State.JOINING, "joining"),
             Action.RESUME: (State.RESUMING, "resuming"),
@@ -211,20 +218,20 @@ class Supervisor:
         new = ["--wsrep-new-cluster"] if action is Action.BOOTSTRAP else []
         self._processes.start_server(*new, environment=environment)
 
-    def _to_bootstrap(self, decision: Decision) -> Data:
-        position, forks = self._me.data.position, self._me.data.forks
+    def _prepare_bootstrap(self, decision: Decision) -> Data:
+        position, forks = self._report.data.position, self._report.data.forks
         assert position is not None
         if decision.new_history:
             forks = (*decision.forks, (position, str(time.time_ns())))
-            datadir.keep_forks(forks)
+            datadir.write_forks(forks)
             datadir.remove(DATA / "galera.cache")
             position = Position(_new_uuid(), 0)
-            log(f"starting the new history {position.uuid} from {self._me.data.position}")
+            log(f"starting the new history {position.uuid} from {self._report.data.position}")
         datadir.allow_bootstrap(position)
         return Data(Condition.SOUND, position, forks)
 
-    def _to_join(self, decision: Decision) -> Data:
-        data = self._me.data
+    def _prepare_join(self, decision: Decision) -> Data:
+        data = self._report.data
         if decision.set_aside:
             datadir.set_aside()
         if decision.set_aside or data.position is None or decision.history not in ("", data.position.uuid):
@@ -232,26 +239,26 @@ class Supervisor:
         if data.condition is not Condition.SOUND:
             datadir.forget_state()
         datadir.write(datadir.REACHED, f"{data.position}\n")
-        datadir.keep_forks(decision.forks)
+        datadir.write_forks(decision.forks)
         return replace(data, forks=decision.forks)
 
     def _restart(self, why: str, state: State) -> None:
-        """Stop the server and wait again, in this container: a swarm without a leader would not start another one."""
+        """Stop the server and wait again. The container stays up, because a leaderless swarm would not replace it."""
         log(f"stopping the server: {why}")
         STARTING.write_text(f"{why}\n")
         VISIBLE.touch()
         READY.unlink(missing_ok=True)
         self._publish(state=State.UNKNOWN)
         # A server that has not finished initializing ignores SIGTERM.
-        how = signal.SIGTERM if state is State.NON_PRIMARY else signal.SIGKILL
-        self._processes.stop_server(how, self._settings.timeout_s)
-        # This ends any state transfer script, and the agent, which restarts without what it knew of the old server.
+        stop_signal = signal.SIGTERM if state is State.NON_PRIMARY else signal.SIGKILL
+        self._processes.stop_server(stop_signal, self._settings.timeout_s)
+        # Kill any state transfer script, and the agent, so that it restarts without state from the old server.
         subprocess.run(["pkill", "-KILL", "--euid", "mysql"], check=False)
         SOCKET.unlink(missing_ok=True)
         self._begin_wait()
 
     def _finish_start(self) -> None:
-        """Do what is due once the member is Synced."""
+        """Finish the startup tasks that need a Synced member."""
         datadir.REACHED.unlink(missing_ok=True)
         if self._upgrade:
             log(f"upgrading the system tables to MariaDB {datadir.image_series()}")
@@ -259,7 +266,7 @@ class Supervisor:
             if code := self._processes.run(command, RUN / "upgrade.log"):
                 show_errors(RUN / "upgrade.log")
                 raise Failure(f"mariadb-upgrade ended with exit code {code}; its last lines are above")
-            datadir.keep_series()
+            datadir.record_series()
             STARTING.unlink()
             self._upgrade = False
         self._has_time_zones = self._has_time_zones or time_zones.update(self._processes, self._settings.timeout_s)

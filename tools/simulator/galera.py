@@ -22,12 +22,12 @@ class Group:
     uuid: str
     log: list[int]
     members: dict[Member, str]  # with the ticket of each
-    over: bool = False
+    ended: bool = False
 
     def intact(self) -> bool:
         """Tell whether it can commit, which requires that every member receives the write-set."""
-        side = next(iter(self.members)).side
-        return not self.over and all(each.group is self and each.side == side for each in self.members)
+        partition = next(iter(self.members)).partition
+        return not self.ended and all(each.group is self and each.partition == partition for each in self.members)
 
 
 @dataclass(eq=False)
@@ -35,7 +35,7 @@ class Member:
     """One member. A transaction is a unique number, and a position is the length of a list of them."""
 
     name: str
-    side: int = 0  # of a network partition
+    partition: int = 0
     # On disk
     uuid: str = "history-0"
     log: list[int] = field(default_factory=list)
@@ -54,15 +54,15 @@ class Member:
     group: Group | None = None
     queue: list[int] = field(default_factory=list)  # received, and not yet applied
     transfer: str = ""
-    seen: list[Report] = field(default_factory=list)
+    peer_reports: list[Report] = field(default_factory=list)
     decided: tuple[object, float] = (None, 0.0)
     read_only: bool = True
     memory: Memory = field(default_factory=Memory)
-    current: Group | None = None  # the view in which its agent last made a causal read
+    causal_view: Group | None = None  # the view in which its agent last made a causal read
 
 
 class Galera:
-    """The servers of a cluster, and what its clients were told."""
+    """The servers of a cluster, and the commits that were acknowledged to clients."""
 
     def __init__(self, size: int, rng: random.Random) -> None:
         self.rng = rng
@@ -103,11 +103,11 @@ class Galera:
             each.queue.append(transaction)
         return transaction
 
-    def apply(self, member: Member, most: int = 10**6) -> None:
+    def apply(self, member: Member, limit: int = 10**6) -> None:
         """Apply received transactions. A member that catches up by IST does not sync them."""
         if member.state in (State.PRIMARY, State.NON_PRIMARY) or member.transfer == "ist":
-            member.log += member.queue[:most]
-            del member.queue[:most]
+            member.log += member.queue[:limit]
+            del member.queue[:limit]
             if not member.transfer:
                 member.synced = len(member.log)
 
@@ -116,28 +116,28 @@ class Galera:
         if during_ddl and member.state is State.PRIMARY:
             member.condition = Condition.UNSAFE
         del member.log[member.synced :]
-        member.state, member.group, member.queue, member.transfer, member.seen = None, None, [], "", []
+        member.state, member.group, member.queue, member.transfer, member.peer_reports = None, None, [], "", []
         member.read_only, member.memory, member.view, member.history = True, Memory(), (), ""
 
     def stop(self, member: Member) -> None:
         """Stop a member cleanly. It leaves its group, and no longer counts towards the quorum."""
         group = member.group
         self.apply(member)
-        stay = [each for each in group.members if each is not member] if group and group.intact() else []
+        remaining = [each for each in group.members if each is not member] if group and group.intact() else []
         if member.state is State.PRIMARY:
             member.saved_view = None
         self.crash(member)
-        if group and stay:
-            self._install(group.uuid, group.log, stay, group)
+        if group and remaining:
+            self._install(group.uuid, group.log, remaining, group)
 
     def bootstrap(self, member: Member) -> None:
-        """Start a primary component of one."""
+        """Start a primary component with only this member."""
         member.state = State.PRIMARY
         self._install(member.uuid, member.log, [member])
 
-    def _install(self, uuid: str, log: list[int], members: list[Member], before: Group | None = None) -> None:
-        if before:
-            before.over = True
+    def _install(self, uuid: str, log: list[int], members: list[Member], previous: Group | None = None) -> None:
+        if previous:
+            previous.ended = True
         if all(each.state is not State.PRIMARY for each in members):  # joiners without a donor give up
             for each in members:
                 self.crash(each)
@@ -149,40 +149,40 @@ class Galera:
         self._order(group)  # a view takes a sequence number
 
     def step(self, member: Member) -> None:
-        """Let a member's server do the next thing that it can."""
+        """Advance a member's server by one step."""
         if member.state is State.RESUMING:
             self._restore_view(member)
         elif member.group and not member.group.intact():
-            self._notice(member, member.group)
+            self._handle_member_loss(member, member.group)
         elif member.group:
             self._transfer(member, member.group)
         elif member.state in (State.JOINING, State.NON_PRIMARY):
             self._connect(member)
 
     def _restore_view(self, member: Member) -> None:
-        there = [each for each in self.members if each.state is State.RESUMING and each.view == member.view]
-        if len(there) < len(member.view) or any(each.side != member.side for each in there):
+        resuming = [each for each in self.members if each.state is State.RESUMING and each.view == member.view]
+        if len(resuming) < len(member.view) or any(each.partition != member.partition for each in resuming):
             return
-        best = max((each for each in there if each.condition is Condition.SOUND), key=lambda each: len(each.log))
-        for each in there:
+        best = max((each for each in resuming if each.condition is Condition.SOUND), key=lambda each: len(each.log))
+        for each in resuming:
             each.view = ()
             equal = each.condition is Condition.SOUND and (each.uuid, len(each.log)) == (best.uuid, len(best.log))
             each.state = State.PRIMARY if equal else State.JOINING
-        self._install(best.uuid, best.log, there)
+        self._install(best.uuid, best.log, resuming)
 
-    def _notice(self, member: Member, group: Group) -> None:
-        """Notice that other members are gone, and continue if more than half of the view are left."""
-        part = [each for each in group.members if each.group is group and each.side == member.side]
-        if not group.over and 2 * len(part) > len(group.members):
-            self._install(group.uuid, group.log, part, group)
+    def _handle_member_loss(self, member: Member, group: Group) -> None:
+        """Evict the unreachable members, and continue if more than half of the view remains."""
+        reachable = [each for each in group.members if each.group is group and each.partition == member.partition]
+        if not group.ended and 2 * len(reachable) > len(group.members):
+            self._install(group.uuid, group.log, reachable, group)
         elif member.state is State.PRIMARY:
             member.state, member.group = State.NON_PRIMARY, None
         else:
             self.crash(member)
 
     def _connect(self, member: Member) -> None:
-        near = [each for each in self.members if each.side == member.side]
-        groups = [each.group for each in near if each.group and each.group.intact()]
+        reachable = [each for each in self.members if each.partition == member.partition]
+        groups = [each.group for each in reachable if each.group and each.group.intact()]
         last = member.saved_view
         if groups:
             if member.state is State.NON_PRIMARY:
@@ -192,12 +192,14 @@ class Galera:
             self._install(groups[0].uuid, groups[0].log, [*groups[0].members, member], groups[0])
         elif member.state is State.JOINING:
             self.crash(member)  # after pc.wait_prim_timeout
-        elif last and not last.over:
-            back = [each for each in near if each.state is State.NON_PRIMARY and last.members.get(each) == each.ticket]
-            if len(back) == len(last.members):
-                for each in back:
+        elif last and not last.ended:
+            returned = [
+                each for each in reachable if each.state is State.NON_PRIMARY and last.members.get(each) == each.ticket
+            ]
+            if len(returned) == len(last.members):
+                for each in returned:
                     each.state = State.PRIMARY
-                self._install(last.uuid, last.log, back, last)
+                self._install(last.uuid, last.log, returned, last)
 
     def _transfer(self, member: Member, group: Group) -> None:
         """Advance a state transfer by one stage. Galera compares only the UUID and the sequence number."""
@@ -205,10 +207,10 @@ class Galera:
             return
         stage = member.transfer
         if stage in ("", "running"):
-            fits = (
+            compatible = (
                 member.condition is Condition.SOUND and member.uuid == group.uuid and len(member.log) <= len(group.log)
             )
-            cached = fits and self.rng.random() < 0.7
+            cached = compatible and self.rng.random() < 0.7
             if stage == "running" and cached:
                 member.transfer, member.queue = "ist", group.log[len(member.log) :]
                 return
@@ -237,11 +239,7 @@ class Galera:
             self.apply(member)
 
     def check(self) -> None:
-        """Check the safety rules.
-
-        Raises:
-            Violation: One of them is broken.
-        """
+        """Raise Violation if a safety rule is broken."""
         intact = [group for group in {each.group for each in self.members} if group and group.intact()]
         serving = [each for each in self.members if each.group in intact and each.state is State.PRIMARY]
         if len({each.group for each in serving}) > 1:

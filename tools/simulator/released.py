@@ -1,4 +1,4 @@
-"""The two startup shortcuts of release 0.1.0 that could lose commits. The tests use them to show that the simulator can fail."""
+"""The two startup shortcuts of release 0.1.0 that could lose commits. Tests use them to validate the simulator."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ def _last_view(member: Member, decision: Decision) -> list[Member]:
 
 
 def last_view_is_enough(member: Member, report: Report, peers: Sequence[Report]) -> Decision:
-    """Resume once all members of the last primary view are back, unless a member that answers has more."""
+    """Resume once all members of the last primary view are back, unless another responding member is further ahead."""
     decision = current_rules(member, report, peers)
     last = _last_view(member, decision)
-    there = {each.name: each for each in (report, *peers) if each.state is State.WAITING and each.data.position}
-    if len(last) < 2 or not all(each.name in there and each.saved_view is member.saved_view for each in last):
+    waiting = {each.name: each for each in (report, *peers) if each.state is State.WAITING and each.data.position}
+    if len(last) < 2 or not all(each.name in waiting and each.saved_view is member.saved_view for each in last):
         return decision
-    most = max(
-        (each for each in there.values()), key=lambda each: each.data.position.seqno if each.data.position else 0
+    furthest = max(
+        (each for each in waiting.values()), key=lambda each: each.data.position.seqno if each.data.position else 0
     )
-    if most.name not in {each.name for each in last}:
+    if furthest.name not in {each.name for each in last}:
         return decision
-    view = tuple(sorted((each.name, there[each.name].ticket) for each in last))
+    view = tuple(sorted((each.name, waiting[each.name].ticket) for each in last))
     return Decision(
         Action.RESUME, "all members of the last view have returned", view=view, history=member.uuid, forks=member.forks
     )

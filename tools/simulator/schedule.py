@@ -1,4 +1,4 @@
-"""One seeded schedule: faults in random order, then none, with the real decision functions in charge of every member."""
+"""One seeded schedule: random faults followed by a fault-free period, run against the real decision functions."""
 
 from __future__ import annotations
 
@@ -42,11 +42,7 @@ class Schedule:
         self._unreliable = 0.0  # the probability of a missing or outdated report
 
     def run(self) -> None:
-        """Run the schedule.
-
-        Raises:
-            Violation: A safety rule was broken, or the cluster did not recover.
-        """
+        """Run the schedule, and raise Violation if a safety rule is broken or the cluster does not recover."""
         self.galera.begin()
         usual = {self._write: 5, self._apply: 1, self._server: 5, self._supervise: 5, self._boot: 2, self._progress: 12}
         faults = [self._crash, self._stop, self._outage, self._partition, self._heal, self._switch, self._operator]
@@ -94,7 +90,7 @@ class Schedule:
             self._server(member)
             self.galera.check()
         self._elect(member)
-        if member.current is member.group and member.read_only:
+        if member.causal_view is member.group and member.read_only:
             self._elect(member)
 
     # Clients and faults
@@ -109,7 +105,7 @@ class Schedule:
 
     def _server(self, member: Member) -> None:
         self.galera.step(member)
-        if member.state is State.NON_PRIMARY:  # its agent looks far more often than a group forms
+        if member.state is State.NON_PRIMARY:  # a real agent polls much faster than a group forms
             self._elect(member)
 
     def _crash(self, member: Member) -> None:
@@ -124,35 +120,35 @@ class Schedule:
                 self._crash(each)
 
     def _partition(self, member: Member) -> None:
-        member.side = self.rng.randint(1, 2)
+        member.partition = self.rng.randint(1, 2)
 
     def _heal(self, _: Member) -> None:
         for each in self.members:
-            each.side = 0
+            each.partition = 0
 
     def _switch(self, member: Member) -> None:
         if member.group:
             self.galera.commit(member, replace(self.galera.row(member.group.log), asked=member.name))
 
     def _operator(self, member: Member) -> None:
-        """Run ``swarmbook recover``, and choose this member if it refuses. It reaches every machine that has power."""
+        """Run ``swarmbook recover`` on all running members. If it refuses, force it to choose this member."""
         up = [each for each in self.members if each.state]
         for each in up:
             each.orders = Orders(hold=True)
         for each in up:
             self._supervise(each)
         if all(each.state is State.WAITING for each in up):
-            members = {each.name: _standing(each) for each in self.members}
-            found = decide.decide(members, {})
-            found = decide.overrule(members, {}, member.name) if found.refused else found
-            for chosen in (each for each in up if each.name == found.chosen):
-                self._give_up(chosen, found.loss)
-                chosen.orders, chosen.seen = Orders(True, chosen.data.position, found.loss is not None), []
+            members = {each.name: _member_state(each) for each in self.members}
+            verdict = decide.decide(members, {})
+            verdict = decide.overrule(members, {}, member.name) if verdict.refused else verdict
+            for chosen in (each for each in up if each.name == verdict.chosen):
+                self._accept_loss(chosen, verdict.loss)
+                chosen.orders, chosen.peer_reports = Orders(True, chosen.data.position, verdict.loss is not None), []
                 self._act(chosen, self._rules(chosen, self._report(chosen), ()))
         for each in up:
             each.orders = Orders()
 
-    def _give_up(self, chosen: Member, loss: decide.Loss | None) -> None:
+    def _accept_loss(self, chosen: Member, loss: decide.Loss | None) -> None:
         if loss is not None:
             lost = self.galera.acknowledged.difference(chosen.log)
             if loss.transactions is not None and len(lost) > loss.transactions:
@@ -175,9 +171,13 @@ class Schedule:
 
     def _decide(self, member: Member) -> Decision:
         if self.rng.random() >= self._unreliable:
-            near = (each for each in self.members if each.state and each.side == member.side and each is not member)
-            member.seen = [self._report(each) for each in near if self.rng.random() >= self._unreliable]
-        return self._rules(member, self._report(member), member.seen) if member.state else Decision()
+            reachable = (
+                each
+                for each in self.members
+                if each.state and each.partition == member.partition and each is not member
+            )
+            member.peer_reports = [self._report(each) for each in reachable if self.rng.random() >= self._unreliable]
+        return self._rules(member, self._report(member), member.peer_reports) if member.state else Decision()
 
     def _supervise(self, member: Member) -> None:
         if member.state in (None, State.PRIMARY):
@@ -220,27 +220,29 @@ class Schedule:
             return
         galera, group, primary = self.galera, member.group, member.state is State.PRIMARY
         view = tuple(MemberId(ticket, each.name) for each, ticket in group.members.items()) if group else ()
-        able = tuple(each.name for each in group.members if each.state is State.PRIMARY) if group else ()
+        candidates = tuple(each.name for each in group.members if each.state is State.PRIMARY) if group else ()
         me, row = MemberId(member.ticket, member.name), galera.row(member.log)
-        seen = Observation(me, primary, primary, False, member.read_only, view, row, member.current is group)
-        decision = election.decide(seen, replace(member.memory, able=able), self._now)
+        peer_reports = Observation(
+            me, primary, primary, False, member.read_only, view, row, member.causal_view is group
+        )
+        decision = election.decide(peer_reports, replace(member.memory, candidates=candidates), self._now)
         member.memory, action = decision.memory, decision.action
         if action in (election.Action.OPEN, election.Action.FENCE, election.Action.HAND_OVER):
             member.read_only = action is not election.Action.OPEN
         if group is None or not group.intact():
             return
-        if action is election.Action.LOOK_AGAIN:
+        if action is election.Action.CAUSAL_READ:
             galera.apply(member)
-            member.current = group
+            member.causal_view = group
         elif galera.row(group.log) != row:  # certification rejects an update of an outdated row
             galera.apply(member, 1)
         elif action in (election.Action.CLAIM, election.Action.HAND_OVER):
             galera.commit(member, Row(row.term + 1, decision.to or MemberId("", "")))
-        elif action is election.Action.FORGET:
+        elif action is election.Action.CANCEL_SWITCHOVER:
             galera.commit(member, replace(row, asked=""))
 
 
-def _standing(member: Member) -> MemberState:
+def _member_state(member: Member) -> MemberState:
     if member.state is None:
         return MemberState(reached=False)
     if member.condition is Condition.NONE:

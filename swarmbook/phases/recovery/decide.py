@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from swarmbook.agent.history import NOTHING, Condition, Data, Fork, Position, choose, parted
+from swarmbook.agent.history import NOTHING, Condition, Data, Fork, Position, choose, divergence_point
 from swarmbook.base.text import many, subject
 
 __all__ = ["Loss", "MemberState", "Position", "Verdict", "decide", "loss_of", "overrule"]
@@ -178,7 +178,7 @@ def loss_of(members: Mapping[str, MemberState], known: Mapping[str, Position], n
             uncounted.append(f"the position of {other} is unknown")
         elif at.uuid != own.uuid:
             uncounted.append(f"{other} has a different history, up to {at}")
-        elif (seqno := parted(members[name].holds, member.holds)) is not None:
+        elif (seqno := divergence_point(members[name].holds, member.holds)) is not None:
             uncounted.append(f"{other} has a divergent history from {seqno} to {at.seqno}")
         elif at.seqno > own.seqno:
             most = max(most, at.seqno)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from swarmbook.agent.replica import ADD_HISTORY, highest
+from swarmbook.agent.replica import ADD_HISTORY, highest_gtids
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WorldError
 from swarmbook.base.text import typed
@@ -58,12 +58,12 @@ class Side:
     @property
     def written(self) -> str:
         """The last transactions in its binary logs, of each domain."""
-        return highest(*(member.written for member in self.members.values()))
+        return highest_gtids(*(member.written for member in self.members.values()))
 
     @property
     def has(self) -> str:
         """The last transactions that are in it, of each domain: its own, and those that came from elsewhere."""
-        return highest(*(gtids for member in self.members.values() for gtids in (member.written, member.applied)))
+        return highest_gtids(*(gtids for member in self.members.values() for gtids in (member.written, member.applied)))
 
     @property
     def own(self) -> int:

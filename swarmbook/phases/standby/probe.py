@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from swarmbook.agent.replica import UUID, highest
+from swarmbook.agent.replica import UUID, highest_gtids
 from swarmbook.components.galera.data import ORIGIN, data_folder
 from swarmbook.components.galera.members import of_service, service_name
 from swarmbook.params import Params
@@ -106,7 +106,7 @@ def read_member(facts: Facts) -> Member | None:
     said = {key: value for key, _, value in (each.partition("\t") for each in facts.get("said", ()) if each)}
     if "whole" not in said:
         return None
-    kept = highest(said["applied"], said["kept"])
+    kept = highest_gtids(said["applied"], said["kept"])
     origin = "".join(facts.get("origin", ())).strip()
     rows = [each.split("\t") for each in facts.get("row", ()) if each]
     row = _row(rows[0], rows[1][-1] if rows[1:] else "") if rows else None
@@ -142,5 +142,5 @@ def others(gtids: Iterable[str], *domains: int) -> str:
         >>> others(["7-7-12,9-9-1", "9-9-3,8-8-1"], 7)
         '8-8-1,9-9-3'
     """
-    kept = (gtid for gtid in highest(*gtids).split(",") if gtid)
+    kept = (gtid for gtid in highest_gtids(*gtids).split(",") if gtid)
     return ",".join(gtid for gtid in kept if int(gtid.partition("-")[0]) not in domains)

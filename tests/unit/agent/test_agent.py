@@ -1,4 +1,4 @@
-"""Whom a member's agent asks, and how long that may keep it from its own looks: its word is too old after a second."""
+"""The agent's peer checks and HTTP responses. Its status expires after a second, so peer checks must be brief."""
 
 from __future__ import annotations
 
@@ -7,112 +7,117 @@ import time
 import pytest
 
 from swarmbook.agent import agent as module
-from swarmbook.agent.agent import Agent, _is_able
+from swarmbook.agent.agent import Agent, _is_synced
 from swarmbook.agent.election import MemberId, Memory, Observation, Row
 from swarmbook.agent.evs_timeouts import SETTLED_S
-from swarmbook.agent.polling import CALM_S, FRESH_S
+from swarmbook.agent.polling import MAX_STATUS_AGE_S, STABLE_AFTER_S
 from swarmbook.agent.status import Status
 
 A, B, C, D = (MemberId(f"id-{name}", f"galera-{name}") for name in "abcd")
 
 
 @pytest.fixture
-def asked(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """Addresses that are asked; no one answers."""
-    found: list[str] = []
+def queried(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Record the addresses that the agent checks. None of them reports Synced."""
+    addresses: list[str] = []
 
     def ask(address: str) -> bool:
-        found.append(address)
+        addresses.append(address)
         return False
 
-    monkeypatch.setattr(module, "_is_able", ask)
-    return found
+    monkeypatch.setattr(module, "_is_synced", ask)
+    return addresses
 
 
 def agent() -> Agent:
-    one = Agent("galera", "galera-a")
-    one._addresses = {place.name: f"10.0.0.{number}" for number, place in enumerate((A, B, C, D), 1)}
-    return one
+    subject = Agent("galera", "galera-a")
+    subject._addresses = {member.name: f"10.0.0.{number}" for number, member in enumerate((A, B, C, D), 1)}
+    return subject
 
 
-def seen(*, asked: str = "", synced: bool = True) -> Observation:
+def observation(*, asked: str = "", synced: bool = True) -> Observation:
     return Observation(A, True, synced, not synced, False, (A, B, C, D), Row(1, A, asked), True)
 
 
-def test_who_has_no_address_is_not_able() -> None:
-    assert not _is_able(""), "an empty one would be this member's own"
+def test_a_member_without_an_address_is_not_synced() -> None:
+    assert not _is_synced(""), "an empty address would connect to this member"
 
 
-def test_while_only_a_wish_is_open_its_member_alone_is_asked(asked: list[str]) -> None:
-    one = agent()
-    assert not list(one._able(seen(asked=C.name))) and asked == ["10.0.0.3"]
-    asked.clear()
-    assert not list(one._able(seen(asked=C.name, synced=False))) and len(asked) == 3
-    asked.clear()
-    one._memory = Memory(stopping=True)
-    assert not list(one._able(seen(asked=C.name))) and len(asked) == 3
+def test_a_switchover_checks_only_its_target(queried: list[str]) -> None:
+    subject = agent()
+    assert not list(subject._synced_candidates(observation(asked=C.name))) and queried == ["10.0.0.3"]
+    queried.clear()
+    assert not list(subject._synced_candidates(observation(asked=C.name, synced=False))) and len(queried) == 3
+    queried.clear()
+    subject._memory = Memory(stopping=True)
+    assert not list(subject._synced_candidates(observation(asked=C.name))) and len(queried) == 3
 
 
-def test_one_that_is_not_calm_is_enough_to_stay_patient(asked: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    one, now = agent(), [0.0]
-    one._seen_view = "one"
+def test_one_unsynced_peer_keeps_the_long_timeouts(queried: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    subject, now = agent(), [0.0]
+    subject._current_view = "one"
     monkeypatch.setattr("time.monotonic", lambda: now[0])
-    monkeypatch.setattr(one._server, "ask", lambda *_: pytest.fail("nothing is to be set"))
-    one._be_patient(seen())
+    monkeypatch.setattr(subject._server, "query", lambda *_: pytest.fail("nothing is to be set"))
+    subject._update_evs_timeouts(observation())
     now[0] = SETTLED_S + 1
-    one._be_patient(seen())
-    assert asked == ["10.0.0.2"], "the others are not asked any more"
+    subject._update_evs_timeouts(observation())
+    assert queried == ["10.0.0.2"], "the remaining peers must not be checked"
 
 
-def test_one_that_is_asked_for_another_cluster_is_not_right() -> None:
-    """A member's address may be given to a member of another cluster on the same network, and that one's HAProxy asks on."""
-    one = agent()
-    one.word = Status(writer=200, reader=200, at=time.monotonic())
-    assert one.answer("/writer") == one.answer("/writer", "galera") == (200, "starting")
-    assert one.answer("/writer", "galera-two")[0] == one.answer("/reader", "shop")[0] == 503
+def test_a_check_for_another_cluster_returns_503() -> None:
+    """A member of another cluster may inherit an address that the first cluster's HAProxy still checks."""
+    subject = agent()
+    subject.status = Status(writer=200, reader=200, observed_at=time.monotonic())
+    assert subject.answer("/writer") == subject.answer("/writer", "galera") == (200, "starting")
+    assert subject.answer("/writer", "galera-two")[0] == subject.answer("/reader", "shop")[0] == 503
 
 
-def test_one_that_has_not_looked_for_a_while_does_not_know() -> None:
-    """HAProxy cuts the sessions of a member that says it is not the writer; one that is short of CPU still is."""
-    one = agent()
-    assert one.answer("/writer")[0] == one.answer("/reader")[0] == 504
-    one.word = Status(writer=200, reader=200, at=time.monotonic() - FRESH_S - 0.1)
-    assert one.answer("/writer")[0] == one.answer("/reader")[0] == 504
+def test_a_stale_status_returns_504() -> None:
+    """On 503, HAProxy would close the sessions of a writer that is merely short of CPU."""
+    subject = agent()
+    assert subject.answer("/writer")[0] == subject.answer("/reader")[0] == 504
+    subject.status = Status(writer=200, reader=200, observed_at=time.monotonic() - MAX_STATUS_AGE_S - 0.1)
+    assert subject.answer("/writer")[0] == subject.answer("/reader")[0] == 504
 
 
 def test_answers_are_delayed_only_while_the_report_is_fresh_and_unchanged(monkeypatch):
     now = [100.0]
     monkeypatch.setattr("time.monotonic", lambda: now[0])
-    one = agent()
+    subject = agent()
 
     def report(after, **fields):
         now[0] += after
-        one.word = Status(reader=200, at=now[0], **fields)
-        return one._may_hold("/writer")
+        subject.status = Status(reader=200, observed_at=now[0], **fields)
+        return subject._may_hold("/writer")
 
-    assert [report(0), report(CALM_S + 1), report(0.1, asked="galera-b"), report(CALM_S + 1, asked="galera-b")] == [
+    assert [
+        report(0),
+        report(STABLE_AFTER_S + 1),
+        report(0.1, asked="galera-b"),
+        report(STABLE_AFTER_S + 1, asked="galera-b"),
+    ] == [
         False,
         True,
         False,
         True,
     ]
-    now[0] += FRESH_S + 0.1
-    assert not one._may_hold("/writer")
+    now[0] += MAX_STATUS_AGE_S + 0.1
+    assert not subject._may_hold("/writer")
     assert report(0, asked="galera-b")
-    assert one.answer("/wake")[0] == 200 and not one._may_hold("/writer")
+    assert subject.answer("/wake")[0] == 200 and not subject._may_hold("/writer")
 
 
 def statements_of(agent: Agent, monkeypatch: pytest.MonkeyPatch, rows: list[list[str]]) -> list[str]:
     """Answer every query with these rows; return the list of the statements that the agent sends."""
     sent: list[str] = []
-    monkeypatch.setattr(agent._server, "ask", lambda *statements, **_: sent.extend(statements) or rows)
+    monkeypatch.setattr(agent._server, "query", lambda *statements, **_: sent.extend(statements) or rows)
     return sent
 
 
 def test_a_causal_read_turns_dirty_reads_off(monkeypatch: pytest.MonkeyPatch) -> None:
     agent = Agent("galera", A.name)
     sent = statements_of(agent, monkeypatch, [])
-    agent._look(causal=True)
+    agent._observe(causal=True)
     assert sent[0] == "SET SESSION wsrep_sync_wait = 1, wsrep_dirty_reads = OFF;" and "swarmbook.writer" in sent[1]
 
 
@@ -120,7 +125,7 @@ def test_a_causal_read_turns_dirty_reads_off(monkeypatch: pytest.MonkeyPatch) ->
 def test_an_evicted_server_is_not_fenced(monkeypatch: pytest.MonkeyPatch, status: str, fenced: bool) -> None:
     agent = Agent("galera", A.name)
     sent = statements_of(agent, monkeypatch, [["wsrep_cluster_status", status], ["read_only", "0"]])
-    agent._once()
+    agent._step()
     assert ("SET GLOBAL read_only = 1;" in sent) is fenced
 
 
@@ -129,8 +134,8 @@ def test_an_evicted_server_is_not_fenced(monkeypatch: pytest.MonkeyPatch, status
     [(B, True, False, 200), (B, False, False, 404), (A, True, True, 503), (A, True, False, 200)],
 )
 def test_readers_avoid_the_writer_and_stay_on_a_donor(writer, synced, others_read, code):
-    one = agent()
-    one._others_read = others_read
-    one._speak(Observation(A, True, synced, not synced, writer != A, (A, B), Row(1, writer), True))
-    assert one.answer("/reader", "galera")[0] == code
-    assert one.answer("/reader")[0] == (200 if synced else 503), "other agents ask whether it is Synced"
+    subject = agent()
+    subject._other_readers_exist = others_read
+    subject._publish_status(Observation(A, True, synced, not synced, writer != A, (A, B), Row(1, writer), True))
+    assert subject.answer("/reader", "galera")[0] == code
+    assert subject.answer("/reader")[0] == (200 if synced else 503), "other agents ask whether it is Synced"

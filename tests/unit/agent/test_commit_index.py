@@ -1,4 +1,4 @@
-"""The commit index: what a member records, and which second each sample answers."""
+"""The commit index: what a member records, and which seconds each sample covers."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Server:
     def __init__(self, *rows: list[str]) -> None:
         self.rows = list(rows)
 
-    def ask(self, *_: str, timeout_s: float) -> list[list[str]]:
+    def query(self, *_: str, timeout_s: float) -> list[list[str]]:
         return self.rows
 
 
@@ -51,9 +51,9 @@ def test_a_line_torn_by_a_power_cut_is_ignored(tmp_path: Path) -> None:
 
 
 def test_files_expire_with_the_binary_logs(tmp_path: Path) -> None:
-    for name, written in ((f"{UUID}.1", 7000), (f"{UUID}.20", 75_000), (UNLOGGED, 7000)):
+    for name, to_json in ((f"{UUID}.1", 7000), (f"{UUID}.20", 75_000), (UNLOGGED, 7000)):
         (tmp_path / name).touch()
-        os.utime(tmp_path / name, (written, written))
+        os.utime(tmp_path / name, (to_json, to_json))
     Index(tmp_path).add(UUID, 5, 100_000, 100_000, 86400)
     assert {file.name for file in tmp_path.iterdir()} == {f"{UUID}.20", f"{UUID}.27", UNLOGGED}
 
@@ -84,7 +84,7 @@ SAMPLES = st.lists(st.tuples(st.floats(0, 20), st.floats(0, 4), st.floats(0, 1))
 
 
 @given(st.lists(st.floats(0, 25), max_size=20), st.lists(SAMPLES, min_size=1, max_size=3))
-def test_every_answer_is_exact_however_slow_the_members_are(
+def test_the_index_is_exact_however_slowly_the_members_sample(
     tmp_path_factory: pytest.TempPathFactory, commits: list[float], members: list[list[tuple[float, float, float]]]
 ) -> None:
     def committed(when: float) -> int:

@@ -1,4 +1,4 @@
-"""What Consul learns of a member, when, and over which connection."""
+"""The checks that a member registers with Consul, and the connection that carries them."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from swarmbook.agent import consul as module
 from swarmbook.agent.consul import Check, Consul, Registration, checks
 from swarmbook.state.pki import CertificateAuthority, KeyUsage
 
-SERVES = {"fresh": True, "state": "Synced", "primary": True, "members": 3, "term": 0, "writer": False, "reads": True}
-ABOUT = {
+SERVING = {"fresh": True, "state": "Synced", "primary": True, "members": 3, "term": 0, "writer": False, "reads": True}
+ENVIRONMENT = {
     "GALERA_MEMBER": "galera-sw1", "GALERA_CLUSTER": "galera", "CONSUL_ADDR": "127.0.0.1:8501", "CONSUL_SERVICE_ADDRESS": "10.0.0.1",
     "CONSUL_SERVICE_PORT": "3306",
 }  # fmt: skip
@@ -37,38 +37,40 @@ ABOUT = {
         ({"primary": False}, "", "critical"),
     ],
 )
-def test_dns_names_who_answers_queries(said: dict[str, Any], starting: str, status: str) -> None:
-    answer = {**SERVES, **said} if said or status == "passing" or starting else {}
-    (found,) = checks(answer, {}, starting)
-    assert (found.role, found.status) == ("", status) and starting in found.note
+def test_health_reflects_whether_the_member_can_answer_queries(
+    said: dict[str, Any], starting: str, status: str
+) -> None:
+    answer = {**SERVING, **said} if said or status == "passing" or starting else {}
+    (result,) = checks(answer, {}, starting)
+    assert (result.role, result.status) == ("", status) and starting in result.note
 
 
-def test_there_is_a_writer_once_there_is_an_election() -> None:
-    assert [(each.role, each.status) for each in checks({**SERVES, "term": 4}, {}, "")] == [
+def test_role_services_appear_once_election_is_enabled() -> None:
+    assert [(each.role, each.status) for each in checks({**SERVING, "term": 4}, {}, "")] == [
         ("", "passing"),
         ("writer", "critical"),
         ("reader", "passing"),
     ]
 
 
-def test_a_look_that_comes_late_costs_the_writer_its_name_and_the_member_not() -> None:
+def test_a_stale_status_drops_the_roles_but_keeps_the_member_passing() -> None:
     late = {"fresh": False, "state": "Synced", "term": 4, "writer": False, "reads": False}
-    found = checks(late, {**SERVES, "term": 4, "writer": True}, "")
-    assert [each.status for each in found] == ["passing", "critical", "critical"]
+    result = checks(late, {**SERVING, "term": 4, "writer": True}, "")
+    assert [each.status for each in result] == ["passing", "critical", "critical"]
     assert checks(late, {}, "")[0].status == "critical"
 
 
-class Forgetful:
-    """An agent of Consul's that can be away, and can forget."""
+class FakeConsul:
+    """A Consul agent that can go down and lose its registrations."""
 
     def __init__(self) -> None:
         self.paths: list[str] = []
         self.known: dict[str, str] = {}
-        self.away = False
+        self.down = False
 
     def put(self, path: str, body: Mapping[str, Any]) -> str:
         self.paths.append(path.removeprefix("/v1/agent/"))
-        if self.away:
+        if self.down:
             return "no answer: refused"
         what, id_ = path.rsplit("/", 1)
         if what.endswith("update"):
@@ -82,50 +84,50 @@ class Forgetful:
         return ""
 
 
-def test_what_is_new_is_told_at_once_and_the_rest_before_silence_counts(capfd: pytest.CaptureFixture[str]) -> None:
-    consul = Forgetful()
-    announcer = Registration(consul.put, ABOUT)
-    announcer.tell([Check("", "critical", "starts")], 0.0)
+def test_changes_are_sent_at_once_and_other_checks_before_their_ttl_expires(capfd: pytest.CaptureFixture[str]) -> None:
+    consul = FakeConsul()
+    registration = Registration(consul.put, ENVIRONMENT)
+    registration.update([Check("", "critical", "starts")], 0.0)
     assert consul.known == {"galera-sw1": "critical"}
     consul.paths.clear()
-    announcer.tell([Check("", "critical", "starts")], 4.9)
+    registration.update([Check("", "critical", "starts")], 4.9)
     assert not consul.paths
-    announcer.tell([Check("", "critical", "starts")], 5.0)
-    announcer.tell([Check("", "passing", "Synced"), Check("writer", "passing")], 5.1)
+    registration.update([Check("", "critical", "starts")], 5.0)
+    registration.update([Check("", "passing", "Synced"), Check("writer", "passing")], 5.1)
     assert consul.paths == [
         "check/update/service:galera-sw1", "check/update/service:galera-sw1", "service/register",
     ]  # fmt: skip
     assert consul.known == {"galera-sw1": "passing", "galera-sw1-writer": "passing"}
 
-    announcer.tell([Check("", "critical", "silent")], 5.2)
-    assert consul.known["galera-sw1-writer"] == "critical", "a silent agent is no writer's"
+    registration.update([Check("", "critical", "silent")], 5.2)
+    assert consul.known["galera-sw1-writer"] == "critical", "an unresponsive agent must lose the writer role"
 
-    consul.known.clear()  # its data is gone
-    announcer.tell([Check("", "passing", "Synced"), Check("writer", "passing")], 5.3)
+    consul.known.clear()  # Consul lost its data
+    registration.update([Check("", "passing", "Synced"), Check("writer", "passing")], 5.3)
     assert consul.known == {"galera-sw1": "passing", "galera-sw1-writer": "passing"}
-    consul.away = True
+    consul.down = True
     for now in range(6, 12):
-        announcer.tell([Check("", "passing", "Synced")], float(now))
-    consul.away = False
-    announcer.tell([Check("", "passing", "Synced")], 20.0)
-    announcer.leave()
+        registration.update([Check("", "passing", "Synced")], float(now))
+    consul.down = False
+    registration.update([Check("", "passing", "Synced")], 20.0)
+    registration.deregister()
     assert not consul.known
-    said = [line.partition(" announce: ")[2] for line in capfd.readouterr().err.splitlines()]
-    assert said == [
+    logged = [line.partition(" announce: ")[2] for line in capfd.readouterr().err.splitlines()]
+    assert logged == [
         "critical: starts", "passing: Synced", "critical: silent", "passing: Synced",
         "Consul at 127.0.0.1:8501: no answer: refused", "passing: Synced", "deregistered",
     ]  # fmt: skip
 
 
 class Agent(http.server.BaseHTTPRequestHandler):
-    """As much of Consul's agent as takes a PUT; keeps the connection."""
+    """A minimal Consul agent that accepts PUT requests over persistent connections."""
 
     protocol_version = "HTTP/1.1"
-    seen: list[tuple[int, str, str, Any]]
+    requests: list[tuple[int, str, str, Any]]
 
     def do_PUT(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"]))
-        self.seen.append(
+        self.requests.append(
             (
                 self.client_address[1],
                 self.path,
@@ -140,20 +142,20 @@ class Agent(http.server.BaseHTTPRequestHandler):
         self.wfile.write(b"" if good else b"forbidden")
 
     def log_message(self, *_: object) -> None:
-        """Say nothing."""
+        """Disable logging."""
 
 
 @pytest.fixture
 def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[http.server.ThreadingHTTPServer]:
-    authority = CertificateAuthority(tmp_path, "consul CA")
-    leaf = authority.leaf("sw1", ["sw1", "127.0.0.1"], KeyUsage.PEER, life=timedelta(days=1), renew=timedelta(0))
+    ca = CertificateAuthority(tmp_path, "consul CA")
+    leaf = ca.leaf("sw1", ["sw1", "127.0.0.1"], KeyUsage.PEER, life=timedelta(days=1), renew=timedelta(0))
     (tmp_path / "chain.pem").write_bytes(leaf.key + leaf.certificate)
     (tmp_path / "token").write_text("a-token\n")
-    monkeypatch.setattr(module, "_AUTHORITY", authority.file)
+    monkeypatch.setattr(module, "_CA_FILE", ca.file)
     monkeypatch.setattr(module, "_TOKEN", tmp_path / "token")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "chain.pem")
-    Agent.seen = []
+    Agent.requests = []
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Agent) as server:
         server.socket = context.wrap_socket(server.socket, server_side=True)
         server.daemon_threads = True
@@ -162,27 +164,29 @@ def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[http.serv
         server.shutdown()
 
 
-def test_one_connection_carries_all(agent: http.server.ThreadingHTTPServer) -> None:
+def test_requests_reuse_one_connection_and_reconnect_when_it_closes(agent: http.server.ThreadingHTTPServer) -> None:
     consul = Consul(f"127.0.0.1:{agent.server_port}")
     assert consul.put("/a", {"Status": "passing"}) == consul.put("/b", {}) == ""
     assert consul.put("/wrong", {}) == "HTTP 403 forbidden"
     assert consul._connection is not None
-    consul._connection.close()  # as one that Consul has given up
+    consul._connection.close()  # simulate Consul closing the connection
     assert consul.put("/c", {}) == ""
     consul.close()
-    ports, paths, tokens, bodies = zip(*Agent.seen, strict=True)
+    ports, paths, tokens, bodies = zip(*Agent.requests, strict=True)
     assert paths == ("/a", "/b", "/wrong", "/c") and set(tokens) == {"a-token"} and bodies[0] == {"Status": "passing"}
     assert len(set(ports)) == 2
 
 
-def test_a_consul_that_is_not_there_or_another_one(agent: http.server.ThreadingHTTPServer, tmp_path: Path) -> None:
+def test_a_wrong_certificate_or_a_stopped_consul_is_reported(
+    agent: http.server.ThreadingHTTPServer, tmp_path: Path
+) -> None:
     assert "CERTIFICATE_VERIFY_FAILED" in Consul(f"localhost:{agent.server_port}").put("/a", {})
     agent.shutdown()
     agent.server_close()
     assert Consul(f"127.0.0.1:{agent.server_port}").put("/a", {}).startswith("no answer: ")
 
 
-def test_an_answer_that_says_it_is_endless_is_not_read() -> None:
+def test_an_oversized_response_is_rejected() -> None:
     ours, theirs = socket.socketpair()
     with ours, theirs:
         consul = Consul("127.0.0.1:1")

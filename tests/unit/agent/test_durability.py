@@ -1,26 +1,26 @@
-"""Commits wait for the disk, but where a member catches up."""
+"""Commits are flushed to disk, except while a member catches up."""
 
 from __future__ import annotations
 
 import pytest
 
-from swarmbook.agent.durability import AT_ONCE, EACH_SECOND, wanted
+from swarmbook.agent.durability import EACH_COMMIT, EACH_SECOND, desired_value
 
 
 @pytest.mark.parametrize(
     ("states", "values"),
     [
-        (["Joining: receiving State Transfer", "Joined", "Synced"], [EACH_SECOND, EACH_SECOND, AT_ONCE]),
-        (["Synced", "Donor/Desynced", "Joined", "Synced"], [AT_ONCE] * 4),
-        # One whose transfer broke off, or that lost the others, may be the one to go on.
-        (["Joining", "Initialized"], [EACH_SECOND, AT_ONCE]),
-        (["Joining", "Disconnected"], [EACH_SECOND, AT_ONCE]),
-        (["Joining", ""], [EACH_SECOND, AT_ONCE]),
+        (["Joining: receiving State Transfer", "Joined", "Synced"], [EACH_SECOND, EACH_SECOND, EACH_COMMIT]),
+        (["Synced", "Donor/Desynced", "Joined", "Synced"], [EACH_COMMIT] * 4),
+        # A member whose transfer failed or that lost its group may later be chosen to bootstrap.
+        (["Joining", "Initialized"], [EACH_SECOND, EACH_COMMIT]),
+        (["Joining", "Disconnected"], [EACH_SECOND, EACH_COMMIT]),
+        (["Joining", ""], [EACH_SECOND, EACH_COMMIT]),
     ],
 )
-def test_who_serves_is_durable(states: list[str], values: list[str]) -> None:
-    now, seen = AT_ONCE, []
+def test_commits_are_durable_except_while_joining(states: list[str], values: list[str]) -> None:
+    current, actual = EACH_COMMIT, []
     for state in states:
-        now = wanted(state, now)
-        seen.append(now)
-    assert seen == values
+        current = desired_value(state, current)
+        actual.append(current)
+    assert actual == values

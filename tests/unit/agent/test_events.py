@@ -1,4 +1,4 @@
-"""Which status a writer restores and records for an event, and what verify makes of the statuses."""
+"""Restoring, recording and verifying the statuses of scheduled events."""
 
 import pytest
 
@@ -43,12 +43,12 @@ def test_only_changes_are_recorded():
         (["ENABLED"], False, True, "event_scheduler is OFF"),
     ],
 )
-def test_the_check(statuses, on, ok, seen):
+def test_verify_requires_each_enabled_event_to_run_on_exactly_one_member(statuses, on, ok, seen):
     (check,) = run_once({f"sw{n}": (("app.e", status, on),) for n, status in enumerate(statuses)})
     assert check.ok is ok and seen in check.seen
 
 
-def test_no_answer_is_not_taken_for_no_events():
+def test_a_missing_response_is_not_treated_as_no_events():
     assert run_once({"sw1": ()}) == []
     assert [check.ok for check in run_once({"sw1": None})] == [False]
 
@@ -62,9 +62,9 @@ def test_restoring_is_repeated_after_a_timeout(monkeypatch):
             raise ServerError("no answer in time")
         return [["61", "65", "100", "ENABLED" if "swarmbook_events" in statements[0] else UNKNOWN]]
 
-    monkeypatch.setattr(Client, "ask", ask)
+    monkeypatch.setattr(Client, "query", ask)
     events = Events(print)
     for _ in range(2):
         with pytest.raises(ServerError):
-            events.keep()
+            events.sync_statuses()
     assert len(attempts) == 2

@@ -1,4 +1,4 @@
-"""Which server is ended by its member's agent: one that is out of its group for good, and no other."""
+"""The agent stops a server only if it stays disconnected from its group."""
 
 from __future__ import annotations
 
@@ -7,27 +7,29 @@ from signal import SIGKILL, SIGTERM
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.agent.eviction import AGAIN_S, OUT_S, Eviction
+from swarmbook.agent.eviction import DISCONNECTED_TIMEOUT_S, KILL_AFTER_S, Eviction
 
 
-def test_one_that_stays_out_is_asked_to_end_and_then_made_to() -> None:
-    outcast = Eviction()
-    assert outcast.due("Disconnected", 100) is None
-    assert outcast.due("Disconnected", 100 + OUT_S - 0.1) is None
-    assert outcast.due("Disconnected", 100 + OUT_S) is SIGTERM
-    assert outcast.due("Disconnected", 101 + OUT_S) is None, "it is ending"
-    assert outcast.due("", 100 + OUT_S + AGAIN_S) is SIGKILL, "it hangs"
+def test_a_disconnected_server_gets_sigterm_and_then_sigkill() -> None:
+    eviction = Eviction()
+    assert eviction.next_signal("Disconnected", 100) is None
+    assert eviction.next_signal("Disconnected", 100 + DISCONNECTED_TIMEOUT_S - 0.1) is None
+    assert eviction.next_signal("Disconnected", 100 + DISCONNECTED_TIMEOUT_S) is SIGTERM
+    assert eviction.next_signal("Disconnected", 101 + DISCONNECTED_TIMEOUT_S) is None, (
+        "the server is still shutting down"
+    )
+    assert eviction.next_signal("", 100 + DISCONNECTED_TIMEOUT_S + KILL_AFTER_S) is SIGKILL, "the server hangs"
 
 
-def test_one_that_comes_back_in_time_goes_on() -> None:
-    outcast = Eviction()
+def test_a_server_that_reconnects_in_time_is_not_stopped() -> None:
+    eviction = Eviction()
     for now in range(1, 100):
-        assert outcast.due("Disconnected" if now % int(OUT_S) else "Primary", now) is None
+        assert eviction.next_signal("Disconnected" if now % int(DISCONNECTED_TIMEOUT_S) else "Primary", now) is None
 
 
 @given(st.lists(st.tuples(st.sampled_from(["Primary", "non-Primary", ""]), st.floats(0, 1000))))
-def test_without_quorum_or_without_an_answer_nothing_is_ended(looks: list[tuple[str, float]]) -> None:
-    outcast, now = Eviction(), 1.0
-    for status, later in looks:
-        now += later
-        assert outcast.due(status, now) is None
+def test_an_unresponsive_or_non_primary_server_is_not_stopped(polls: list[tuple[str, float]]) -> None:
+    eviction, now = Eviction(), 1.0
+    for status, elapsed in polls:
+        now += elapsed
+        assert eviction.next_signal(status, now) is None

@@ -1,4 +1,4 @@
-"""Members are patient while the group changes, and quick once it is settled; pure."""
+"""EVS timeouts are long while the membership changes, and short once it is stable."""
 
 from __future__ import annotations
 
@@ -7,103 +7,109 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.agent.evs_timeouts import (
-    BROKEN,
+    AFTER_DISCONNECT,
     LARGE,
-    MOST,
+    MAX_SMALL_GROUP,
     PATIENT,
-    QUICK,
     SETTLED_S,
+    SHORT,
     TimeoutPolicy,
     Timeouts,
     statements,
 )
 
 
-def looks(network: str, seen: list[tuple[float, str, bool]]) -> list[tuple[float, float]]:
-    """What is set and when, if all that is due is set at once: seconds, and the suspicion's."""
-    patience, found = TimeoutPolicy(network), []
-    for now, view, calm in seen:
-        if (due := patience.due(view, calm, now, MOST)) is not None:
-            patience.is_set(due)
-            found.append((now, due.suspect_s))
-    return found
+def applied_timeouts(network: str, polls: list[tuple[float, str, bool]]) -> list[tuple[float, float]]:
+    """Run the policy over some polls, and return the time and suspect timeout of each change."""
+    policy, applied = TimeoutPolicy(network), []
+    for now, view, synced in polls:
+        if (next_timeouts := policy.next_timeouts(view, synced, now, MAX_SMALL_GROUP)) is not None:
+            policy.record_applied(next_timeouts)
+            applied.append((now, next_timeouts.suspect_s))
+    return applied
 
 
-def test_quick_once_settled_and_patient_again_with_each_change() -> None:
-    seen = [(float(at), "one" if at < 15 else "two", at != 30) for at in range(45)]
-    assert looks("lan", seen) == [(10.0, 2.0), (15.0, 5.0), (25.0, 2.0), (30.0, 5.0), (40.0, 2.0)]
+def test_timeouts_shorten_when_stable_and_lengthen_after_each_change() -> None:
+    polls = [(float(at), "one" if at < 15 else "two", at != 30) for at in range(45)]
+    assert applied_timeouts("lan", polls) == [(10.0, 2.0), (15.0, 5.0), (25.0, 2.0), (30.0, 5.0), (40.0, 2.0)]
 
 
 @pytest.mark.parametrize("network", ["wan", "own"])
-def test_what_is_slow_or_the_readers_own_is_left_alone(network: str) -> None:
-    assert not looks(network, [(float(at), "one", True) for at in range(100)])
+def test_wan_and_custom_timeouts_are_never_changed(network: str) -> None:
+    assert not applied_timeouts(network, [(float(at), "one", True) for at in range(100)])
 
 
-def test_it_waits_for_the_others() -> None:
-    patience = TimeoutPolicy("fast")
-    patience.due("one", True, 0.0, 3)
-    assert patience.due("one", True, SETTLED_S, 3) == QUICK["fast"]
-    patience.put_off(SETTLED_S)
-    assert patience.due("one", True, SETTLED_S + 1, 3) is None
-    assert patience.due("one", True, 2 * SETTLED_S, 3) == QUICK["fast"]
+def test_postponing_restarts_the_wait_for_stability() -> None:
+    policy = TimeoutPolicy("fast")
+    policy.next_timeouts("one", True, 0.0, 3)
+    assert policy.next_timeouts("one", True, SETTLED_S, 3) == SHORT["fast"]
+    policy.postpone(SETTLED_S)
+    assert policy.next_timeouts("one", True, SETTLED_S + 1, 3) is None
+    assert policy.next_timeouts("one", True, 2 * SETTLED_S, 3) == SHORT["fast"]
 
 
-def test_a_connection_that_has_ended_makes_a_quick_group_quicker_and_no_other() -> None:
-    patience = TimeoutPolicy("lan")
-    patience.due("one", True, 0.0, 3)
-    assert patience.due("one", True, SETTLED_S - 1, 3, True) is None, "one that changes is patient"
-    assert patience.due("one", True, SETTLED_S, 3, True) == QUICK["lan"], "one step after the other"
-    patience.is_set(QUICK["lan"])
-    assert patience.due("one", True, SETTLED_S + 1, 3, True) == BROKEN
-    patience.is_set(BROKEN)
-    assert patience.due("one", True, SETTLED_S + 2, 3, True) is None
-    assert patience.due("one", True, SETTLED_S + 3, 3, False) == QUICK["lan"], "it was connected again"
-    assert patience.due("two", True, SETTLED_S + 4, 2, False) == PATIENT
+def test_a_closed_connection_shortens_only_the_short_timeouts() -> None:
+    policy = TimeoutPolicy("lan")
+    policy.next_timeouts("one", True, 0.0, 3)
+    assert policy.next_timeouts("one", True, SETTLED_S - 1, 3, True) is None, (
+        "an unstable group keeps the long timeouts"
+    )
+    assert policy.next_timeouts("one", True, SETTLED_S, 3, True) == SHORT["lan"], "the normal short timeouts come first"
+    policy.record_applied(SHORT["lan"])
+    assert policy.next_timeouts("one", True, SETTLED_S + 1, 3, True) == AFTER_DISCONNECT
+    policy.record_applied(AFTER_DISCONNECT)
+    assert policy.next_timeouts("one", True, SETTLED_S + 2, 3, True) is None
+    assert policy.next_timeouts("one", True, SETTLED_S + 3, 3, False) == SHORT["lan"], "the connection is back"
+    assert policy.next_timeouts("two", True, SETTLED_S + 4, 2, False) == PATIENT
 
 
 @given(st.lists(st.tuples(st.floats(0.05, 30.0), st.sampled_from("ab"), st.booleans()), max_size=60))
-def test_never_quick_within_the_time_of_a_change(steps: list[tuple[float, str, bool]]) -> None:
-    patience, now, changed, view, quick = TimeoutPolicy("lan"), 0.0, 0.0, "", False
-    for step, new, calm in steps:
+def test_timeouts_are_never_short_soon_after_a_change(steps: list[tuple[float, str, bool]]) -> None:
+    policy, now, changed, view, is_short = TimeoutPolicy("lan"), 0.0, 0.0, "", False
+    for step, new, synced in steps:
         now += step
-        if new != view or not calm:
+        if new != view or not synced:
             view, changed = new, now
-        if (due := patience.due(new, calm, now, 3)) is not None:
-            patience.is_set(due)
-            quick = due != PATIENT
-        assert quick == (now - changed >= SETTLED_S)
+        if (next_timeouts := policy.next_timeouts(new, synced, now, 3)) is not None:
+            policy.record_applied(next_timeouts)
+            is_short = next_timeouts != PATIENT
+        assert is_short == (now - changed >= SETTLED_S)
 
 
-@pytest.mark.parametrize("network", list(QUICK))
-def test_a_large_group_is_never_quick_and_is_so_again_when_it_is_small(network: str) -> None:
-    patience, found = TimeoutPolicy(network), []
+@pytest.mark.parametrize("network", list(SHORT))
+def test_a_large_group_gets_short_timeouts_only_after_it_shrinks(network: str) -> None:
+    policy, applied = TimeoutPolicy(network), []
     for now in range(60):
-        if (due := patience.due("large" if now < 30 else "small", True, float(now), MOST + (now < 30))) is not None:
-            patience.is_set(due)
-            found.append((now, due))
-    assert found == [(0, LARGE), (30, PATIENT), (40, QUICK[network])]
+        if (
+            next_timeouts := policy.next_timeouts(
+                "large" if now < 30 else "small", True, float(now), MAX_SMALL_GROUP + (now < 30)
+            )
+        ) is not None:
+            policy.record_applied(next_timeouts)
+            applied.append((now, next_timeouts))
+    assert applied == [(0, LARGE), (30, PATIENT), (40, SHORT[network])]
 
 
-def test_a_part_of_a_large_group_stays_as_patient_until_it_serves() -> None:
-    patience = TimeoutPolicy("lan")
-    patience.is_set(LARGE)
-    assert patience.due("part", False, 0.0, 1) is None
-    assert patience.due("part", True, 1.0, 1) == PATIENT
+def test_a_partition_of_a_large_group_keeps_its_timeouts_until_synced() -> None:
+    policy = TimeoutPolicy("lan")
+    policy.record_applied(LARGE)
+    assert policy.next_timeouts("part", False, 0.0, 1) is None
+    assert policy.next_timeouts("part", True, 1.0, 1) == PATIENT
 
 
-ALL = [PATIENT, LARGE, *QUICK.values()]
+ALL = [PATIENT, LARGE, *SHORT.values()]
 
 
-@pytest.mark.parametrize("quick", [*QUICK.values(), BROKEN])
-def test_a_quick_member_waits_until_a_patient_one_suspects_the_same(quick: Timeouts) -> None:
-    """The patient one may hear of the silence from it, and count from then on again. Else each goes on alone, and the database stops."""
-    assert quick.inactive_s >= 3 * PATIENT.suspect_s
+@pytest.mark.parametrize("short", [*SHORT.values(), AFTER_DISCONNECT])
+def test_the_short_inactive_timeout_outlasts_the_long_suspect_timeout(short: Timeouts) -> None:
+    """A member with long timeouts may restart its timer. If the other does not wait, the two split and lose quorum."""
+    assert short.inactive_s >= 3 * PATIENT.suspect_s
 
 
 @pytest.mark.parametrize("before", ALL)
 @pytest.mark.parametrize("after", ALL)
-def test_neither_is_ever_smaller_than_the_other_needs(before: Timeouts, after: Timeouts) -> None:
-    """Galera refuses an inactive timeout that is shorter than the suspicion's, and a time to agree that is longer than it."""
+def test_every_intermediate_timeout_setting_is_valid_for_galera(before: Timeouts, after: Timeouts) -> None:
+    """Galera rejects a suspect or install timeout that exceeds the inactive timeout."""
     now = {
         "evs_suspect_timeout": before.suspect_s,
         "evs_install_timeout": before.inactive_s,
@@ -119,5 +125,5 @@ def test_neither_is_ever_smaller_than_the_other_needs(before: Timeouts, after: T
         "evs_install_timeout": after.inactive_s,
         "evs_inactive_timeout": after.inactive_s,
         "evs_keepalive_period": after.keepalive_s,
-        "evs_join_retrans_period": after.again_s,
+        "evs_join_retrans_period": after.join_retrans_s,
     }

@@ -1,4 +1,4 @@
-"""A member whose server has ended is noticed by the connection that it had."""
+"""Detecting that another member's server has exited, from its closed connection."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 
 from swarmbook.agent.links import Links, connected
 
-# As a member's kernel said it, beside a listener, a client of the agent's that has gone, and a connection that is being tried.
+# Captured on a member. It also has a listener, a closed client connection to the agent, and a pending connection.
 TABLE = """\
   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    2: 0800C80A:11D7 00000000:0000 0A 00000000:00000000 00:00000000 00000000   999        0 6026613 1 0000000013ea6070 100 0 0 10 0
@@ -25,18 +25,18 @@ pytestmark = pytest.mark.skipif(sys.byteorder == "big", reason="the table is one
 
 @pytest.fixture
 def links(tmp_path: Path) -> Links:
-    """The kernel's folder with a server, process 90, that has a few files open."""
+    """A fake /proc in which the server (PID 90) has a few open files."""
     (tmp_path / "pid").write_text("90\n")
     (tmp_path / "net").mkdir()
     (tmp_path / "net" / "tcp").write_text(TABLE)
     files = tmp_path / "90" / "fd"
     files.mkdir(parents=True)
-    for number, to in enumerate(("/dev/null", "socket:[6054168]", "socket:[6047077]", "socket:[1]")):
-        (files / str(number)).symlink_to(to)
+    for number, target in enumerate(("/dev/null", "socket:[6054168]", "socket:[6047077]", "socket:[1]")):
+        (files / str(number)).symlink_to(target)
     return Links(tmp_path / "pid", tmp_path)
 
 
-def test_either_end_may_have_connected() -> None:
+def test_incoming_and_outgoing_connections_both_count() -> None:
     assert connected(TABLE) == {B: "socket:[6054168]", C: "socket:[6047077]"}
 
 
@@ -47,20 +47,20 @@ def test_the_table_is_read_again_only_when_a_file_is_closed(links: Links, tmp_pa
     assert not links.broken([B, C]), "nothing was closed"
     file.unlink()
     assert links.broken([B, C])
-    assert links.broken([B, C]), "until the group has let go of it"
+    assert links.broken([B, C]), "the link stays broken until the member leaves the group"
     table.write_text(TABLE)
     file.symlink_to("socket:[6047077]")
-    assert not links.broken([B, C]), "it was connected again"
+    assert not links.broken([B, C]), "the connection is back"
     file.unlink()
     table.write_text("")
     assert links.broken([B, C])
-    assert not links.broken([]), "no one is left"
+    assert not links.broken([]), "no other member remains"
 
 
-def test_who_was_never_connected_is_not_missed(links: Links) -> None:
+def test_a_member_that_was_never_connected_is_ignored(links: Links) -> None:
     assert not links.broken([B, C, "10.200.0.99", ""])
 
 
-def test_a_server_that_has_just_ended_says_nothing(links: Links, tmp_path: Path) -> None:
+def test_no_link_is_broken_after_the_local_server_exits(links: Links, tmp_path: Path) -> None:
     (tmp_path / "pid").unlink()
     assert not links.broken([B, C])

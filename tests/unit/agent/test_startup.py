@@ -29,7 +29,7 @@ def test_the_absent_member_is_named_instead_of_the_one_that_still_runs():
     assert decide(waiting("a"), [waiting("b", state=State.NON_PRIMARY)], Orders()).waits_for == ("c",)
 
 
-def test_a_member_that_no_one_lists_is_left_out():
+def test_an_unlisted_member_is_left_out_of_the_view():
     decision = decide(waiting("a", members="ab"), [waiting("b", members="ab"), waiting("c", 9)], Orders())
     assert decision.view == (("a", "ticket-a"), ("b", "ticket-b"))
 
@@ -47,7 +47,7 @@ def test_a_member_that_no_one_lists_is_left_out():
         ),
     ],
 )
-def test_only_an_operator_can_decide(me, peers):
+def test_ambiguous_states_wait_for_an_operator(me, peers):
     decision = decide(me, peers, Orders())
     assert (decision.action, decision.waits_for) == (Action.WAIT, (OPERATOR,))
 
@@ -68,8 +68,8 @@ def test_an_order_to_bootstrap_applies_only_to_its_position_and_never_beside_a_s
     assert decide(waiting("a"), [waiting("b", state=State.PRIMARY)], order).action is Action.JOIN
 
 
-def test_a_founder_waits_for_late_members_and_then_starts_without_them():
-    decision = decide(waiting("a"), [waiting("b")], Orders(founder=True))
+def test_a_new_database_waits_for_late_members_and_then_starts_without_them():
+    decision = decide(waiting("a"), [waiting("b")], Orders(created_database=True))
     assert (decision.action, decision.after_s) == (Action.BOOTSTRAP, 30)
 
 

@@ -27,46 +27,46 @@ def test_a_seed_always_gives_the_same_schedule():
     assert first.trace == second.trace
 
 
-def found(rules, words, *, unattended=False):
-    """Tell whether some schedule ends in a violation with these words."""
+def finds_violation(rules, message, *, unattended=False):
+    """Tell whether any schedule ends in a violation that contains this message."""
     for seed in range(3000):
         schedule = Schedule(seed, 3, rules)
         try:
             schedule.run()
         except Violation as violation:
-            if words in str(violation) and not (unattended and schedule.overruled):
+            if message in str(violation) and not (unattended and schedule.overruled):
                 return True
     return False
 
 
-def test_it_finds_the_commits_that_release_0_1_0_lost_in_a_staggered_outage():
-    assert found(last_view_is_enough, "rule 1", unattended=True)
+def test_simulator_finds_the_commits_that_release_0_1_0_lost_in_a_staggered_outage():
+    assert finds_violation(last_view_is_enough, "rule 1", unattended=True)
 
 
-def test_it_finds_the_second_writer_that_release_0_1_0_started_without_dns_answers():
-    assert found(last_alone_is_enough, "rule 3: two primary components")
+def test_simulator_finds_the_second_writer_that_release_0_1_0_started_without_dns_answers():
+    assert finds_violation(last_alone_is_enough, "rule 3: two primary components")
 
 
-def changed(**changes):
+def rules_with(**changes):
     return lambda *facts: replace(current_rules(*facts), **changes)
 
 
-def test_it_finds_divergence_if_an_override_keeps_the_uuid():
-    assert found(changed(new_history=False), "rule 2")
+def test_simulator_finds_divergence_if_an_override_keeps_the_uuid():
+    assert finds_violation(rules_with(new_history=False), "rule 2")
 
 
-def test_it_finds_commits_that_are_overwritten_instead_of_set_aside():
-    assert found(changed(set_aside=False), "overwrites the commits")
+def test_simulator_finds_commits_that_are_overwritten_instead_of_set_aside():
+    assert finds_violation(rules_with(set_aside=False), "overwrites the commits")
 
 
-def test_it_finds_a_cluster_that_never_recovers():
+def test_simulator_finds_a_cluster_that_never_recovers():
     def never_restarts(*facts):
         decision = current_rules(*facts)
         return Decision() if decision.action is Action.RESTART else decision
 
-    assert found(never_restarts, "no recovery")
+    assert finds_violation(never_restarts, "no recovery")
 
 
-def test_it_finds_an_election_that_opens_too_many_members(monkeypatch):
-    monkeypatch.setattr(election, "_as_another", lambda *_: election.Decision(election.Action.OPEN))
-    assert found(current_rules, "rule 3")
+def test_simulator_finds_an_election_that_opens_too_many_members(monkeypatch):
+    monkeypatch.setattr(election, "_as_reader", lambda *_: election.Decision(election.Action.OPEN))
+    assert finds_violation(current_rules, "rule 3")
