@@ -17,9 +17,9 @@ from swarmbook.model.health import ContainerState
 from swarmbook.ssh.probe import address, container_id, number, understood
 
 _LOOPBACK = "127.0.0.1"
-#: Seconds in which an engine notes that a command has ended which says nothing more.
-_ENDED_S = 30.0
-#: Of what a container has said.
+#: How long to wait, in seconds, for the exit code of a command whose output has ended.
+_EXIT_CODE_TIMEOUT_S = 30.0
+#: The number of log lines that error messages include.
 _LAST_LINES = 8
 _ENGINE_NEXT = "check the Docker Engine: docker info"
 
@@ -29,11 +29,9 @@ class Container:
     """A container as its engine lists it.
 
     Args:
-        id: Its short id.
-        state: Whether it runs.
-        labels: On it.
-        addresses: By name of the network.
-        ports: Where each of its TCP ports is published on this computer.
+        id: The short ID.
+        addresses: Its address on each network, by network name.
+        ports: The port on this computer for each published TCP port.
     """
 
     id: str
@@ -45,13 +43,13 @@ class Container:
 
 @dataclass(frozen=True)
 class Privileges:
-    """What a container may do to its kernel.
+    """A container's privileges.
 
     Args:
-        all: Everything, devices included; the other three do not count then.
-        capabilities: Names without ``CAP_``.
-        security: Options as of ``--security-opt``.
-        devices: Rules as of ``--device-cgroup-rule``.
+        all: Run in privileged mode, which overrides the other fields.
+        capabilities: Capability names, without ``CAP_``.
+        security: Values for ``--security-opt``.
+        devices: Values for ``--device-cgroup-rule``.
     """
 
     all: bool = False
@@ -62,23 +60,19 @@ class Privileges:
 
 @dataclass(frozen=True)
 class ContainerSpec:
-    """A container to be made.
+    """The settings of a new container.
 
     Args:
-        image: Tag or id.
-        labels: For it.
-        volumes: Folders in it by the volume that is mounted there.
-        privileges: What it may do.
-        name: Its name; empty: the engine picks one.
-        hostname: What it calls itself; empty: its id.
-        command: In place of the image's.
-        environment: Variables.
-        network: The network it is on; empty: the usual one.
-        address: Its address there.
-        publish: Its TCP ports, and where on 127.0.0.1; None: on a free one, another one after each start.
-        tmpfs: Folders in memory.
-        own_system: With a cgroup namespace of its own, and nothing of /proc and /sys hidden: for systemd and an engine
-            in it.
+        image: A tag or an ID.
+        volumes: The mount point of each volume, by volume name.
+        name: The container's name; empty to let the engine choose.
+        hostname: The host name; empty to use the container's ID.
+        command: Overrides the image's command.
+        network: The network to attach; empty for the default bridge.
+        address: The container's address on that network.
+        publish: The port on 127.0.0.1 for each TCP port. None selects a free port, which changes at each start.
+        tmpfs: The directories to mount as tmpfs.
+        own_system: Use a private cgroup namespace and unmask /proc and /sys, to run systemd and an inner engine.
     """
 
     image: str
@@ -98,7 +92,7 @@ class ContainerSpec:
 
 @dataclass(frozen=True)
 class Network:
-    """A network of an engine."""
+    """A Docker network."""
 
     id: str
     name: str
@@ -107,7 +101,7 @@ class Network:
 
 @dataclass(frozen=True)
 class ExecResult:
-    """What became of a command in a container."""
+    """The exit code and output of a command in a container."""
 
     exit: int
     output: str
@@ -118,11 +112,7 @@ class ExecResult:
 
 
 class Containers:
-    """The containers, networks and volumes of an engine; errors are as of :class:`~swarmbook.docker.api.Engine`.
-
-    Args:
-        engine: The engine.
-    """
+    """An engine's containers, networks and volumes. Errors are as in :class:`~swarmbook.docker.api.Engine`."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
@@ -134,32 +124,28 @@ class Containers:
     # -- containers --------------------------------------------------------------------------------------------
 
     def all(self, *labels: str) -> list[Container]:
-        """List the containers that carry all these labels (``name``, or ``name=value``), in whatever state."""
+        """List the containers, in any state, that have all these labels (``name`` or ``name=value``)."""
         with self._engine.asked("docker ps"):
-            found = self._engine.client.containers.list(all=True, filters={"label": list(labels)}, ignore_removed=True)
+            data = self._engine.client.containers.list(all=True, filters={"label": list(labels)}, ignore_removed=True)
         with understood(self._engine.name, _ENGINE_NEXT):
-            return [_container(entry.attrs) for entry in found]
+            return [_container(entry.attrs) for entry in data]
 
-    def any_runs(self) -> bool:
-        """Tell whether any container runs on the engine, ours or not."""
+    def any_running(self) -> bool:
+        """Tell whether any container is running on the engine, including those that swarmbook did not create."""
         with self._engine.asked("docker ps"):
             return bool(self._api.containers())
 
     def get(self, name: str) -> Container:
-        """Return a container by name or id.
-
-        Raises:
-            WorldError: There is none (``not-found``).
-        """
+        """Return a container by name or ID. A missing container raises ``not-found``."""
         with self._engine.asked(f"docker inspect {name}"):
-            found = self._api.inspect_container(name)
+            data = self._api.inspect_container(name)
         with understood(self._engine.name, _ENGINE_NEXT):
-            return _container(found)
+            return _container(data)
 
     def create(self, spec: ContainerSpec) -> str:
         """Create a container; return its id."""
         with self._engine.asked(f"docker create {spec.name or spec.image}"):
-            made = self._api.create_container(
+            created = self._api.create_container(
                 spec.image,
                 list(spec.command) or None,
                 name=spec.name or None,
@@ -170,7 +156,7 @@ class Containers:
                 host_config=self._host_config(spec),
                 networking_config=self._network_config(spec),
             )
-        return str(made["Id"])
+        return str(created["Id"])
 
     def _host_config(self, spec: ContainerSpec) -> dict[str, Any]:
         config = self._api.create_host_config(
@@ -181,71 +167,58 @@ class Containers:
         )
         if spec.own_system:
             config["CgroupnsMode"] = "private"
-            # What the client's `--security-opt systempaths=unconfined` sends: the inner engine writes below /proc and
-            # /sys.
+            # The equivalent of `--security-opt systempaths=unconfined`. The inner engine writes below /proc and /sys.
             config["MaskedPaths"] = config["ReadonlyPaths"] = []
         return dict(config)
 
     def _network_config(self, spec: ContainerSpec) -> dict[str, Any] | None:
         if not spec.network:
             return None
-        end = self._api.create_endpoint_config(ipv4_address=spec.address or None)
-        return dict(self._api.create_networking_config({spec.network: end}))
+        endpoint = self._api.create_endpoint_config(ipv4_address=spec.address or None)
+        return dict(self._api.create_networking_config({spec.network: endpoint}))
 
     def start(self, name: str) -> None:
-        """Start one by name or id; one that runs goes on.
+        """Start a container by name or ID, unless it is already running.
 
         Raises:
-            WorldError: The engine does not, for want of capabilities of its own (``capabilities-refused``), or for
-                another reason.
+            WorldError: The start failed. The code is ``capabilities-refused`` if the engine lacks a capability.
         """
         try:
             with self._engine.asked(f"docker start {name}"):
                 self._api.start(name)
         except WorldError as error:
-            if "apply caps" in (error.seen or ""):  # runc's words
+            if "apply caps" in (error.seen or ""):  # runc's message
                 error.code = Code.CAPABILITIES_REFUSED
             raise
 
     def kill(self, name: str) -> None:
-        """End one at once, as if its power were cut; it stays, and can be started again."""
+        """Kill a container, like a power cut. It can be started again."""
         with self._engine.asked(f"docker kill {name}"):
             self._api.kill(name)
 
     def put(self, name: str, folder: str, archive: bytes | Iterable[bytes]) -> None:
-        """Unpack a tar archive in a folder of a container.
-
-        Args:
-            name: The container's name or id.
-            folder: It has to be there.
-            archive: The archive, whole or piece by piece.
-        """
+        """Extract a tar archive, given whole or in chunks, into an existing directory of a container."""
         with self._engine.asked(f"docker cp - {name}:{folder}"):
             self._api.put_archive(name, folder, archive)
 
     def run(self, name: str, command: Sequence[str]) -> ExecResult:
-        """Run a command in a container that runs."""
+        """Run a command in a running container."""
         with self._engine.asked(f"docker exec {name}"):
-            code, said = run_in(self._api, name, command)
-        return ExecResult(code, said.decode(errors="replace"))
+            code, output = run_in(self._api, name, command)
+        return ExecResult(code, output.decode(errors="replace"))
 
     def said(self, name: str) -> str:
-        """Return the last lines that a container has said."""
+        """Return the last lines of a container's log."""
         with self._engine.asked(f"docker logs {name}"):
             return bytes(self._api.logs(name, tail=_LAST_LINES)).decode(errors="replace")
 
     def wait(self, name: str, timeout_s: float) -> int:
-        """Wait until a container has ended; return its exit code."""
+        """Wait until a container exits, and return its exit code."""
         with self._engine.asked(f"docker wait {name}"):
             return int(self._api.wait(name, timeout=timeout_s)["StatusCode"])
 
     def remove(self, name: str, *, volumes: bool = False) -> None:
-        """Remove one, also one that runs.
-
-        Args:
-            name: Its name or id.
-            volumes: With its nameless volumes.
-        """
+        """Remove a container, even if it is running. With ``volumes``, also remove its anonymous volumes."""
         with self._engine.asked(f"docker rm {name}"):
             self._api.remove_container(name, force=True, v=volumes)
 
@@ -255,26 +228,21 @@ class Containers:
         """List the networks that carry a label, or have exactly this name."""
         filters = {"label": label} if label else None
         with self._engine.asked("docker network ls"):
-            found = self._api.networks(names=[f"^{name}$"] if name else None, filters=filters)
-        return [_network(entry) for entry in found]
+            data = self._api.networks(names=[f"^{name}$"] if name else None, filters=filters)
+        return [_network(entry) for entry in data]
 
     def create_network(self, name: str, labels: Mapping[str, str], subnet: str = "") -> Network:
-        """Create a bridge.
-
-        Args:
-            name: Its name.
-            labels: For it.
-            subnet: Its addresses; empty: the engine picks them.
+        """Create a bridge network. If ``subnet`` is empty, the engine chooses one.
 
         Raises:
-            WorldError: Another network has these addresses (``subnet-taken``).
+            WorldError: Another network uses the subnet (``subnet-taken``).
         """
         import docker.types
 
         pool = docker.types.IPAMConfig(pool_configs=[docker.types.IPAMPool(subnet=subnet)]) if subnet else None
         with self._engine.asked(f"docker network create {name}"):
-            made = self._api.create_network(name, driver="bridge", labels=dict(labels), ipam=pool)
-            return _network(self._api.inspect_network(made["Id"]))
+            created = self._api.create_network(name, driver="bridge", labels=dict(labels), ipam=pool)
+            return _network(self._api.inspect_network(created["Id"]))
 
     def remove_network(self, network: Network) -> None:
         """Remove a network."""
@@ -286,11 +254,11 @@ class Containers:
     def volumes(self, *labels: str) -> list[str]:
         """List the names of the volumes that carry all these labels."""
         with self._engine.asked("docker volume ls"):
-            found = self._api.volumes(filters={"label": list(labels)})["Volumes"]
-        return [str(entry["Name"]) for entry in found or ()]
+            data = self._api.volumes(filters={"label": list(labels)})["Volumes"]
+        return [str(entry["Name"]) for entry in data or ()]
 
     def create_volume(self, name: str, labels: Mapping[str, str]) -> None:
-        """Create a volume; one that is there stays."""
+        """Create a volume, unless it exists."""
         with self._engine.asked(f"docker volume create {name}"):
             self._api.create_volume(name, labels=dict(labels))
 
@@ -301,45 +269,41 @@ class Containers:
 
 
 def run_in(api: Any, name: str, command: Sequence[str]) -> tuple[int, bytes]:
-    """Run a command in a container; return its exit code, and all that it said, errors too.
+    """Run a command in a container through the SDK's low-level client, and return its exit code and combined output.
 
-    docker-py's own ``exec_start`` (7.2.0) reads the socket below its HTTP client. What the client has read ahead,
-    together with the header of the answer, is lost to it: the beginning of what was said, or all of it, and more often
-    on a busy computer.
-
-    Args:
-        api: The SDK's low-level client.
-        name: The container's name or id.
-        command: Program and arguments.
+    docker-py's ``exec_start`` (7.2.0) reads the raw socket, and so loses any output that its HTTP client buffered with
+    the response header. That can be the beginning of the output or all of it, and happens more often under load.
 
     Raises:
-        WaitTimeout: The engine never says how it ended.
+        WaitTimeout: The engine never reports an exit code.
     """
     id = api.exec_create(name, list(command))["Id"]
     url = f"{api.base_url}/v{api.api_version}/exec/{id}/start"
-    answer = api.post(url, json={"Tty": False, "Detach": False}, stream=True, timeout=api.timeout)
-    with contextlib.closing(answer):
-        api._raise_for_status(answer)  # as docker-py's own methods do: its errors are known to `asked`
-        framed: bytes = answer.content
+    response = api.post(url, json={"Tty": False, "Detach": False}, stream=True, timeout=api.timeout)
+    with contextlib.closing(response):
+        api._raise_for_status(response)  # raises docker-py's own errors, which Engine translates
+        framed: bytes = response.content
 
-    def ended() -> tuple[bool, int]:  # the engine notes it a moment after the last word
+    def has_exited() -> tuple[bool, int]:  # the exit code appears shortly after the output ends
         code = api.exec_inspect(id)["ExitCode"]
         return code is not None, -1 if code is None else int(code)
 
-    return wait_for(f"{command[0]} has exited in {name}", ended, timeout_s=_ENDED_S), b"".join(_frames(framed))
+    return wait_for(f"{command[0]} has exited in {name}", has_exited, timeout_s=_EXIT_CODE_TIMEOUT_S), b"".join(
+        _frames(framed)
+    )
 
 
 def _frames(framed: bytes) -> Iterator[bytes]:
-    """Yield the contents of frames: each has a stream's number, three bytes of nothing, and its length before it.
+    """Yield each frame's payload. A frame's header has the stream number, three zero bytes and the length.
 
-    Source: https://docs.docker.com/reference/api/engine/version/v1.43/#tag/Container/operation/ContainerAttach, "Stream
-    format".
+    See "Stream format" in
+    https://docs.docker.com/reference/api/engine/version/v1.43/#tag/Container/operation/ContainerAttach
     """
-    at = 0
-    while at + 8 <= len(framed):
-        length = int.from_bytes(framed[at + 4 : at + 8], "big")
-        yield framed[at + 8 : at + 8 + length]
-        at += 8 + length
+    offset = 0
+    while offset + 8 <= len(framed):
+        length = int.from_bytes(framed[offset + 4 : offset + 8], "big")
+        yield framed[offset + 8 : offset + 8 + length]
+        offset += 8 + length
 
 
 def _container(entry: Mapping[str, Any]) -> Container:
@@ -349,8 +313,8 @@ def _container(entry: Mapping[str, Any]) -> Container:
         state=ContainerState.read(str(entry["State"]["Status"])),
         labels=read_labels(entry["Config"].get("Labels")),
         addresses={
-            plain(name): address(end["IPAddress"]) if end.get("IPAddress") else ""
-            for name, end in (settings.get("Networks") or {}).items()
+            plain(name): address(endpoint["IPAddress"]) if endpoint.get("IPAddress") else ""
+            for name, endpoint in (settings.get("Networks") or {}).items()
         },
         ports={
             number(inner.split("/")[0], 65535): number(outer[0]["HostPort"], 65535)
@@ -365,11 +329,11 @@ def _network(entry: Mapping[str, Any]) -> Network:
     return Network(str(entry["Id"]), str(entry["Name"]), str(pools[0].get("Subnet") or ""))
 
 
-def _privileges(wanted: Privileges) -> dict[str, Any]:
-    if wanted.all:
+def _privileges(privileges: Privileges) -> dict[str, Any]:
+    if privileges.all:
         return {"privileged": True}
     return {
-        "cap_add": list(wanted.capabilities),
-        "security_opt": list(wanted.security),
-        "device_cgroup_rules": list(wanted.devices),
+        "cap_add": list(privileges.capabilities),
+        "security_opt": list(privileges.security),
+        "device_cgroup_rules": list(privileges.devices),
     }

@@ -12,11 +12,7 @@ from swarmbook.base.translate import words
 
 
 def without_missing_helpers(client: Any) -> None:
-    """Ask registries without credentials where their helper is not on this computer, as the docker command does.
-
-    Args:
-        client: The SDK's.
-    """
+    """Remove credential helpers that are not installed from an SDK client, as the docker command does."""
     credentials = client.api._auth_configs
     if (store := credentials.creds_store) and not _has_helper(store):
         del credentials["credsStore"]
@@ -29,13 +25,8 @@ def _has_helper(name: str) -> bool:
     return shutil.which(f"docker-credential-{name}") is not None
 
 
-def settings_wrong(what: str, error: Exception) -> EngineUnavailable:
-    """Make an error of what the SDK says of settings or credentials.
-
-    Args:
-        what: What was asked for.
-        error: The SDK's.
-    """
+def client_config_error(what: str, error: Exception) -> EngineUnavailable:
+    """Build the error for an SDK failure caused by the user's Docker configuration or credentials."""
     import docker.utils.config
 
     file = docker.utils.config.find_config_file() or "~/.docker/config.json"

@@ -24,16 +24,16 @@ _LOG = Path("/var/log/swarmbook-dockerd.log")
 
 
 def engine_there() -> Engine | None:
-    """Return this computer's engine, or None when none runs; none is started to find that out.
+    """Return this computer's engine, or None if it is not running. This never starts an engine.
 
     Raises:
-        EngineUnavailable: The environment names one, and it does not answer, so what is there is unknown.
+        EngineUnavailable: ``DOCKER_HOST`` names an engine that does not respond, so its state is unknown.
     """
     engine = local_engine()
-    if engine is None and (named := own_environment().get("DOCKER_HOST")):
+    if engine is None and (docker_host := own_environment().get("DOCKER_HOST")):
         raise EngineUnavailable(
             "the Docker Engine at DOCKER_HOST does not respond",
-            where=f"DOCKER_HOST={named}",
+            where=f"DOCKER_HOST={docker_host}",
             next="start that engine, or: unset DOCKER_HOST",
             code=Code.ENGINE_NOT_THERE,
         )
@@ -41,16 +41,12 @@ def engine_there() -> Engine | None:
 
 
 def ensure_engine(timeout_s: float = 60) -> Engine:
-    """Find an engine that runs, or make one run.
+    """Return the engine at ``DOCKER_HOST`` or the default socket, and start one if necessary.
 
-    What the environment names (``DOCKER_HOST``) or the usual socket is taken; failing that, root on Debian or Ubuntu
-    gets one installed and started.
-
-    Args:
-        timeout_s: Seconds a started engine may take.
+    When run as root on Debian or Ubuntu, this also installs the engine. ``timeout_s`` limits the wait for its start.
 
     Raises:
-        EngineUnavailable: There is none, and none can be started; one line says what to do.
+        EngineUnavailable: No engine is running, and none can be started.
     """
     engine = engine_there()
     if engine is not None:
@@ -75,37 +71,33 @@ def ensure_engine(timeout_s: float = 60) -> Engine:
 
 
 def engine_outlook() -> Check:
-    """Check whether the lab's machines have an engine, or :func:`ensure_engine` would get one; nothing is started."""
+    """Check whether an engine is running or :func:`ensure_engine` could start one, without starting it."""
     engine = local_engine()
     if engine is not None:
-        seen, ok = "answers", True
+        actual, ok = "answers", True
         engine.close()
-    elif named := own_environment().get("DOCKER_HOST"):
-        seen, ok = f"the engine at DOCKER_HOST does not respond: {named}", False
+    elif docker_host := own_environment().get("DOCKER_HOST"):
+        actual, ok = f"the engine at DOCKER_HOST does not respond: {docker_host}", False
     elif os.geteuid() != 0:
-        seen, ok = (
+        actual, ok = (
             "not accessible: start Docker, join the docker group, or run as root on Debian or Ubuntu",
             False,
         )
     elif shutil.which("dockerd"):
-        seen, ok = "installed; 01 starts it", True
+        actual, ok = "installed; 01 starts it", True
     elif shutil.which("apt-get"):
-        seen, ok = "not there; 01 installs docker.io and starts it", True
+        actual, ok = "not there; 01 installs docker.io and starts it", True
     else:
-        seen, ok = "not installed, and apt is not available to install it", False
-    return Check("here", "Docker Engine for the machines", "answers, or can be started", seen, ok)
+        actual, ok = "not installed, and apt is not available to install it", False
+    return Check("here", "Docker Engine for the machines", "answers, or can be started", actual, ok)
 
 
 def install_packages(names: list[str], timeout_s: float = 600) -> None:
-    """Install Debian packages on this computer; another process that holds apt's or dpkg's locks is waited for.
-
-    Args:
-        names: The packages.
-        timeout_s: Seconds that the other process may take.
+    """Install Debian packages on this computer, and wait up to ``timeout_s`` for apt's and dpkg's locks.
 
     Raises:
-        EngineUnavailable: apt failed; carries its last lines.
-        WaitTimeout: Another process kept the locks; carries apt's words, which name it.
+        EngineUnavailable: apt failed. The error includes its last lines.
+        WaitTimeout: Another process kept the locks. The error includes apt's message, which names the process.
     """
     for command in (["apt-get", "update"], ["apt-get", "install", "-y", "--no-install-recommends", *names]):
         with doing("here", " ".join(command)):
@@ -128,35 +120,35 @@ def install_packages(names: list[str], timeout_s: float = 600) -> None:
 
 
 def _apt(command: list[str]) -> tuple[bool, str]:
-    """Run apt-get: whether the locks were free, and its last lines if it failed."""
+    """Run apt-get, and return whether the locks were free and, on failure, its last lines."""
     environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8"}
-    done = subprocess.run(
+    result = subprocess.run(
         command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
     )
-    tail = "\n".join((done.stderr or done.stdout).strip().splitlines()[-5:])
-    return "Could not get lock" not in done.stderr, tail if done.returncode else ""
+    tail = "\n".join((result.stderr or result.stdout).strip().splitlines()[-5:])
+    return "Could not get lock" not in result.stderr, tail if result.returncode else ""
 
 
 def _start(timeout_s: float) -> Engine:
     if Path("/run/systemd/system").is_dir():
-        done = subprocess.run(["systemctl", "start", "docker"], capture_output=True, text=True, check=False)
-        if done.returncode != 0:
+        result = subprocess.run(["systemctl", "start", "docker"], capture_output=True, text=True, check=False)
+        if result.returncode != 0:
             raise EngineUnavailable(
                 "docker.service does not start",
                 where="this computer",
-                seen=done.stderr.strip(),
+                seen=result.stderr.strip(),
                 next="journalctl -u docker -n 50",
                 code=Code.ENGINE_NOT_THERE,
             )
     else:
-        # No init to hand it to: a session of its own, so that a Ctrl-C at our terminal does not reach it.
+        # Without systemd, start dockerd in its own session so that Ctrl-C in the terminal does not reach it.
         with _LOG.open("ab") as log:
             process = subprocess.Popen(
                 ["dockerd"], stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
             )
         _PID.write_text(f"{process.pid}\n")
 
-        def alive() -> tuple[bool, Engine | None]:
+        def responds() -> tuple[bool, Engine | None]:
             if process.poll() is not None:
                 tail = "\n".join(_LOG.read_text(errors="replace").strip().splitlines()[-5:])
                 raise EngineUnavailable(
@@ -169,31 +161,29 @@ def _start(timeout_s: float) -> Engine:
             engine = local_engine()
             return engine is not None, engine
 
-        return _answering(alive, timeout_s, f"tail {_LOG}")
-    return _answering(lambda: ((engine := local_engine()) is not None, engine), timeout_s, "journalctl -u docker -n 50")
+        return _wait_for_engine(responds, timeout_s, f"tail {_LOG}")
+    return _wait_for_engine(
+        lambda: ((engine := local_engine()) is not None, engine), timeout_s, "journalctl -u docker -n 50"
+    )
 
 
-def _answering(probe: Callable[[], tuple[bool, Engine | None]], timeout_s: float, next: str) -> Engine:
+def _wait_for_engine(probe: Callable[[], tuple[bool, Engine | None]], timeout_s: float, next: str) -> Engine:
     engine = wait_for("the Docker Engine responds", probe, timeout_s=timeout_s, where="this computer", next=next)
     assert engine is not None
     return engine
 
 
 def stop_own_engine(timeout_s: float = 30) -> bool:
-    """Stop the engine that :func:`ensure_engine` started, if it runs no container.
-
-    Returns:
-        Whether one was stopped.
-    """
+    """Stop the engine that :func:`ensure_engine` started, if it has no running container. Return whether it did."""
     engine = local_engine()
-    if not _PID.exists() or engine is None or Containers(engine).any_runs():
+    if not _PID.exists() or engine is None or Containers(engine).any_running():
         return False
     pid = int(_PID.read_text())
     if Path(f"/proc/{pid}/comm").exists() and Path(f"/proc/{pid}/comm").read_text().strip() == "dockerd":
         os.kill(pid, 15)
         wait_for(
             "the Docker Engine has stopped",
-            lambda: (_gone(pid), pid),
+            lambda: (_has_exited(pid), pid),
             timeout_s=timeout_s,
             where=f"process {pid}",
             next=f"tail {_LOG}",
@@ -202,7 +192,7 @@ def stop_own_engine(timeout_s: float = 30) -> bool:
     return True
 
 
-def _gone(pid: int) -> bool:
-    with contextlib.suppress(ChildProcessError):  # ours is a child only when the same process started it
+def _has_exited(pid: int) -> bool:
+    with contextlib.suppress(ChildProcessError):  # the engine is a child only if this process started it
         os.waitpid(pid, os.WNOHANG)
     return not Path(f"/proc/{pid}").exists()

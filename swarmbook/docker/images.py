@@ -21,22 +21,19 @@ from swarmbook.docker.containers import Containers
 from swarmbook.docker.types import labels
 
 _TAIL = 8
-#: Bytes of an archive of a file that is read out of an image.
-_MOST = 16 << 20
-#: The label of a container that is only there for its files.
+#: The maximum size in bytes of a file's archive in :func:`read_files`.
+_MAX_FILE_BYTES = 16 << 20
+#: The label of a container that exists only to read an image's files.
 _READER = "swarmbook.image-reader"
 
 
 @dataclass(frozen=True)
 class Image:
-    """An image; without tags its short id names it.
+    """A Docker image. An untagged image is named by its short ID.
 
     Args:
-        id: As the engine has it.
-        tags: All of them.
-        created: When it was built, seconds since 1970.
-        size: Bytes.
-        labels: All of them.
+        created: The build time, in seconds since 1970.
+        size: The size in bytes.
     """
 
     id: str
@@ -53,7 +50,7 @@ class Image:
 def labelled_images(engine: Engine, label: str) -> list[Image]:
     """List the images that carry a label (``name``, or ``name=value``), the newest first."""
     with engine.asked("docker images"):
-        found = engine.client.api.images(filters={"label": label})
+        entries = engine.client.api.images(filters={"label": label})
     return [
         Image(
             str(entry["Id"]),
@@ -62,7 +59,7 @@ def labelled_images(engine: Engine, label: str) -> list[Image]:
             int(entry.get("Size") or 0),
             labels(entry.get("Labels")),
         )
-        for entry in found
+        for entry in entries
     ]
 
 
@@ -73,35 +70,23 @@ def remove_image(engine: Engine, image: Image) -> None:
 
 
 def tag_image(engine: Engine, image: str, tag: str) -> None:
-    """Give an image one more tag."""
+    """Add a tag to an image."""
     repository, _, version = tag.rpartition(":")
     with engine.asked(f"docker tag {image} {tag}"):
         engine.client.api.tag(image, repository, version)
 
 
 def untag_image(engine: Engine, tag: str) -> None:
-    """Take a tag away from an image that has others."""
+    """Remove one tag from an image that has others."""
     with engine.asked(f"docker rmi {tag}"):
         engine.client.api.remove_image(tag, noprune=True)
 
 
 def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, bytes]:
-    """Read files out of an image, without running anything of it.
-
-    Args:
-        engine: Where it is.
-        image: Its name.
-        paths: Of the files.
-
-    Returns:
-        A tar archive of each file that is there.
-
-    Raises:
-        WorldError: One is too large.
-    """
-    found = {}
+    """Read files from an image without running it, and return a tar archive for each path that exists."""
+    archives = {}
     api = engine.client.api
-    with _never_started(engine, image) as container:
+    with _reader_container(engine, image) as container:
         for path in paths:
             try:
                 with engine.asked(f"docker cp {container[:12]}:{path} -"):
@@ -109,24 +94,19 @@ def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, by
                     archive = bytearray()
                     for chunk in chunks:
                         archive += chunk
-                        if len(archive) > _MOST:
+                        if len(archive) > _MAX_FILE_BYTES:
                             raise WorldError("a file is too large to be read", where=f"{image}: {path}")
             except WorldError as error:
                 if error.code is not Code.NOT_FOUND:
                     raise
                 continue
-            found[path] = bytes(archive)
-    return found
+            archives[path] = bytes(archive)
+    return archives
 
 
 def export_files(engine: Engine, image: str) -> Generator[bytes, None, None]:
-    """Yield all files of an image as one tar archive, piece by piece, without running anything of it.
-
-    Args:
-        engine: Where it is.
-        image: Its name.
-    """
-    with _never_started(engine, image) as container, engine.asked(f"docker export {container[:12]}"):
+    """Yield an image's file system as a tar archive, in chunks, without running the image."""
+    with _reader_container(engine, image) as container, engine.asked(f"docker export {container[:12]}"):
         yield from engine.client.api.export(container)
 
 
@@ -136,15 +116,15 @@ def remove_readers(engine: Engine) -> list[str]:
     These containers keep the image's layers on disk.
     """
     containers = Containers(engine)
-    left = [container.id for container in containers.all(_READER)]
-    for reader in left:
+    leftovers = [container.id for container in containers.all(_READER)]
+    for reader in leftovers:
         containers.remove(reader, volumes=True)
-    return left
+    return leftovers
 
 
 @contextlib.contextmanager
-def _never_started(engine: Engine, image: str) -> Iterator[str]:
-    """Yield the id of a container that is only there for its files."""
+def _reader_container(engine: Engine, image: str) -> Iterator[str]:
+    """Create a temporary container for reading an image's files, and yield its ID. It is never started."""
     with engine.asked(f"docker create {image}"):
         container = str(engine.client.api.create_container(image, ["true"], labels=[_READER])["Id"])
     try:
@@ -159,33 +139,28 @@ def _platform(architecture: str) -> str | None:
 
 
 def pull_image(engine: Engine, name: str, *, again: bool = False, architecture: str = "") -> bool:
-    """Make sure that an engine has an image from a registry; tell whether it does now.
+    """Pull an image unless the engine has it, and return whether the image is available.
 
     Args:
-        engine: Where.
-        name: Its name.
-        again: Ask the registry also if an image of that name is there.
+        again: Pull even if the engine has an image of that name.
         architecture: The CPU architecture, if it differs from the engine's.
     """
-    there = not architecture and engine.has_image(name)
-    if there and not again:
+    present = not architecture and engine.has_image(name)
+    if present and not again:
         return True
     try:
         with engine.asked(f"docker pull {name}"):
             engine.client.images.pull(name, platform=_platform(architecture))
-    except WorldError:  # no registry within reach is no error: there is another way to a base
-        return there
+    except WorldError:  # not an error, because the caller can bootstrap a base image instead
+        return present
     return True
 
 
 def import_image(engine: Engine, archive: Path, tag: str, label: str, architecture: str = "") -> None:
-    """Make an image of the archive of a file system.
+    """Create an image from a file system's tar archive.
 
     Args:
-        engine: Where.
-        archive: A tar file.
-        tag: What the image is called.
-        label: ``name=value``, put on it.
+        label: A label for the image, as ``name=value``.
         architecture: The CPU architecture, if it differs from the engine's.
     """
     # `docker import` ignores the platform before Docker 23, so this loads an image with one layer instead.
@@ -215,14 +190,11 @@ def import_image(engine: Engine, archive: Path, tag: str, label: str, architectu
 
 
 def commit_image(engine: Engine, container: str, tag: str, *, like: str, labels: Mapping[str, str]) -> None:
-    """Make an image of what a container has written to its own file system.
+    """Create an image from a container's file system.
 
     Args:
-        engine: Where.
-        container: Its id.
-        tag: What the image is called.
-        like: Name of the image whose settings it gets: the container's may be others.
-        labels: For the image, besides those of the container.
+        like: The image whose configuration to use instead of the container's.
+        labels: Labels to add to that configuration.
     """
     repository, _, version = tag.rpartition(":")
     api = engine.client.api
@@ -247,18 +219,15 @@ def build_image(
     """Build an image.
 
     Args:
-        engine: Where.
-        tag: What it is called.
-        context: A tar archive.
-        dockerfile: Its name in there.
-        arguments: Of the build.
-        labels: For the image.
-        say: Called with the first line of each of the engine's steps.
-        fresh: Use nothing of earlier builds.
+        context: The build context, as a tar archive.
+        dockerfile: The Dockerfile's name in the context.
+        arguments: The build arguments.
+        say: Called with the first line of each progress event.
+        fresh: Disable the build cache.
         architecture: The CPU architecture, if it differs from the engine's.
 
     Raises:
-        WorldError: The build failed (``build-failed``); carries its last lines.
+        WorldError: The build failed (``build-failed``). The error includes the last lines of output.
     """
     lines: list[str] = []
     with engine.asked(f"docker build -t {tag}"):
@@ -279,11 +248,11 @@ def build_image(
             if printed and printed[0]:
                 say(printed[0])
             if "error" in event:
-                words = str(event["error"])
+                message = str(event["error"])
                 raise WorldError(
                     f"the image {tag} could not be built",
                     where=dockerfile,
-                    seen="\n".join([*lines[-_TAIL:], words]),
+                    seen="\n".join([*lines[-_TAIL:], message]),
                     next="fix the error shown above and run again; the build resumes at the failed step",
-                    code=recognise(words) or Code.BUILD_FAILED,
+                    code=recognise(message) or Code.BUILD_FAILED,
                 )

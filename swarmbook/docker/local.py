@@ -5,23 +5,20 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 
-#: By which Docker's clients find an engine.
+#: The variables with which Docker clients select an engine.
 VARIABLES = ("DOCKER_HOST", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH")
-#: What `swarmbook env` has set DOCKER_HOST to, and what it was before.
+#: The value that `swarmbook env` gave DOCKER_HOST, and the previous value.
 NODE_ENGINE, OWN_ENGINE = "SWARMBOOK_NODE_ENGINE", "SWARMBOOK_OWN_ENGINE"
 
 
 def own_environment(ambient: Mapping[str, str] = os.environ) -> dict[str, str]:
-    """Return the environment without what `swarmbook env` has set in it: the node it leads to is no place for a lab.
+    """Return the environment without the changes of `swarmbook env`, so that no lab is built on a node's engine.
 
     Example:
         >>> node = "tcp://10.0.0.1:2376"
         >>> own_environment({"DOCKER_HOST": node, "SWARMBOOK_NODE_ENGINE": node})["DOCKER_HOST"]
         Traceback (most recent call last):
         KeyError: 'DOCKER_HOST'
-
-    Args:
-        ambient: The environment as it is.
     """
     own = dict(ambient)
     if own.get(NODE_ENGINE) and own[NODE_ENGINE] == own.get("DOCKER_HOST"):

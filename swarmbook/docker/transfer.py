@@ -16,25 +16,17 @@ from swarmbook.base.translate import words
 from swarmbook.docker.api import Engine
 
 _CHUNK = 1 << 20
-#: Characters of what an engine says is wrong.
-_MOST_WORDS = 4000
-#: Seconds that an engine may take with an image once all of it was sent, however much it says meanwhile.
+#: The maximum length of an engine's error message.
+_MAX_MESSAGE_LENGTH = 4000
+#: The timeout in seconds for loading an image after all of it was sent, even if the engine keeps reporting progress.
 _UNPACK_S = 600
-#: A window of 32 KiB, and gzip's frame around it: every engine unpacks that by itself.
+#: A 32 KiB window with a gzip header, which every engine decompresses automatically.
 _GZIP = 16 + zlib.MAX_WBITS
 
 
 @contextlib.contextmanager
 def archive_of(source: Engine, names: Sequence[str]) -> Iterator[Iterator[bytes]]:
-    """Read images out of an engine.
-
-    Args:
-        source: The engine that has them.
-        names: Tags.
-
-    Yields:
-        One archive for all of them, piece by piece: layers that they share come once.
-    """
+    """Export images from an engine, and yield the chunks of one archive, in which shared layers appear once."""
     api = source.client.api
     with source.asked("docker save " + " ".join(names)):
         response = api._get(api._url("/images/get"), params={"names": list(names)}, stream=True)
@@ -44,16 +36,15 @@ def archive_of(source: Engine, names: Sequence[str]) -> Iterator[Iterator[bytes]
 
 
 def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engine], *, packed: bool = False) -> None:
-    """Send images from one engine to many, reading them once.
+    """Send images from one engine to several others, and read them only once.
 
     Args:
-        source: The engine that has them.
-        names: Tags.
-        targets: Engines by node.
-        packed: Compress them on the way: a third of the bytes, for a second of a core per 80 MB.
+        names: The images' tags.
+        targets: The engines, by node.
+        packed: Compress the stream. This cuts it to a third, and costs one CPU second per 80 MB.
 
     Raises:
-        WorldError: An engine refused them (``disk-full``, ``image-not-taken``); names all that did.
+        WorldError: An engine rejected the images (``disk-full``, ``image-not-taken``). The error names each one.
     """
     if not targets or not names:
         return
@@ -71,14 +62,14 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
         try:
             for event in targets[name].client.api.load_image(sending()):
                 if "error" in event:
-                    failures[name] = str(event["error"])[:_MOST_WORDS]
+                    failures[name] = str(event["error"])[:_MAX_MESSAGE_LENGTH]
                 if sent and time.monotonic() - sent[0] > _UNPACK_S:
                     raise TimeoutError(
                         f"the engine received the image, but did not finish loading it within {_UNPACK_S} s"
                     )
-        except Exception as error:  # whatever it was, the reader must not be left waiting at a full queue
+        except Exception as error:  # catch everything, or the sender would block on a full queue
             failures[name] = words(error)
-        for _ in chunks:  # an iterator that has met its end stays at its end
+        for _ in chunks:  # drain the queue; this does nothing if the iterator is exhausted
             pass
 
     threads = [threading.Thread(target=load, args=(name,), daemon=True) for name in targets]
@@ -86,28 +77,28 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
         thread.start()
     try:
         with archive_of(source, names) as chunks:
-            for chunk in _packed(chunks) if packed else chunks:
-                for waiting in queues.values():
-                    waiting.put(chunk)
+            for chunk in _compress(chunks) if packed else chunks:
+                for target_queue in queues.values():
+                    target_queue.put(chunk)
     finally:
-        for waiting in queues.values():
-            waiting.put(None)
+        for target_queue in queues.values():
+            target_queue.put(None)
         for thread in threads:
             thread.join()
     if failures:
-        seen = "\n".join(f"{name}: {text}" for name, text in sorted(failures.items()))
+        details = "\n".join(f"{name}: {text}" for name, text in sorted(failures.items()))
         raise WorldError(
             "a Docker Engine failed to load an image",
             where=", ".join(sorted(failures)),
-            seen=seen,
+            seen=details,
             next=f"check the free disk space: swarmbook ssh {min(failures)} df -h /var/lib/docker",
-            code=recognise(seen) or Code.IMAGE_NOT_TAKEN,
+            code=recognise(details) or Code.IMAGE_NOT_TAKEN,
         )
 
 
-def _packed(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    packer = zlib.compressobj(1, wbits=_GZIP)
+def _compress(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    compressor = zlib.compressobj(1, wbits=_GZIP)
     for chunk in chunks:
-        if piece := packer.compress(chunk):
-            yield piece
-    yield packer.flush()
+        if compressed := compressor.compress(chunk):
+            yield compressed
+    yield compressor.flush()

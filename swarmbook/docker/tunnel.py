@@ -1,7 +1,7 @@
 """Expose a node's Docker Engine as a local Unix socket, through SSH.
 
-No certificate is left on disk for it, and the engine need not be reached over TCP. Each connection is a
-``docker system dial-stdio`` over there, which is how Docker's own ``ssh://`` works.
+This needs no client certificate on disk and no TCP access to the engine. Each connection runs ``docker system
+dial-stdio`` on the node, as Docker's own ``ssh://`` transport does.
 """
 
 from __future__ import annotations
@@ -24,66 +24,59 @@ from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
 
 _CHUNK = 65536
-#: Bytes of what a login may print before the engine speaks.
-_MOST = 1 << 20
-_OPEN_S = 15
-#: Bytes of a socket's path on Linux; macOS takes three less.
-_LONGEST = 104
+#: The maximum number of bytes that the login may print before the engine's response.
+_MAX_BANNER_BYTES = 1 << 20
+_OPEN_TIMEOUT_S = 15
+#: The maximum length of a socket path in bytes. macOS allows three bytes less than Linux.
+_MAX_PATH_BYTES = 104
 
 
 def socket_path(cluster: str, node: str) -> Path:
-    """Return where the socket of a node's engine is: short, since a system takes no long path for a socket.
-
-    Args:
-        cluster: The cluster's name.
-        node: The node's name.
-    """
+    """Return the path of the socket for a node's engine, shortened if it would exceed the system's limit."""
     folder = runtime_folder()
     path = folder / f"swarmbook-{cluster}-{node}.sock"
-    if len(os.fsencode(path)) <= _LONGEST:
+    if len(os.fsencode(path)) <= _MAX_PATH_BYTES:
         return path
     return folder / f"swarmbook-{hashlib.sha256(f'{cluster} {node}'.encode()).hexdigest()[:16]}.sock"
 
 
 @contextlib.contextmanager
 def serve(path: Path, host: Host) -> Iterator[None]:
-    """Serve a node's engine at a socket that this user alone can open, until the context ends.
-
-    Args:
-        path: Where the socket is made, and removed in the end.
-        host: The node.
+    """Serve a node's engine on a socket that only this user can open, and remove the socket on exit.
 
     Raises:
-        HostUnreachable: It cannot be reached over SSH.
-        WorldError: Another user owns the socket's folder, or another process serves at this socket.
+        HostUnreachable: The node cannot be reached over SSH.
+        WorldError: Another user owns the socket's folder, or another process is serving the socket.
     """
     host.connection()
     _prepare(path)
-    opened = host.connection  # a transport that died has been replaced
-    marked = Frame()
-    command = marked.command(host.node.user, "docker", "system", "dial-stdio")
+    connect = host.connection  # called for each request, so that it uses the new transport after a reconnect
+    frame = Frame()
+    command = frame.command(host.node.user, "docker", "system", "dial-stdio")
 
     class Relay(socketserver.BaseRequestHandler):
         def handle(self) -> None:
-            channel = opened().transport.open_session(timeout=_OPEN_S)
+            channel = connect().transport.open_session(timeout=_OPEN_TIMEOUT_S)
             with contextlib.closing(channel):
                 channel.exec_command(command)
-                back = threading.Thread(target=_pump_back, args=(channel, self.request, marked.begins), daemon=True)
-                back.start()
+                responses = threading.Thread(
+                    target=_forward_output, args=(channel, self.request, frame.begins), daemon=True
+                )
+                responses.start()
                 with contextlib.suppress(OSError):
                     while data := self.request.recv(_CHUNK):
                         channel.sendall(data)
-                    channel.shutdown_write()  # the end of `docker exec -i < file`, say
-                back.join()
+                    channel.shutdown_write()  # forward the end of input, as for `docker exec -i < file`
+                responses.join()
 
     class Server(QuietServer, socketserver.UnixStreamServer):
         pass
 
-    before = os.umask(0o177)
+    old_umask = os.umask(0o177)
     try:
         server = Server(str(path), Relay)
     finally:
-        os.umask(before)
+        os.umask(old_umask)
     try:
         with serving(server):
             yield
@@ -91,15 +84,15 @@ def serve(path: Path, host: Host) -> Iterator[None]:
         path.unlink(missing_ok=True)
 
 
-def _pump_back(channel: Any, client: socket.socket, begins: bytes) -> None:
-    """Pass on what the engine says; what a login prints before it is no answer of an engine."""
+def _forward_output(channel: Any, client: socket.socket, start_marker: bytes) -> None:
+    """Forward the engine's output to the client, and discard anything that the login printed first."""
     with contextlib.suppress(OSError):
-        said = b""
-        while begins not in said and len(said) < _MOST and (data := channel.recv(_CHUNK)):
-            said += data
-        _, there, first = said.partition(begins)
+        received = b""
+        while start_marker not in received and len(received) < _MAX_BANNER_BYTES and (data := channel.recv(_CHUNK)):
+            received += data
+        _, found, first = received.partition(start_marker)
         client.sendall(first)
-        while there and (data := channel.recv(_CHUNK)):
+        while found and (data := channel.recv(_CHUNK)):
             client.sendall(data)
         client.shutdown(socket.SHUT_WR)
 
@@ -107,19 +100,19 @@ def _pump_back(channel: Any, client: socket.socket, begins: bytes) -> None:
 def _prepare(path: Path) -> None:
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     if not is_private(path.parent):
-        about = path.parent.stat()
+        status = path.parent.stat()
         raise WorldError(
             "the socket's directory is not private, so another user could replace the socket",
             where=str(path.parent),
             wanted=f"a directory that is owned by user {os.getuid()} and not writable by others",
-            seen=f"user {about.st_uid}, mode {about.st_mode & 0o7777:04o}",
+            seen=f"user {status.st_uid}, mode {status.st_mode & 0o7777:04o}",
             next="set XDG_RUNTIME_DIR to a directory that you own",
         )
     with socket.socket(socket.AF_UNIX) as probe:
         try:
             probe.connect(str(path))
         except OSError:
-            path.unlink(missing_ok=True)  # of a process that was killed
+            path.unlink(missing_ok=True)  # left by a killed process
             return
     raise WorldError(
         "another process is already forwarding this Docker Engine",

@@ -12,25 +12,25 @@ from swarmbook.model.health import Role, SwarmState
 from swarmbook.ssh.probe import address, container_id, line, name, node_id, number, word
 
 _TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{40,60}-[0-9a-z]{20,30}")
-#: Labels of one thing, and characters of one: ours are far below, an image may carry what it likes.
-_MOST_LABELS, _LONGEST_LABEL = 1000, 16 << 10
+#: Limits on the number and length of labels, because an image can set any. swarmbook's own are far below them.
+_MAX_LABELS, _MAX_LABEL_LENGTH = 1000, 16 << 10
 
 
-def labels(found: Mapping[str, Any] | None) -> dict[str, str]:
-    """Read labels: an image, or who may change a node, chooses what they say.
+def labels(data: Mapping[str, Any] | None) -> dict[str, str]:
+    """Parse labels, which are untrusted: an image, or anyone who can change a node, controls them.
 
     Raises:
-        ValueError: They are more, or longer, than labels are.
+        ValueError: There are too many labels, or one is too long.
     """
-    read = {plain(str(key)): plain(str(value)) for key, value in (found or {}).items()}
-    if len(read) > _MOST_LABELS or any(len(text) > _LONGEST_LABEL for pair in read.items() for text in pair):
-        raise ValueError(f"too many labels ({len(read)}), or a label longer than {_LONGEST_LABEL} characters")
-    return read
+    parsed = {plain(str(key)): plain(str(value)) for key, value in (data or {}).items()}
+    if len(parsed) > _MAX_LABELS or any(len(text) > _MAX_LABEL_LENGTH for pair in parsed.items() for text in pair):
+        raise ValueError(f"too many labels ({len(parsed)}), or a label longer than {_MAX_LABEL_LENGTH} characters")
+    return parsed
 
 
-def object_names(found: Iterable[Mapping[str, Any]]) -> frozenset[str]:
+def object_names(data: Iterable[Mapping[str, Any]]) -> frozenset[str]:
     """Read the names of a swarm's secrets or configs."""
-    return frozenset(name(str(entry["Spec"]["Name"])) for entry in found)
+    return frozenset(name(str(entry["Spec"]["Name"])) for entry in data)
 
 
 def docker_architecture(machine: str) -> str:
@@ -40,21 +40,19 @@ def docker_architecture(machine: str) -> str:
 
 @dataclass(frozen=True)
 class Info:
-    """An engine about itself.
+    """The result of ``docker info``.
 
     Args:
-        version: Of the engine.
-        cgroup_version: ``1`` or ``2``; empty where it is too old to say.
+        cgroup_version: ``1`` or ``2``; empty if the engine is too old to report it.
         storage_driver: ``overlay2``, ``btrfs`` and so on.
-        swarm: Its part in a swarm.
-        node_id: Its id in the swarm, or empty.
-        manager: Whether it manages the swarm.
-        id: Of the engine itself; stays the same as long as its data does.
-        labels: ``KEY=VALUE``, of the engine itself.
-        architecture: Of its host, by Docker's name.
-        kernel: The release of its host's kernel.
+        node_id: The engine's ID in the swarm; empty outside a swarm.
+        manager: Whether the engine is a swarm manager.
+        id: The engine's own ID, which lasts as long as its data.
+        labels: The engine's labels, as ``KEY=VALUE``.
+        architecture: The host's architecture, by Docker's name.
+        kernel: The host's kernel release.
         system: ``linux`` or ``windows``.
-        security: Names of its security options, such as ``rootless``.
+        security: The names of its security options, such as ``rootless``.
     """
 
     version: str
@@ -71,29 +69,25 @@ class Info:
     security: tuple[str, ...] = ()
 
     @classmethod
-    def from_json(cls, found: Mapping[str, Any]) -> Info:
-        """Read what ``docker info`` says.
-
-        Raises:
-            ValueError, KeyError, TypeError, AttributeError: It is not what it should be.
-        """
-        swarm = found.get("Swarm") or {}
+    def from_json(cls, data: Mapping[str, Any]) -> Info:
+        """Parse the output of ``docker info``."""
+        swarm = data.get("Swarm") or {}
         id = str(swarm.get("NodeID") or "")
         return cls(
-            version=word(str(found.get("ServerVersion") or "")),
-            cgroup_version=word(str(found.get("CgroupVersion") or "")),
-            storage_driver=word(str(found.get("Driver") or "")),
+            version=word(str(data.get("ServerVersion") or "")),
+            cgroup_version=word(str(data.get("CgroupVersion") or "")),
+            storage_driver=word(str(data.get("Driver") or "")),
             swarm=SwarmState.read(str(swarm.get("LocalNodeState") or "inactive")),
             node_id=node_id(id) if id else "",
             manager=swarm.get("ControlAvailable") is True,
-            id=word(str(found.get("ID") or "")),
-            labels=tuple(line(str(label)) for label in found.get("Labels") or ()),
-            architecture=docker_architecture(line(str(found.get("Architecture") or ""))),
-            kernel=line(str(found.get("KernelVersion") or "")),
-            system=line(str(found.get("OSType") or "")),
+            id=word(str(data.get("ID") or "")),
+            labels=tuple(line(str(label)) for label in data.get("Labels") or ()),
+            architecture=docker_architecture(line(str(data.get("Architecture") or ""))),
+            kernel=line(str(data.get("KernelVersion") or "")),
+            system=line(str(data.get("OSType") or "")),
             security=tuple(
                 line(str(option)).removeprefix("name=").partition(",")[0]
-                for option in found.get("SecurityOptions") or ()
+                for option in data.get("SecurityOptions") or ()
             ),
         )
 
@@ -103,14 +97,11 @@ class SwarmNode:
     """A node as its swarm lists it.
 
     Args:
-        id: Its id in the swarm.
-        hostname: What it calls itself.
-        role: Whether it manages the swarm.
-        state: ``ready``, ``down``, ``unknown``, ``disconnected``.
-        availability: ``active``, ``pause``, ``drain``.
-        manager: ``leader``, ``reachable``, ``unreachable``; empty for a worker.
-        engine: Version of its engine.
-        labels: Those put on it with ``docker node update --label-add``.
+        state: ``ready``, ``down``, ``unknown`` or ``disconnected``.
+        availability: ``active``, ``pause`` or ``drain``.
+        manager: ``leader``, ``reachable`` or ``unreachable``; empty for a worker.
+        engine: The engine's version.
+        labels: The labels set with ``docker node update --label-add``.
     """
 
     id: str
@@ -124,14 +115,10 @@ class SwarmNode:
 
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> SwarmNode:
-        """Read what ``docker node inspect`` and the engine's API say of a node.
-
-        Raises:
-            ValueError, KeyError, TypeError: It is not what it should be.
-        """
+        """Parse a node from ``docker node inspect`` or the engine's API."""
         status, spec = entry.get("ManagerStatus") or {}, entry["Spec"]
-        described = entry.get("Description") or {}  # a node that is just joining has not described itself yet
-        hostname = str(described.get("Hostname") or "")
+        description = entry.get("Description") or {}  # missing while the node is joining
+        hostname = str(description.get("Hostname") or "")
         return cls(
             node_id(entry["ID"]),
             name(hostname) if hostname else "",
@@ -139,28 +126,27 @@ class SwarmNode:
             word(str((entry.get("Status") or {}).get("State") or "unknown")),
             word(str(spec.get("Availability") or "")),
             "leader" if status.get("Leader") else word(str(status.get("Reachability") or "")),
-            word(str((described.get("Engine") or {}).get("EngineVersion") or "")),
+            word(str((description.get("Engine") or {}).get("EngineVersion") or "")),
             labels(spec.get("Labels")),
         )
 
     @property
     def name(self) -> str:
-        """What the parameters call it: the label that 03 gives it, or else its host's name."""
+        """The node's name in the parameters, from the label that phase 03 sets; otherwise its host name."""
         return self.labels.get("name") or self.hostname
 
 
 @dataclass(frozen=True)
 class Service:
-    """A service of a swarm.
+    """A swarm service.
 
     Args:
-        id: Its id.
-        name: With its stack's.
-        labels: The service's own, not its containers'.
-        update: State of its last update: ``completed``, ``updating``, ``paused`` and so on; empty where it was never
-            updated, and where the last one has not begun.
-        rolls: Whether its last update replaces containers; one of labels, say, does not, and never has a state.
-        stopped: It is scaled to zero replicas.
+        name: The full name, with the stack prefix.
+        labels: The service's labels, not those of its containers.
+        update: The state of its last update, such as ``completed``, ``updating`` or ``paused``; empty if it was never
+            updated or the update has not begun.
+        rolls: Whether its last update replaces containers. Other updates, such as of labels, never get a state.
+        stopped: Whether it is scaled to zero replicas.
     """
 
     id: str
@@ -172,11 +158,7 @@ class Service:
 
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> Service:
-        """Read what the engine's API says of a service.
-
-        Raises:
-            ValueError, KeyError, TypeError, AttributeError: It is not what it should be.
-        """
+        """Parse a service from the engine's API."""
         spec, before = entry["Spec"], entry.get("PreviousSpec") or {}
         return cls(
             id=node_id(str(entry["ID"])),
@@ -190,16 +172,15 @@ class Service:
 
 @dataclass(frozen=True)
 class Task:
-    """A container of a service, as the swarm keeps it.
+    """A task of a swarm service.
 
     Args:
-        id: Its id.
-        node: Id of its node in the swarm; empty while it has none.
+        node: The swarm ID of its node; empty until it is scheduled.
         state: ``running``, ``failed``, ``rejected``, ``preparing`` and so on.
-        why: What the engine said of it that went wrong.
-        container: The container's id; empty while there is none.
-        pid: Of the container's first process, on its node; 0 while there is none.
-        addresses: Its address on each network, by the network's name.
+        why: The engine's error message, if any.
+        container: The container's ID; empty until it exists.
+        pid: The container's main process ID on the node; 0 until it exists.
+        addresses: Its address on each network, by network name.
     """
 
     id: str
@@ -212,44 +193,36 @@ class Task:
 
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> Task:
-        """Read what the engine's API says of a task.
-
-        Raises:
-            ValueError, KeyError, TypeError, AttributeError: It is not what it should be.
-        """
+        """Parse a task from the engine's API."""
         status, node = entry["Status"], str(entry.get("NodeID") or "")
-        about = status.get("ContainerStatus") or {}
-        container = str(about.get("ContainerID") or "")
+        container_status = status.get("ContainerStatus") or {}
+        container = str(container_status.get("ContainerID") or "")
         return cls(
             id=node_id(str(entry["ID"])),
             node=node_id(node) if node else "",
             state=word(str(status["State"])),
             why=line(str(status.get("Err") or "")),
             container=container_id(container) if container else "",
-            pid=number(about.get("PID") or 0),
+            pid=number(container_status.get("PID") or 0),
             addresses={
-                name(str(at["Network"]["Spec"]["Name"])): address(str(at["Addresses"][0]))
-                for at in entry.get("NetworksAttachments") or ()
-                if at.get("Addresses")
+                name(str(attachment["Network"]["Spec"]["Name"])): address(str(attachment["Addresses"][0]))
+                for attachment in entry.get("NetworksAttachments") or ()
+                if attachment.get("Addresses")
             },
         )
 
 
 @dataclass(frozen=True)
 class JoinTokens:
-    """Who holds one may join; they are secrets, and are not shown."""
+    """A swarm's join tokens. They are secrets, and are never displayed."""
 
     manager: str = field(repr=False)
     worker: str = field(repr=False)
 
     @classmethod
-    def from_json(cls, found: Mapping[str, Any]) -> JoinTokens:
-        """Read what the engine's API says of its swarm.
-
-        Raises:
-            ValueError, KeyError, TypeError: It is not what it should be; the message repeats none of it.
-        """
-        manager, worker = str(found["JoinTokens"]["Manager"]), str(found["JoinTokens"]["Worker"])
+    def from_json(cls, data: Mapping[str, Any]) -> JoinTokens:
+        """Parse the tokens from the swarm's description. An error message never includes them."""
+        manager, worker = str(data["JoinTokens"]["Manager"]), str(data["JoinTokens"]["Worker"])
         if not (_TOKEN.fullmatch(manager) and _TOKEN.fullmatch(worker)):
             raise ValueError("invalid join tokens")
         return cls(manager, worker)

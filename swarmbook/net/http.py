@@ -1,7 +1,7 @@
 """Read HTTP responses with limits on size and time.
 
-``requests`` reads an answer to its end, and its time limit counts silence only: who sends a byte now and then is read
-for ever.
+``requests`` reads a response to its end, and its timeout applies only between reads. A server that sends an occasional
+byte could therefore block it forever.
 """
 
 from __future__ import annotations
@@ -11,36 +11,35 @@ from typing import Any
 
 import requests
 
-#: Bytes of one answer. The longest of a healthy cluster, the list of 100 nodes and their services, is below a tenth of
-#: it.
-MOST = 16 << 20
-_WHOLE_S = 120.0
-_PIECE = 65536
+#: The maximum response size in bytes. The largest legitimate response, 100 nodes with their services, is below a tenth
+#: of it.
+MAX_RESPONSE_BYTES = 16 << 20
+_TOTAL_TIMEOUT_S = 120.0
+_CHUNK_BYTES = 65536
 
 
-def bound(session: requests.Session, most: int = MOST, whole_s: float = _WHOLE_S) -> None:
+def bound(session: requests.Session, most: int = MAX_RESPONSE_BYTES, whole_s: float = _TOTAL_TIMEOUT_S) -> None:
     """Limit the size and duration of a session's responses, and disable redirects.
 
     The limits do not apply to responses that the caller streams.
 
     Args:
-        session: The one that asks.
-        most: Bytes of an answer, as it is unpacked.
-        whole_s: Seconds from its first byte to its last.
+        most: The maximum size of a response in bytes, after decompression.
+        whole_s: The maximum time from its first byte to its last.
     """
 
-    def read(response: requests.Response, **how: Any) -> None:
-        if how.get("stream"):
+    def read(response: requests.Response, **options: Any) -> None:
+        if options.get("stream"):
             return
-        until = time.monotonic() + whole_s
+        deadline = time.monotonic() + whole_s
         body = bytearray()
-        for piece in response.iter_content(_PIECE):
-            body += piece
-            if len(body) > most or time.monotonic() > until:
+        for chunk in response.iter_content(_CHUNK_BYTES):
+            body += chunk
+            if len(body) > most or time.monotonic() > deadline:
                 response.close()
-                much = f"more than {most >> 20} MiB" if len(body) > most else f"still incomplete after {whole_s:g} s"
-                raise requests.ConnectionError(f"the response exceeded a limit: {much}")
-        response._content = bytes(body)  # where requests itself puts what it has read
+                excess = f"more than {most >> 20} MiB" if len(body) > most else f"still incomplete after {whole_s:g} s"
+                raise requests.ConnectionError(f"the response exceeded a limit: {excess}")
+        response._content = bytes(body)  # where requests caches the body
 
     session.hooks["response"].append(read)
-    session.max_redirects = 0  # our token goes to the one that was asked, and to no other
+    session.max_redirects = 0  # never send the token to another server

@@ -11,7 +11,7 @@ from typing import Any
 
 
 class QuietServer(socketserver.ThreadingMixIn):
-    """One thread for each connection, and no word on one that fails: its client sees it closed, and says it better."""
+    """A threaded server that does not print connection errors, because the client reports them with more context."""
 
     daemon_threads = True
 
@@ -21,16 +21,13 @@ class QuietServer(socketserver.ThreadingMixIn):
 
 @contextlib.contextmanager
 def serving(server: socketserver.BaseServer) -> Iterator[None]:
-    """Answer in a thread until the context ends, and close the server's socket then.
-
-    Args:
-        server: What has bound its address already.
-    """
+    """Run an already bound server in a thread, and close it on exit."""
     with server:
         threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True).start()
         try:
             yield
         finally:
-            # Python ends such threads before it drops what a script left open, and one would wait for them for good.
+            # At interpreter exit, daemon threads stop before open contexts are finalized, so shutdown() would block
+            # forever.
             if not sys.is_finalizing():
                 server.shutdown()

@@ -1,7 +1,7 @@
 """TLS connections that verify a node's certificate against its name, at any address.
 
-Ports of nodes are reached by way of tunnels and published ports, all at 127.0.0.1; a certificate that names that
-address would pass for any node.
+Tunnels and published ports make every node appear at 127.0.0.1, so a certificate for that address would be valid for
+any node.
 """
 
 from __future__ import annotations
@@ -17,20 +17,19 @@ from swarmbook.state.pki import Leaf
 
 
 class NamedContext(ssl.SSLContext):
-    """A client's context that expects one name, also from a library that would expect the address it dials."""
+    """A client context that always verifies one server name, even if a library passes the connection's address."""
 
-    #: The name that the server's certificate has to carry.
+    #: The name that the server's certificate must contain.
     expected: str
 
     @classmethod
     def of(cls, expected: str, authority: bytes, leaf: Leaf | None = None) -> NamedContext:
-        """Make a context.
+        """Create a context.
 
         Args:
-            expected: The name that the server's certificate has to carry.
-            authority: PEM of what is trusted, and nothing else is.
-            leaf: Shown to the server if it asks; its key is on disk for the moment that OpenSSL reads it, in a folder
-                of its own with mode 0700.
+            expected: The name that the server's certificate must contain.
+            authority: The only trusted CA certificates, as PEM.
+            leaf: The client certificate. Its key is written briefly to a private directory for OpenSSL to read.
         """
         context = cls(ssl.PROTOCOL_TLS_CLIENT)
         context.expected = expected
@@ -43,26 +42,24 @@ class NamedContext(ssl.SSLContext):
                 context.load_cert_chain(chain)
         return context
 
-    def wrap_socket(self, *args: Any, **named: Any) -> ssl.SSLSocket:
-        """Wrap a socket, expecting the name."""
-        return super().wrap_socket(*args, **{**named, "server_hostname": self.expected})
+    def wrap_socket(self, *args: Any, **kwargs: Any) -> ssl.SSLSocket:
+        """Wrap a socket, and verify the expected name."""
+        return super().wrap_socket(*args, **{**kwargs, "server_hostname": self.expected})
 
 
 class NamedAdapter(HTTPAdapter):
-    """What a session of requests is mounted with, so that it expects the name of a context.
+    """A requests adapter that verifies the name of a :class:`NamedContext`.
 
-    Args:
-        context: The context; the session's ``verify`` has to name the same authority's file, or requests adds the
-            public authorities to what the context trusts.
+    The session's ``verify`` must name the same CA file. Otherwise requests adds the public CAs to the context.
     """
 
     def __init__(self, context: NamedContext) -> None:
         self._context = context
         super().__init__()
 
-    def init_poolmanager(self, *args: Any, **named: Any) -> None:
+    def init_poolmanager(self, *args: Any, **kwargs: Any) -> None:
         """Give the pool the context and the name."""
         expected = self._context.expected
         super().init_poolmanager(
-            *args, **named, ssl_context=self._context, server_hostname=expected, assert_hostname=expected
+            *args, **kwargs, ssl_context=self._context, server_hostname=expected, assert_hostname=expected
         )

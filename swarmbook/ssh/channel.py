@@ -12,17 +12,15 @@ from typing import Any, Protocol
 
 from swarmbook.base.sanitize import plain
 
-#: Bytes that a command may print, both streams together. The longest answer of a healthy node is below a hundredth of
-#: it.
+#: A command's maximum output in bytes, on both streams together. A healthy node's longest is below a hundredth of it.
 MOST = 16 << 20
-#: Bytes that are read at once: all that paramiko's window lets in. What it holds beyond that it would move up in
-#: memory, for each read.
-_PIECE = 2 << 20
+#: Read paramiko's whole window at once. After a smaller read, it would copy the rest of its buffer each time.
+_CHUNK_BYTES = 2 << 20
 
 
 @dataclass(frozen=True)
 class Output:
-    """What a command gave, as plain text."""
+    """A command's exit code and output."""
 
     exit: int
     stdout: str
@@ -34,19 +32,19 @@ class Output:
 
 
 class Sink(Protocol):
-    """Takes what a command prints on standard output, piece by piece."""
+    """Receives a command's standard output in chunks."""
 
-    def __call__(self, piece: bytes, /) -> object:
-        """Take the next piece."""
+    def __call__(self, chunk: bytes, /) -> object:
+        """Receive the next chunk."""
 
 
 @dataclass(frozen=True)
 class Flow:
-    """What streams through a command, in pieces and of any size.
+    """A command's streamed input and output, of any size.
 
     Args:
-        sent: What it finds on its standard input; None for nothing.
-        sink: Where its standard output goes; by default into its :class:`Output`.
+        sent: The chunks for its standard input; None for no input.
+        sink: Receives its standard output instead of :class:`Output`.
     """
 
     sent: Iterable[bytes] | None = None
@@ -54,91 +52,85 @@ class Flow:
 
 
 class OutputTooLarge(Exception):
-    """A command printed more than it may."""
+    """A command's output exceeded the limit."""
 
 
-class _Answer:
-    """What has come so far on both streams of a channel.
+class _OutputReader:
+    """Reads both streams of a channel, with a shared size limit and a deadline on the monotonic clock."""
 
-    Args:
-        channel: paramiko's.
-        until: When it has to be whole, on the monotonic clock.
-        most: Bytes that it may have.
-    """
-
-    def __init__(self, channel: Any, until: float, most: int) -> None:
-        self._channel, self._until, self._most = channel, until, most
-        self._guard = threading.Lock()
+    def __init__(self, channel: Any, deadline: float, max_bytes: int) -> None:
+        self._channel, self._deadline, self._max_bytes = channel, deadline, max_bytes
+        self._lock = threading.Lock()
         self._size = 0
         self._failures: list[Exception] = []
 
     def drain(self, read: Callable[[int], bytes], into: bytearray | Sink) -> None:
-        """Read a stream to its end; what is wrong is kept for :meth:`check`, and ends the other stream too."""
+        """Read a stream to its end. An error is saved for :meth:`check`, and closes the other stream too."""
         try:
-            while chunk := read(_PIECE):
-                # The channel's own limit is for silence: a command that goes on printing would never meet it.
-                if time.monotonic() > self._until:
+            while chunk := read(_CHUNK_BYTES):
+                # The channel's timeout applies only while it is idle, so it would never stop a command that keeps
+                # printing.
+                if time.monotonic() > self._deadline:
                     raise TimeoutError
                 if not isinstance(into, bytearray):
                     into(chunk)
                     continue
-                with self._guard:
+                with self._lock:
                     self._size += len(chunk)
-                    if self._size > self._most:
+                    if self._size > self._max_bytes:
                         raise OutputTooLarge
                 into += chunk
         except Exception as error:
             self._failures.append(error)
-            # A transport that has died meanwhile cannot pass that on. This may be a thread of its own, whose error
-            # would be printed on the terminal: what counts is the failure that was kept.
+            # Closing fails if the transport has died. Ignore that, because the first failure is already saved and an
+            # error in a thread would be printed on the terminal.
             with contextlib.suppress(EOFError, OSError):
                 self._channel.close()
 
     def check(self) -> None:
-        """Raise what went wrong first."""
+        """Raise the first saved error, if any."""
         if self._failures:
             raise self._failures[0]
 
 
 def execute(
-    channel: Any, command: str, timeout_s: float, most: int, sent: Iterable[bytes] = (), sink: Sink | None = None
+    channel: Any, command: str, timeout_s: float, max_bytes: int, sent: Iterable[bytes] = (), sink: Sink | None = None
 ) -> Output:
-    """Run a command; fabric's own runner polls its threads, which costs 9 ms a command.
+    """Run a command on a newly opened paramiko session. fabric's own runner polls, which adds 9 ms per command.
 
     Args:
-        channel: A session of paramiko's, just opened.
-        command: For the login shell over there.
-        timeout_s: Seconds from now on, however much it prints meanwhile.
-        most: Bytes that it may print.
-        sent: What it finds on its standard input, in pieces.
-        sink: Where its standard output goes, in place of the result; what it raises ends the command.
+        command: The command line for the remote login shell.
+        timeout_s: The total timeout, even if the command keeps printing.
+        max_bytes: The output limit.
+        sent: The chunks for its standard input.
+        sink: Receives its standard output instead of the result. An exception from it ends the command.
 
     Raises:
-        TimeoutError: It has not ended in time.
-        TooMuch: It has printed more than it may; it is cut off.
+        TimeoutError: The command did not finish in time.
+        OutputTooLarge: The command exceeded the output limit and was cut off.
     """
-    until = time.monotonic() + timeout_s
+    deadline = time.monotonic() + timeout_s
     channel.settimeout(timeout_s)
     with contextlib.closing(channel):
         channel.exec_command(command)
         try:
-            for piece in sent:
-                # Of bytes, paramiko copies all that is left with each packet.
-                channel.sendall(memoryview(piece))
-                if time.monotonic() > until:
+            for chunk in sent:
+                # Given bytes instead of a memoryview, paramiko copies the remainder for each packet.
+                channel.sendall(memoryview(chunk))
+                if time.monotonic() > deadline:
                     raise TimeoutError
             channel.shutdown_write()
         except TimeoutError:
             raise
-        except OSError:  # it has ended without waiting for what it is sent: what it said tells why
+        except OSError:  # the command exited without reading its input; its output explains why
             pass
-        answer, out, err = _Answer(channel, until, most), bytearray(), bytearray()
-        reader = threading.Thread(target=answer.drain, args=(channel.recv_stderr, err), daemon=True)
+        streams, out, err = _OutputReader(channel, deadline, max_bytes), bytearray(), bytearray()
+        reader = threading.Thread(target=streams.drain, args=(channel.recv_stderr, err), daemon=True)
         reader.start()
-        answer.drain(channel.recv, sink or out)
-        reader.join(max(until - time.monotonic(), 0))
-        answer.check()
-        if not channel.status_event.wait(max(until - time.monotonic(), 0)):
+        streams.drain(channel.recv, sink or out)
+        reader.join(max(deadline - time.monotonic(), 0))
+        streams.check()
+        if not channel.status_event.wait(max(deadline - time.monotonic(), 0)):
             raise TimeoutError
         return Output(channel.recv_exit_status(), _text(out), _text(err))
 
@@ -147,12 +139,8 @@ def _text(data: bytearray) -> str:
     return plain(data.decode(errors="replace"))
 
 
-def pieces_of(file: Path) -> Iterator[bytes]:
-    """Read a file piece by piece: it may be larger than memory.
-
-    Args:
-        file: The file.
-    """
+def read_chunks(file: Path) -> Iterator[bytes]:
+    """Read a file in chunks, because it may be larger than memory."""
     with file.open("rb") as stream:
-        while piece := stream.read(_PIECE):
-            yield piece
+        while chunk := stream.read(_CHUNK_BYTES):
+            yield chunk

@@ -6,7 +6,8 @@
     sh("docker rm -f @{names}", names=["a", "b"])
     sh("docker exec @{name} sh -c @{inner}", name=name, inner=sh("ping @{address}", address=address))
 
-A template is a literal: what it does can be read. Only :class:`Script` may be run, and only :func:`sh` makes one.
+Templates are string literals, so their effect is visible in the source. Only a :class:`Script` can be run, and only
+:func:`sh` creates one.
 """
 
 from __future__ import annotations
@@ -17,35 +18,37 @@ from collections.abc import Iterable
 
 __all__ = ["Script", "lines", "sh"]
 
-_PLACE = re.compile(r"@(!?)\{(\w+)\}")
+_PLACEHOLDER = re.compile(r"@(!?)\{(\w+)\}")
 
 
 class Script(str):
-    """Shell code in which nothing is unquoted that came from outside."""
+    """Shell code in which every inserted value is quoted."""
 
     __slots__ = ()
 
 
 def sh(template: str, /, **values: object) -> Script:
-    """Build a command from a template; ``@{name}`` stands for a value, quoted.
+    """Build a command from a template in which ``@{name}`` stands for a quoted value.
 
     Example:
         >>> sh("docker rm -f @{names}", names=["one", "two; reboot"])
         "docker rm -f one 'two; reboot'"
 
     Args:
-        template: Shell code; a literal. Docker's ``{{.Name}}`` and the shell's ``${name}`` stand as they are.
-        values: A text or number becomes one word, a list of them as many words; a :class:`Script` is one word too
-            (``sh -c @{inner}``), and stands as code of its own where the place is ``@!{name}``.
+        template: Shell code, as a string literal. Docker's ``{{.Name}}`` and the shell's ``${name}`` are unchanged.
+        values: A string or a number becomes one shell word, and a list becomes one word per item. A :class:`Script`
+            also becomes one word (``sh -c @{inner}``), unless ``@!{name}`` inserts it as code.
 
     Raises:
-        KeyError: The template names a value that is not given, or a value is not named in it.
-        TypeError: Code is to be pasted that is no :class:`Script`.
+        KeyError: The template uses a value that was not given, or a given value is unused.
+        TypeError: A value for ``@!{name}`` is not a :class:`Script`.
     """
-    unused = values.keys() - {place[1] for place in _PLACE.findall(template)}
+    unused = values.keys() - {place[1] for place in _PLACEHOLDER.findall(template)}
     if unused:
         raise KeyError(f"not in the template: {', '.join(sorted(unused))}")
-    return Script(_PLACE.sub(lambda match: _code(values[match[2]]) if match[1] else _words(values[match[2]]), template))
+    return Script(
+        _PLACEHOLDER.sub(lambda match: _code(values[match[2]]) if match[1] else _quote(values[match[2]]), template)
+    )
 
 
 def _code(value: object) -> str:
@@ -54,7 +57,7 @@ def _code(value: object) -> str:
     return value
 
 
-def _words(value: object) -> str:
+def _quote(value: object) -> str:
     if isinstance(value, str):
         return shlex.quote(value)
     if isinstance(value, Iterable):
@@ -63,5 +66,5 @@ def _words(value: object) -> str:
 
 
 def lines(*scripts: Script) -> Script:
-    """Join scripts, one below the other."""
+    """Join scripts with newlines."""
     return Script("\n".join(scripts))

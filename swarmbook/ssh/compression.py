@@ -1,6 +1,6 @@
 """Compress data streams that pass through SSH.
 
-Only on its way: what is kept is as it was, so that the repository finds again what it has.
+Data is compressed only in transit. It is stored uncompressed, so that the repository can deduplicate it.
 """
 
 from __future__ import annotations
@@ -13,48 +13,42 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.ssh.channel import Sink
 from swarmbook.ssh.commands import sh
 
-#: How a node packs what it sends, and unpacks what it is sent: as fast as the data comes.
+#: The commands with which a node compresses and decompresses. Level 1 keeps up with the data.
 PACK, UNPACK = sh("zstd -1 --quiet --stdout"), sh("zstd --decompress --quiet --stdout")
-#: Bytes that are handed on at once, whatever a node makes of a few that it sends.
-_PIECE = 1 << 20
+#: The maximum size of a decompressed chunk, however far a node's input expands.
+_CHUNK_BYTES = 1 << 20
 
 
-def packed(pieces: Iterable[bytes]) -> Iterator[bytes]:
-    """Pack what a node unpacks by :data:`UNPACK`.
-
-    Args:
-        pieces: The data, in pieces of any size.
-    """
-    packer = zstandard.ZstdCompressor(level=1, write_checksum=True).compressobj()
-    for piece in pieces:
-        yield packer.compress(piece)
-    yield packer.flush()
+def packed(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    """Compress chunks for a node to decompress with :data:`UNPACK`."""
+    compressor = zstandard.ZstdCompressor(level=1, write_checksum=True).compressobj()
+    for chunk in chunks:
+        yield compressor.compress(chunk)
+    yield compressor.flush()
 
 
-class _Written:
-    """Gives a sink the shape of a file."""
+class _SinkFile:
+    """Adapts a sink to the file interface."""
 
     def __init__(self, sink: Sink) -> None:
         self._sink = sink
 
-    def write(self, piece: bytes) -> int:
-        self._sink(bytes(piece))
-        return len(piece)
+    def write(self, chunk: bytes) -> int:
+        self._sink(bytes(chunk))
+        return len(chunk)
 
 
 def unpacked(sink: Sink, garbled: Callable[[str], SwarmbookError]) -> Sink:
-    """Return a sink for what a node has packed by :data:`PACK`. Whether it was whole is seen from the data.
+    """Return a sink that decompresses a node's :data:`PACK` output into ``sink``.
 
-    Args:
-        sink: Where the data goes.
-        garbled: Makes the error for what cannot be unpacked, from words.
+    The caller must detect truncation from the data. ``garbled`` builds the error for corrupt input from a message.
     """
-    unpacker = zstandard.ZstdDecompressor().stream_writer(_Written(sink), write_size=_PIECE)
+    decompressor = zstandard.ZstdDecompressor().stream_writer(_SinkFile(sink), write_size=_CHUNK_BYTES)
 
-    def take(piece: bytes) -> None:
+    def write(chunk: bytes) -> None:
         try:
-            unpacker.write(piece)
+            decompressor.write(chunk)
         except zstandard.ZstdError as error:
             raise garbled(f"decompression failed: {error}") from None
 
-    return take
+    return write

@@ -1,7 +1,7 @@
 """Parse an OpenSSH client configuration as ``ssh -F FILE`` does.
 
-Written here since paramiko's reader takes no ``Include``, runs what ``Match exec`` says, and cannot say which line a
-value is from. Of each setting the first value counts, of ``IdentityFile`` every one (ssh_config(5)).
+paramiko's parser is not used because it lacks ``Include``, runs the commands in ``Match exec``, and does not report
+line numbers. The first value of each setting applies, except that ``IdentityFile`` accumulates (ssh_config(5)).
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ from swarmbook.base.inputs import BadInput, read_input
 from swarmbook.base.text import typed
 from swarmbook.base.translate import words
 
-#: Settings that say how one gets to a host; all others are of no account here.
-_COUNT = frozenset(
+#: The settings that determine how to reach a host. All others are ignored.
+_SUPPORTED = frozenset(
     [
         "hostname",
         "user",
@@ -37,9 +37,9 @@ _COUNT = frozenset(
         "canonicalizehostname",
     ]
 )
-#: Of these two the first that is met counts.
+#: Whichever of these two comes first applies.
 _PROXIES = ("proxyjump", "proxycommand")
-_DEEPEST = 16  # OpenSSH's own limit for files that include each other
+_MAX_INCLUDE_DEPTH = 16  # OpenSSH's own limit for nested includes
 #: Limits for a configuration together with the files that it includes.
 _MAX_BYTES, _MAX_FILES = 1 << 20, 1000
 _QUOTED = r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*["]"""
@@ -51,7 +51,7 @@ _CRITERIA = ("host", "originalhost", "user", "localuser")
 
 @dataclass(frozen=True)
 class Setting:
-    """A value, and where it is written."""
+    """A value, and the file and line that set it."""
 
     value: str
     where: str
@@ -59,13 +59,13 @@ class Setting:
 
 @dataclass
 class Entry:
-    """What a configuration says of a host.
+    """The settings that a configuration gives one host.
 
     Args:
-        name: What it is called there.
-        user: Who is to log in, as far as the caller has said so.
-        settings: The values that count, by setting.
-        by: The line that names it, by more than ``*``; empty where none does.
+        name: The host's alias.
+        user: The login user, if the caller specified one.
+        settings: The effective values, by keyword.
+        by: The first ``Host`` line that matches with a pattern other than ``*``; empty if none does.
         names: The line of each host name in the configuration, without patterns; 0 for a name in an included file.
         ignored: The keywords that apply to the host, but that swarmbook does not use.
         sizes: The size of each file that was read.
@@ -80,27 +80,24 @@ class Entry:
     sizes: list[int] = field(default_factory=list)
 
     def first(self, key: str) -> Setting | None:
-        """Return the value that counts."""
+        """Return a keyword's effective value."""
         return next(iter(self.settings.get(key, ())), None)
 
 
-def unclear(what: str, where: str, *, wanted: str = "", seen: str = "", next: str) -> UsageError:
-    """Return the error of a configuration that does not say how to get to a host."""
+def config_error(what: str, where: str, *, wanted: str = "", seen: str = "", next: str) -> UsageError:
+    """Build the error for a configuration that does not determine how to reach a host."""
     return UsageError(
         what, where=where, wanted=wanted or None, seen=seen or None, next=next, code=Code.SSH_CONFIG_UNCLEAR
     )
 
 
 def look_up(file: Path, name: str, user: str = "") -> Entry:
-    """Read what a configuration says of a host.
+    """Read a host's settings from the configuration at the absolute path ``file``.
 
-    Args:
-        file: The configuration, absolute.
-        name: What the host is called.
-        user: Who is to log in, where that is said elsewhere; ``Match user`` goes by it.
+    ``user`` is the login user if it is specified elsewhere; ``Match user`` compares against it.
 
     Raises:
-        UsageError: It cannot be read, or only by running what it says.
+        UsageError: The configuration cannot be read, or evaluating it would require running a command.
     """
     entry = Entry(name, user)
     _read(file, entry, active=True, never=False, depth=0, by="")
@@ -108,73 +105,73 @@ def look_up(file: Path, name: str, user: str = "") -> Entry:
 
 
 def _read(file: Path, entry: Entry, *, active: bool, never: bool, depth: int, by: str) -> None:
-    """Read a file.
+    """Add one file's settings to ``entry``.
 
     Args:
-        file: The file.
-        entry: What is said so far.
-        active: Whether its first lines count.
-        never: Whether no line of it counts: it is included by one that does not.
-        depth: How many files include it.
-        by: The line that includes it; empty for the first.
+        active: Whether the lines before the first Host or Match block apply.
+        never: Whether the file is included from an inactive block, so that none of its lines apply.
+        depth: The nesting depth of includes.
+        by: The ``Include`` line; empty for the main file.
     """
-    if depth > _DEEPEST:
-        raise unclear(
+    if depth > _MAX_INCLUDE_DEPTH:
+        raise config_error(
             "the SSH configuration files include each other in a loop",
             by,
             next="remove one of the Include lines",
         )
-    unknown = ""  # why it cannot be known whether the lines count, in a block of which only running something tells
+    unknown = ""  # the current Match condition, if it cannot be evaluated
     for number, line in enumerate(_lines(file, entry, by), 1):
         if not line.strip() or line.lstrip().startswith("#"):
             continue
         match, where = _LINE.fullmatch(line), f"{file}, line {number}"
         if match is None:
-            raise unclear("the line is not an SSH option", where, next="write it as KEYWORD VALUE, or start it with #")
+            raise config_error(
+                "the line is not an SSH option", where, next="write it as KEYWORD VALUE, or start it with #"
+            )
         key = match["key"].lower()
         if not (active or unknown) and key not in ("host", "match", "include"):
             continue
-        given = _split(match["rest"], where)
+        arguments = _split(match["rest"], where)
         if key == "host":
-            for name in given:
+            for name in arguments:
                 if not re.search(r"[*?!]", name):
                     entry.names.setdefault(name, 0 if depth else number)
-            active, unknown = _named(entry, given, where) and not never, ""
+            active, unknown = _host_line_matches(entry, arguments, where) and not never, ""
         elif key == "match":
-            said, unknown = _matches(entry, given, where)
-            active = said and not never
+            matched, unknown = _evaluate_match(entry, arguments, where)
+            active = matched and not never
             unknown = "" if never else unknown
         elif key == "include":
             if unknown:
-                raise _only_run(entry, where, unknown)
-            for included in (each for pattern in given for each in _included(pattern)):
+                raise _unsupported_match(entry, where, unknown)
+            for included in (each for pattern in arguments for each in _included(pattern)):
                 _read(included, entry, active=active, never=never or not active, depth=depth + 1, by=where)
-        elif key not in _COUNT:
+        elif key not in _SUPPORTED:
             entry.ignored.append(match["key"])
-        elif len(given) == 1 or (given and key in _PROXIES):
-            _take(entry, key, given, where, unknown)
+        elif len(arguments) == 1 or (arguments and key in _PROXIES):
+            _store(entry, key, arguments, where, unknown)
         else:
-            raise unclear(
+            raise config_error(
                 f"{match['key']} requires exactly one value",
                 where,
                 next="correct that line; put quotes around a value with spaces",
             )
 
 
-def _take(entry: Entry, key: str, given: list[str], where: str, unknown: str) -> None:
-    """Note a setting, if no earlier line has it."""
+def _store(entry: Entry, key: str, arguments: list[str], where: str, unknown: str) -> None:
+    """Store a setting, unless an earlier line has set it."""
     several = key in ("identityfile", "certificatefile")
     proxied = key in _PROXIES and any(each in entry.settings for each in _PROXIES)
     if not several and (key in entry.settings or proxied):
         return
     if unknown:
-        raise _only_run(entry, where, unknown)
-    value = " ".join(given) if key == "proxycommand" else given[0]
+        raise _unsupported_match(entry, where, unknown)
+    value = " ".join(arguments) if key == "proxycommand" else arguments[0]
     entry.settings.setdefault(key, []).append(Setting(value, where))
 
 
-def _only_run(entry: Entry, where: str, unknown: str) -> UsageError:
-    return unclear(
+def _unsupported_match(entry: Entry, where: str, unknown: str) -> UsageError:
+    return config_error(
         f"cannot determine whether this line applies to {entry.name}, because its Match condition is not supported",
         where,
         wanted="a Host block, or a Match block that uses only all, host, originalhost, user or localuser",
@@ -183,28 +180,28 @@ def _only_run(entry: Entry, where: str, unknown: str) -> UsageError:
     )
 
 
-def _named(entry: Entry, patterns: list[str], where: str) -> bool:
-    found = _like(entry.name, patterns)
-    if found and not entry.by and any(each != "*" and _like(entry.name, [each]) for each in patterns):
+def _host_line_matches(entry: Entry, patterns: list[str], where: str) -> bool:
+    matched = _matches_patterns(entry.name, patterns)
+    if matched and not entry.by and any(each != "*" and _matches_patterns(entry.name, [each]) for each in patterns):
         entry.by = where
-    return found
+    return matched
 
 
-def _like(text: str, patterns: list[str]) -> bool:
-    """Tell whether a text is like one of the patterns, and like none that begins with an exclamation mark."""
+def _matches_patterns(text: str, patterns: list[str]) -> bool:
+    """Tell whether a text matches one of the patterns and none of the negated ones."""
 
-    def like(pattern: str) -> bool:
+    def matches(pattern: str) -> bool:
         if "*" not in pattern and "?" not in pattern:  # compiling a pattern for each of many hosts is slow
             return text == pattern
         return fnmatch.fnmatchcase(text, pattern.replace("[", "[[]"))
 
-    return any(like(each) for each in patterns if each[:1] != "!") and not any(
-        like(each[1:]) for each in patterns if each[:1] == "!"
+    return any(matches(each) for each in patterns if each[:1] != "!") and not any(
+        matches(each[1:]) for each in patterns if each[:1] == "!"
     )
 
 
-def _matches(entry: Entry, given: list[str], where: str) -> tuple[bool, str]:
-    """Tell whether the criteria of ``Match`` hold; if only running something tells, also why."""
+def _evaluate_match(entry: Entry, arguments: list[str], where: str) -> tuple[bool, str]:
+    """Return whether a ``Match`` line applies and, if it cannot be evaluated, the condition's text."""
     hostname = entry.first("hostname")
     user = entry.first("user")
     facts = {
@@ -213,7 +210,7 @@ def _matches(entry: Entry, given: list[str], where: str) -> tuple[bool, str]:
         "user": entry.user or (user.value if user else getpass.getuser()),
         "localuser": getpass.getuser(),
     }
-    unknown, rest = "", list(given)
+    unknown, rest = "", list(arguments)
     while rest:
         word = rest.pop(0)
         negated, criterion = word.startswith("!"), word.lstrip("!").lower()
@@ -222,14 +219,13 @@ def _matches(entry: Entry, given: list[str], where: str) -> tuple[bool, str]:
         elif criterion in _CRITERIA and rest:
             patterns = rest.pop(0)
             fold = str.lower if "host" in criterion else str  # unlike Host, Match ignores the case of host names
-            holds = _like(fold(facts[criterion]), fold(patterns).split(","))
+            holds = _matches_patterns(fold(facts[criterion]), fold(patterns).split(","))
         elif criterion in ("final", "canonical"):
-            # Without names that are made canonical there is no second reading, but the one that `final` itself asks
-            # for.
-            unknown = f"Match {' '.join(given)}"
+            # These conditions apply in OpenSSH's second pass over the file, which is not implemented.
+            unknown = f"Match {' '.join(arguments)}"
             continue
         else:
-            unknown = f"Match {' '.join(given)}"
+            unknown = f"Match {' '.join(arguments)}"
             rest[:1] = []
             continue
         if holds is negated:
@@ -241,9 +237,9 @@ def _lines(file: Path, entry: Entry, by: str) -> list[str]:
     try:
         text = read_input(file, _MAX_BYTES, errors="surrogateescape")
     except BadInput as error:
-        raise unclear(error.problem.what, str(file), next=error.problem.fix) from None
+        raise config_error(error.problem.what, str(file), next=error.problem.fix) from None
     except OSError as error:
-        raise unclear(
+        raise config_error(
             "an SSH configuration file cannot be read",
             f"{file}, included by {by}" if by else str(file),
             seen=words(error),
@@ -252,7 +248,7 @@ def _lines(file: Path, entry: Entry, by: str) -> list[str]:
     entry.sizes.append(len(text))
     if len(entry.sizes) > _MAX_FILES or sum(entry.sizes) > _MAX_BYTES:
         what = f"the SSH configuration and its included files exceed {_MAX_FILES:,} files or {_MAX_BYTES >> 10:,} KiB"
-        raise unclear(what, by, next="copy the cluster's hosts to a smaller file")
+        raise config_error(what, by, next="copy the cluster's hosts to a smaller file")
     return text.split("\n")
 
 
@@ -264,33 +260,32 @@ def _included(pattern: str) -> Iterator[Path]:
 
 
 def _split(text: str, where: str) -> list[str]:
-    """Split the arguments of a line as OpenSSH does: quotes of both kinds, a backslash before a quote, a comment at the end."""
+    """Split a line's arguments as OpenSSH does, with both kinds of quotes, escapes and a trailing comment."""
 
     def unquoted(match: re.Match[str]) -> str:
         return match[1] or re.sub(r"""\\(['"\\])""", r"\1", match[0][1:-1])
 
-    found = []
+    arguments = []
     for match in _WORD.finditer(text):
         if match["open"]:
-            raise unclear("a quoted string is not closed", where, next=f"add the missing {match['open']} to that line")
+            raise config_error(
+                "a quoted string is not closed", where, next=f"add the missing {match['open']} to that line"
+            )
         if match["word"]:
-            found.append(_ESCAPED.sub(unquoted, match["word"]))
-    return found
+            arguments.append(_ESCAPED.sub(unquoted, match["word"]))
+    return arguments
 
 
-def filled(said: Setting, name: str, host: str, port: int, user: str, *, only: str = "") -> str:
-    """Put what they stand for in the place of a value's tokens.
+def expand_tokens(setting: Setting, name: str, host: str, port: int, user: str, *, only: str = "") -> str:
+    """Expand the ``%`` tokens and environment variables in a setting's value.
 
     Args:
-        said: The value.
-        name: The host's name in the configuration.
-        host: Its address.
-        port: Its port.
-        user: Who logs in.
-        only: The tokens that may be there; empty for all that are known.
+        name: The host's alias in the configuration.
+        host: The host's address.
+        only: The allowed tokens; empty to allow all known tokens and environment variables.
 
     Raises:
-        UsageError: One is not known.
+        UsageError: A token is unknown or not allowed.
     """
     node = socket.gethostname()
     known = {
@@ -298,18 +293,18 @@ def filled(said: Setting, name: str, host: str, port: int, user: str, *, only: s
         "L": node.partition(".")[0],
     }  # fmt: skip
 
-    def one(match: re.Match[str]) -> str:
+    def expand(match: re.Match[str]) -> str:
         token, variable = match["token"], match["variable"]
         if variable is not None and not only and variable in os.environ:
             return os.environ[variable]
         if token is None or token not in known or (only and token not in only):
-            raise unclear(
+            raise config_error(
                 f"the token {match[0]} is not supported here",
-                said.where,
-                seen=said.value,
+                setting.where,
+                seen=setting.value,
                 next="replace the token with its value",
             )
         return known[token]
 
     pattern = r"%(?P<token>.?)(?P<variable>(?!))?" if only else r"%(?P<token>.?)|\$\{(?P<variable>[^}]*)\}"
-    return re.sub(pattern, one, said.value)
+    return re.sub(pattern, expand, setting.value)

@@ -14,15 +14,15 @@ from swarmbook.ssh.hosts import PATIENCE_S, Host
 from swarmbook.state.cluster import Cluster
 
 T = TypeVar("T")
-#: What one service is asked at once: an engine's API, or a provider's.
-_AT_ONCE = 16
-#: Each host is a server of its own, and who asks does nothing but wait. A jump host's door is watched by
-#: :mod:`swarmbook.ssh.hosts`.
+#: The default limit on concurrent requests to one service, such as an engine's or a provider's API.
+_DEFAULT_CONCURRENCY = 16
+#: The limit for concurrent work on hosts. It is high because each host is a separate server and the threads only wait.
+#: :mod:`swarmbook.ssh.hosts` limits the logins to a jump host.
 HOSTS_AT_ONCE = 100
 
 
 class Fleet:
-    """The hosts of a cluster; fans out over them, bounded, keeping every error."""
+    """A cluster's hosts, with bounded parallel execution that reports every error."""
 
     def __init__(
         self,
@@ -46,7 +46,7 @@ class Fleet:
         return len(self.hosts)
 
     def each(self, work: Callable[[Host], T], names: Iterable[str] | None = None) -> dict[str, T]:
-        """Do something on many hosts at once.
+        """Call a function for several hosts concurrently.
 
         Example:
             >>> book.fleet.each(lambda host: host.run(sh("uname -r")).stdout.strip())  # doctest: +SKIP
@@ -54,19 +54,19 @@ class Fleet:
 
         Args:
             work: Called with each host.
-            names: On which; all by default.
+            names: The hosts to use; all by default.
 
         Returns:
-            A result per host, in order.
+            Each host's result, in order.
 
         Raises:
-            SwarmbookError: The first error, naming every host that failed.
+            SwarmbookError: The first error, which also names the other hosts that failed.
         """
         chosen = [self.hosts[name] for name in (self.hosts if names is None else names)]
         return fan_out(work, {host.name: host for host in chosen}, HOSTS_AT_ONCE)
 
     def leave_out(self, names: Iterable[str]) -> None:
-        """Ask these no more."""
+        """Close these hosts' connections and remove them from the fleet."""
         for name in names:
             if (host := self.hosts.pop(name, None)) is not None:
                 host.close()
@@ -80,31 +80,26 @@ class Fleet:
 K = TypeVar("K")
 
 
-def _bordered(work: Callable[[K], T], name: str, item: K) -> T:
+def _call_translating_errors(work: Callable[[K], T], name: str, item: K) -> T:
     with border(where=name):
         return work(item)
 
 
-def fan_out(work: Callable[[K], T], items: Mapping[str, K], at_once: int = _AT_ONCE) -> dict[str, T]:
-    """Do something for several named things at once; all are finished before an error is raised.
+def fan_out(work: Callable[[K], T], items: Mapping[str, K], at_once: int = _DEFAULT_CONCURRENCY) -> dict[str, T]:
+    """Call ``work`` for each named item, up to ``at_once`` at a time. All calls finish before an error is raised.
 
     Example:
         >>> fan_out(len, {"sw1": "two", "sw2": "three"})
         {'sw1': 3, 'sw2': 5}
 
-    Args:
-        work: Called with each thing.
-        items: By name.
-        at_once: How many at a time.
-
     Raises:
-        SwarmbookError: The first error in order; its ``where`` names the others that failed as well.
+        SwarmbookError: The error of the first item that failed. Its ``where`` names the other failed items.
     """
     if not items:
         return {}
     with concurrent.futures.ThreadPoolExecutor(max_workers=min(at_once, len(items))) as pool:
-        futures = {name: pool.submit(_bordered, work, name, item) for name, item in items.items()}
-    # Leaving the pool has waited for all of them.
+        futures = {name: pool.submit(_call_translating_errors, work, name, item) for name, item in items.items()}
+    # Leaving the ``with`` block has waited for all futures.
     failed = {name: error for name, future in futures.items() if (error := future.exception())}
     if failed:
         first = next(iter(failed.values()))

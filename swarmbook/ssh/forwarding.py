@@ -12,19 +12,15 @@ from swarmbook.net.server import QuietServer, serving
 
 
 @contextlib.contextmanager
-def forwarded(opened: Callable[[], Any]) -> Iterator[int]:
-    """Listen on a free port of 127.0.0.1, and open a channel for each connection to it.
+def forwarded(open_channel: Callable[[], Any]) -> Iterator[int]:
+    """Listen on a free port of 127.0.0.1, yield the port, and relay each connection to a new channel.
 
-    Args:
-        opened: Opens a channel: something to receive from, send to, select and close.
-
-    Yields:
-        The port.
+    ``open_channel`` must return a socket-like object that supports recv, sendall, select and close.
     """
 
     class Relay(socketserver.BaseRequestHandler):
         def handle(self) -> None:
-            with contextlib.closing(opened()) as channel:
+            with contextlib.closing(open_channel()) as channel:
                 _relay(self.request, channel)
 
     class Server(QuietServer, socketserver.TCPServer):
@@ -38,8 +34,8 @@ def forwarded(opened: Callable[[], Any]) -> Iterator[int]:
 def _relay(one: Any, other: Any) -> None:
     while True:
         ready, _, _ = select.select([one, other], [], [], 60)
-        for end in ready:
-            data = end.recv(65536)
+        for source in ready:
+            data = source.recv(65536)
             if not data:
                 return
-            (other if end is one else one).sendall(data)
+            (other if source is one else one).sendall(data)

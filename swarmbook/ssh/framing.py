@@ -1,10 +1,10 @@
 """Wrap commands in delimiters that separate their output from the login shell's.
 
-A login shell may be any shell (fish and csh quote in their own way), and it may print (``.bashrc``, ``sshrc``), refuse
-(``nologin``, a forced command, an expired password), or let no one become root. So it is given one line of plain words
-that every shell reads alike; ``sh`` behind it prints a mark when it is reached, a second one as root, and a third at
-the end. The script itself comes over standard input, where no shell but ``sh`` reads it and no limit of a command line
-counts.
+The login shell can be any shell (fish and csh quote differently). It may print text (``.bashrc``, ``sshrc``), refuse
+commands (``nologin``, a forced command, an expired password), or be unable to use sudo. It therefore gets one simple
+line that all shells parse alike. That line starts ``sh``, which prints one marker when it starts, a second as root, and
+a third at the end. The script is sent on standard input, so only ``sh`` parses it and command-line length limits do not
+apply.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from enum import Enum
 
 from swarmbook.ssh.channel import Output, Sink
 
-_REACHED = 'echo "$0"; echo "$0" >&2; exec "$@"'
+_PRINT_MARKER = 'echo "$0"; echo "$0" >&2; exec "$@"'
 _READ = 's=$(cat); (eval "$s") </dev/null; r=$?; echo "$0"; exit $r'
-#: A shell reads a line byte by byte, and so leaves what comes after it to the script.
+#: `read` consumes one byte at a time, so the input after the first line remains for the script.
 _READ_LINE = 'IFS= read -r s; s=$(printf %s "$s" | base64 -d); (eval "$s"); r=$?; echo "$0"; exit $r'
 
 
 class Stage(Enum):
-    """How far a login came."""
+    """How far a login got towards running the command."""
 
     NOT_IN = "its login ran nothing of ours"
     NOT_ROOT = "it ran, and did not become root"
@@ -35,38 +35,37 @@ class Stage(Enum):
 
 @dataclass(frozen=True)
 class Frame:
-    """The marks of one command.
-
-    Args:
-        mark: What no login prints by itself.
-    """
+    """The markers around one command's output. ``mark`` is random, so no login can print it by accident."""
 
     mark: str = field(default_factory=lambda: f"swarmbook-{secrets.token_hex(8)}")
 
     def command(self, user: str, *words: str) -> str:
-        """Return what the login shell is given.
+        """Return the login shell's command line that runs ``words`` as root, with sudo if necessary.
 
-        Args:
-            user: Who logs in; root needs no sudo.
-            words: A command that is run as root, word by word, in characters that every shell takes as they are once
-                quoted.
+        The words may contain only characters that every shell treats literally inside quotes.
         """
         sudo = () if user == "root" else ("sudo", "-n")
-        every = ("sh", "-c", _REACHED, f"{self.mark}-in", *sudo, "sh", "-c", _REACHED, f"{self.mark}-root", *words)
-        return " ".join(map(shlex.quote, every))
+        arguments = (
+            "sh",
+            "-c",
+            _PRINT_MARKER,
+            f"{self.mark}-in",
+            *sudo,
+            "sh",
+            "-c",
+            _PRINT_MARKER,
+            f"{self.mark}-root",
+            *words,
+        )
+        return " ".join(map(shlex.quote, arguments))
 
     def reader(self, *, data: bool = False) -> tuple[str, ...]:
-        """Return the words of a shell that runs the script it is sent; see :meth:`sent`."""
+        """Return the arguments of a shell that runs the script from its standard input; see :meth:`sent`."""
         return ("sh", "-c", _READ_LINE if data else _READ, f"{self.mark}-end")
 
     @staticmethod
     def sent(script: str, data: Iterable[bytes] | None = None) -> Iterator[bytes]:
-        """Give, in pieces, what goes to such a shell's standard input.
-
-        Args:
-            script: What it runs.
-            data: What the script finds on its standard input, in pieces; by default nothing.
-        """
+        """Yield the standard input for :meth:`reader`: the script, and then the chunks of its own input ``data``."""
         encoded = script.encode(errors="surrogateescape")
         if data is None:
             yield encoded
@@ -76,24 +75,24 @@ class Frame:
 
     @property
     def begins(self) -> bytes:
-        """What comes right before the first byte of a command's own."""
+        """The marker immediately before the command's output."""
         return f"{self.mark}-root\n".encode()
 
     @property
     def ends(self) -> bytes:
-        """What comes right behind the last one."""
+        """The marker immediately after the command's output."""
         return f"{self.mark}-end\n".encode()
 
     def own(self, output: Output) -> tuple[Stage, Output]:
-        """Tell how far a login came, and what of all that was printed is the command's own.
+        """Return how far the login got, and the command's own output without the login's.
 
-        Where none ran, it is what the login said instead.
+        If the command did not run, the output is the login's.
         """
         root, logged_in = f"{self.mark}-root\n", f"{self.mark}-in\n"
         if root in output.stdout:
             out = output.stdout.partition(root)[2]
             before_end, end, _ = out.rpartition(f"{self.mark}-end\n")
-            # Where a shell of the login's speaks up later, its words on standard error come first or last.
+            # Keep all of standard error after the marker, because the end marker is not printed there.
             err = output.stderr.partition(root)[2] if root in output.stderr else output.stderr
             return Stage.ROOT, Output(output.exit, before_end if end else out, err)
         if logged_in in output.stdout:
@@ -105,48 +104,39 @@ class Frame:
 
 
 class FrameFilter:
-    """Lets a command's own bytes through to a sink, and keeps what its login and the marks say around them.
+    """Passes a command's own output to a sink, and keeps the markers and the login's output around it."""
 
-    Args:
-        marked: The marks of the command.
-        sink: Where the command's own bytes go.
-    """
+    #: The maximum number of bytes that the login may print before the command, and again after it.
+    _MAX_LOGIN_BYTES = 64 << 10
 
-    #: Bytes that a login may say before the command begins, and after it has ended.
-    _MOST = 64 << 10
-
-    def __init__(self, marked: Frame, sink: Sink) -> None:
-        self._begins, self._ends, self._sink = marked.begins, marked.ends, sink
+    def __init__(self, frame: Frame, sink: Sink) -> None:
+        self._begins, self._ends, self._sink = frame.begins, frame.ends, sink
         self._head = bytearray()
         self._tail = deque[bytes]()
         self._held = 0
         self._began = False
 
-    def __call__(self, piece: bytes) -> None:
-        """Take the next piece of all that comes."""
+    def __call__(self, chunk: bytes) -> None:
+        """Process the next chunk of output."""
         if not self._began:
-            self._head += piece
-            before, mark, piece = bytes(self._head).partition(self._begins)
+            self._head += chunk
+            before, mark, chunk = bytes(self._head).partition(self._begins)
             if not mark:
-                del self._head[self._MOST :]
+                del self._head[self._MAX_LOGIN_BYTES :]
                 return
             self._head[:] = before + mark
             self._began = True
-        # What may hold the end mark is held back: until the last byte has come, no one knows where it is.
-        self._tail.append(piece)
-        self._held += len(piece)
-        while self._held - len(self._tail[0]) >= self._MOST:
+        # Hold back the tail, because it may contain the end marker.
+        self._tail.append(chunk)
+        self._held += len(chunk)
+        while self._held - len(self._tail[0]) >= self._MAX_LOGIN_BYTES:
             self._held -= len(self._tail[0])
             self._sink(self._tail.popleft())
 
     def rest(self, output: Output) -> Output:
-        """Let through what was held back, and return what was said around it.
-
-        Args:
-            output: Of the whole command.
-        """
+        """Flush the held-back data to the sink, and return the output with only the markers and the login's text."""
         own, mark, after = b"".join(self._tail).rpartition(self._ends)
         if self._began:
             self._sink(own if mark else after)
-        said = bytes(self._head) + (mark + after if mark else b"")
-        return Output(output.exit, said.decode(errors="replace"), output.stderr)
+        surrounding = bytes(self._head) + (mark + after if mark else b"")
+        return Output(output.exit, surrounding.decode(errors="replace"), output.stderr)

@@ -1,6 +1,6 @@
 """Run commands, upload files and forward ports over SSH, with strict host keys and timeouts.
 
-``ssh_keys``, ``identities`` and ``transport`` know paramiko, too, and no one else does.
+Only the modules in this package use paramiko.
 """
 
 from __future__ import annotations
@@ -24,47 +24,49 @@ from swarmbook.base.translate import border, words
 from swarmbook.base.wait import scaled
 from swarmbook.model.node import Endpoint, Identity, Jump, Node
 from swarmbook.model.transcript import Transcript
-from swarmbook.ssh.channel import MOST, Flow, Output, OutputTooLarge, execute, pieces_of
+from swarmbook.ssh.channel import MOST, Flow, Output, OutputTooLarge, execute, read_chunks
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.forwarding import forwarded
 from swarmbook.ssh.framing import Frame, FrameFilter, Stage
 from swarmbook.ssh.identities import KeySequence
-from swarmbook.ssh.keys import pin, prohibited
+from swarmbook.ssh.keys import is_forwarding_prohibited, pin
 from swarmbook.ssh.login_errors import (
-    another_host_key,
+    cannot_become_root,
+    cannot_run_commands,
+    describe_no_response,
     forwarding_refused,
+    host_key_changed,
     key_refused,
-    not_root,
-    nothing_in_common,
-    runs_nothing,
-    unanswered,
+    no_common_algorithms,
 )
 from swarmbook.ssh.probe import MOST_ANSWER, Probe
 from swarmbook.ssh.upload import taking
 from swarmbook.state.cluster import Cluster
 
-__all__ = ["PATIENCE_S", "ChangeRefused", "Host", "Output", "door", "logging_in", "transport"]
+__all__ = ["PATIENCE_S", "ChangeRefused", "Host", "Output", "login_limit", "server_login_limit", "transport"]
 
-#: Fewer than ten: sshd takes a while to see that one is in.
-_AT_A_DOOR = 5
-_doors: defaultdict[Endpoint, threading.Semaphore] = defaultdict(lambda: threading.Semaphore(_AT_A_DOOR))
+#: Concurrent logins to one server. This is below sshd's limit of ten, because sshd is slow to notice a completed login.
+_LOGINS_PER_SERVER = 5
+_server_limits: defaultdict[Endpoint, threading.Semaphore] = defaultdict(
+    lambda: threading.Semaphore(_LOGINS_PER_SERVER)
+)
 _opening = threading.Lock()
-#: Who logs in at all at once. Each login takes some 10 ms of this computer, and a server waits for it no longer than we
-#: for the server.
-logging_in = threading.BoundedSemaphore(32)
+#: The maximum number of concurrent logins overall. Each takes about 10 ms of local CPU, and must not queue until it
+#: times out.
+login_limit = threading.BoundedSemaphore(32)
 
 T = TypeVar("T")
 _CONNECT_S = 10
-#: Seconds for `timeout` over there to end a command, before we hang up.
+#: Extra seconds for the remote `timeout` to end a command before the channel is closed.
 GRACE_S = 5.0
-#: Seconds that a command may take where no one says otherwise; a book's ``wait_timeout``, where that is more.
+#: The default command timeout in seconds. A book uses its ``wait_timeout`` if that is longer.
 PATIENCE_S = 60.0
-#: Bytes a second that a large file is sent at least.
-_SLOWEST = 64 << 10
-_NO_EXIT = -1  # paramiko's word for a command that ended without an exit code: by a signal, or with its connection
-#: What a shell, or timeout(1), says in that case of what it ran: ended by SIGINT, SIGKILL, SIGTERM. Which of the two
-#: words comes is a race.
-_ENDED = (130, 137, 143)
+#: The lowest upload rate, in bytes per second, that the timeout for a large file allows.
+_MIN_UPLOAD_RATE = 64 << 10
+_NO_EXIT = -1  # paramiko's status for a command that was ended by a signal or a lost connection
+#: The exit codes with which a shell or timeout(1) reports SIGINT, SIGKILL and SIGTERM. A race decides whether a killed
+#: command gives one of these or _NO_EXIT.
+_SIGNAL_EXITS = (130, 137, 143)
 
 
 class ChangeRefused(AssertionError):
@@ -72,9 +74,9 @@ class ChangeRefused(AssertionError):
 
 
 class Host:
-    """One node over one SSH connection, opened at first use and kept."""
+    """A node's SSH connection, which is opened on first use and then reused."""
 
-    #: Seconds that a command may take where no one says otherwise.
+    #: The default command timeout, in seconds.
     patience_s: float = PATIENCE_S
 
     def __init__(
@@ -87,7 +89,7 @@ class Host:
         patience_s: float = PATIENCE_S,
         identities: Sequence[Identity] = (),
     ) -> None:
-        #: With which key; of several to try, the one that was accepted once it is open.
+        #: The login key. If there are several candidates, this becomes the accepted one after connecting.
         self.identity = node.identity
         self._identities = list(identities) or [node.identity]
         self.node = node
@@ -103,11 +105,11 @@ class Host:
     # -- connection --------------------------------------------------------------------------------------------
 
     def connection(self) -> Any:
-        """Return the fabric connection, opened if it is not open yet.
+        """Return the fabric connection, and open it if necessary.
 
         Raises:
-            HostUnreachable: It does not answer or refuses our login.
-            HostKeyMismatch: It is not the machine that answered before.
+            HostUnreachable: The node does not respond or rejects the login.
+            HostKeyMismatch: The node's host key differs from the pinned one.
         """
         with self._opening:
             if self._connection is None:
@@ -115,52 +117,52 @@ class Host:
             return self._connection
 
     def _open(self) -> Any:
-        tries = KeySequence(self.node.user, self._identities, self._cluster.key_file)
+        keys = KeySequence(self.node.user, self._identities, self._cluster.key_file)
         with calling(Kind.LOGIN, self.name):
-            connection = self._by_way_of(self.node.jump, self.name, self.node.ssh, tries)
-        self.identity = tries.accepted or self.identity
+            connection = self._connect_via(self.node.jump, self.name, self.node.ssh, keys)
+        self.identity = keys.accepted or self.identity
         return connection
 
-    def _by_way_of(self, jump: Jump | None, name: str, end: Endpoint, tries: KeySequence) -> Any:
+    def _connect_via(self, jump: Jump | None, name: str, endpoint: Endpoint, keys: KeySequence) -> Any:
         if jump is None:
-            return self._connect(name, end, tries)
-        own = KeySequence(jump.user, [jump.identity], self._cluster.key_file)
-        gateway = self._by_way_of(jump.jump, f"{self.name}'s jump host", jump.ssh, own)
+            return self._connect(name, endpoint, keys)
+        jump_keys = KeySequence(jump.user, [jump.identity], self._cluster.key_file)
+        gateway = self._connect_via(jump.jump, f"{self.name}'s jump host", jump.ssh, jump_keys)
         try:
-            return self._connect(name, end, tries, gateway)
+            return self._connect(name, endpoint, keys, gateway)
         except BaseException:
             _close(gateway)
             raise
 
-    def _connect(self, name: str, end: Endpoint, tries: KeySequence, gateway: Any = None) -> Any:
-        user = tries.user
+    def _connect(self, name: str, endpoint: Endpoint, keys: KeySequence, gateway: Any = None) -> Any:
+        user = keys.user
         logging.getLogger("paramiko.transport").setLevel(logging.CRITICAL)  # it logs tracebacks of refused handshakes
-        where = f"{name} ({user}@{end})"
-        with border(f"cannot connect to {name} over SSH", where=where), door(end), logging_in:
-            return self._opened(name, end, tries, gateway, where)
+        where = f"{name} ({user}@{endpoint})"
+        with border(f"cannot connect to {name} over SSH", where=where), server_login_limit(endpoint), login_limit:
+            return self._log_in(name, endpoint, keys, gateway, where)
 
-    def _opened(self, name: str, end: Endpoint, tries: KeySequence, gateway: Any, where: str) -> Any:
+    def _log_in(self, name: str, endpoint: Endpoint, keys: KeySequence, gateway: Any, where: str) -> Any:
         import fabric
         import paramiko
 
-        user, connect_s = tries.user, scaled(_CONNECT_S, self.patience_s)
+        user, connect_s = keys.user, scaled(_CONNECT_S, self.patience_s)
         connection = fabric.Connection(
-            end.host,
+            endpoint.host,
             user=user,
-            port=end.port,
+            port=endpoint.port,
             gateway=gateway,
-            # Lazy: the operator's own files for fabric are not read. They could name a gateway, and take a sixth of a
-            # login.
+            # lazy=True skips the operator's fabric configuration files. They could set a gateway, and reading them
+            # takes a sixth of a login.
             config=fabric.Config(overrides={"load_ssh_configs": False}, lazy=True),
             connect_timeout=connect_s,
             connect_kwargs={
-                "auth_strategy": tries,
+                "auth_strategy": keys,
                 "banner_timeout": connect_s,
                 "auth_timeout": connect_s,
                 "transport_factory": transport,
             },
         )
-        # fabric adds unknown host keys by itself; these two calls, before open(), are what makes it strict.
+        # fabric accepts unknown host keys by default. These two calls before open() make it strict.
         connection.client.set_missing_host_key_policy(paramiko.RejectPolicy())
         if self._known_hosts.exists():
             with border(
@@ -168,34 +170,34 @@ class Host:
                 where=str(self._known_hosts),
                 next="restore the file; or, to pin the host keys again: swarmbook run PARAMS --only 01",
             ):
-                pin(connection.client, self._known_hosts, end)
+                pin(connection.client, self._known_hosts, endpoint)
         try:
             connection.open()
         except paramiko.BadHostKeyException as error:
-            wanted, seen = (f"{key.get_name()} {key.get_base64()}" for key in (error.expected_key, error.key))
-            raise another_host_key(name, user, end, wanted, seen, self._cluster.known_hosts) from None
+            expected, actual = (f"{key.get_name()} {key.get_base64()}" for key in (error.expected_key, error.key))
+            raise host_key_changed(name, user, endpoint, expected, actual, self._cluster.known_hosts) from None
         except paramiko.AuthenticationException as error:
-            # A server that closes the connection after its last words leaves them here.
+            # The banner is still available here if the server closed the connection after sending it.
             banner = getattr(getattr(connection.client.get_transport(), "auth_handler", None), "banner", None) or b""
             raise key_refused(
                 name,
                 user,
-                end,
-                tries,
+                endpoint,
+                keys,
                 banner.decode(errors="replace"),
                 ", ".join(getattr(error, "allowed_types", ())),
             ) from None
         except FileNotFoundError as error:
             raise HostUnreachable(
-                "the cluster's SSH key is missing" if tries.own_key else f"the SSH key for {name} is missing",
+                "the cluster's SSH key is missing" if keys.own_key else f"the SSH key for {name} is missing",
                 where=str(error.filename),
                 next="restore the key file from a copy; or, to delete the cluster: swarmbook cancel PARAMS",
                 code=Code.KEY_GONE,
             ) from None
         except paramiko.ssh_exception.IncompatiblePeer as error:
-            raise nothing_in_common(name, user, end, str(error)) from None
+            raise no_common_algorithms(name, user, endpoint, str(error)) from None
         except (OSError, EOFError, paramiko.SSHException) as error:
-            if gateway is not None and prohibited(error):
+            if gateway is not None and is_forwarding_prohibited(error):
                 raise forwarding_refused(
                     f"{self.name}'s jump host", gateway.user, Endpoint(gateway.host, gateway.port), str(error)
                 ) from None
@@ -211,7 +213,7 @@ class Host:
                 f"{name} does not respond over SSH",
                 where=where,
                 wanted=f"a response from the SSH server within {connect_s:g} s",
-                seen=unanswered(error),
+                seen=describe_no_response(error),
                 next="check the node: swarmbook status PARAMS; to start stopped machines: swarmbook run PARAMS --only 01",
             ) from None
         return connection
@@ -237,19 +239,19 @@ class Host:
         """Run a shell command as root.
 
         Args:
-            command: What a person would type at a root shell; several lines are a script for ``sh``.
-            check: Raise when it exits non-zero.
-            timeout_s: Seconds after which it is ended, over there too; by default the host's patience.
-            quiet: Leave it out of the transcript (polls).
-            most: Bytes that it may print.
-            flow: What streams through it.
+            command: The command, as typed at a root shell. Several lines form an ``sh`` script.
+            check: Raise if the exit code is not zero.
+            timeout_s: The timeout, after which the remote process is killed too; by default the host's timeout.
+            quiet: Omit the command from the transcript, as for polling.
+            most: The output limit in bytes.
+            flow: Streamed input and output.
 
         Raises:
-            CommandFailed: It exited non-zero, or ran out of time; or it was killed or printed too much, also where
-                ``check`` is off: it has given no answer.
-            HostUnreachable: The connection broke.
-            LoginRefused: The login runs nothing: a forced command, an expired password, no shell.
-            WorldError: Its user may not become root.
+            CommandFailed: The command failed or timed out. Even without ``check``, this is raised if the command was
+                killed or exceeded the output limit.
+            HostUnreachable: The connection was lost.
+            LoginRefused: The login cannot run commands, because of a forced command, an expired password or no shell.
+            WorldError: The user cannot become root.
         """
         self._refuse_changes()
         limit_s = timeout_s or self.patience_s
@@ -270,17 +272,19 @@ class Host:
         flow: Flow = Flow(),  # noqa: B008 - frozen
     ) -> Output:
         started = time.monotonic()
-        marked = Frame()
-        bounded = ("timeout", "-k", "5", f"{timeout_s:g}", *marked.reader(data=flow.sent is not None))
-        strained = FrameFilter(marked, flow.sink) if flow.sink else None
+        frame = Frame()
+        bounded = ("timeout", "-k", "5", f"{timeout_s:g}", *frame.reader(data=flow.sent is not None))
+        output_filter = FrameFilter(frame, flow.sink) if flow.sink else None
         stage = Stage.ROOT
-        shown = contextlib.nullcontext() if quiet else doing(self.name, command)
+        progress = contextlib.nullcontext() if quiet else doing(self.name, command)
         try:
-            with shown, calling(Kind.SSH, self.name):
+            with progress, calling(Kind.SSH, self.name):
                 channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_S, self.patience_s))
-                line = marked.command(self.node.user, *bounded)
-                output = execute(channel, line, timeout_s + GRACE_S, most, marked.sent(command, flow.sent), strained)
-            stage, output = marked.own(strained.rest(output) if strained else output)
+                line = frame.command(self.node.user, *bounded)
+                output = execute(
+                    channel, line, timeout_s + GRACE_S, most, frame.sent(command, flow.sent), output_filter
+                )
+            stage, output = frame.own(output_filter.rest(output) if output_filter else output)
             if output.exit == _NO_EXIT and not self.connection().transport.is_active():
                 raise EOFError("the connection closed before the command finished")
         except OutputTooLarge:
@@ -296,7 +300,7 @@ class Host:
             output = Output(124, "", "no answer")
         except SwarmbookError:
             raise
-        except Exception as error:  # paramiko raises what it likes when a transport dies
+        except Exception as error:  # paramiko raises many exception types when a transport dies
             self.close()
             raise HostUnreachable(
                 f"the connection to {self.name} was lost",
@@ -307,11 +311,11 @@ class Host:
             ) from None
         seconds = time.monotonic() - started
         if stage is not Stage.ROOT and output.exit != _NO_EXIT:
-            turned_away = runs_nothing if stage is Stage.NOT_IN else not_root
-            raise turned_away(self.name, self.node.user, self.node.ssh, output)
+            login_error = cannot_run_commands if stage is Stage.NOT_IN else cannot_become_root
+            raise login_error(self.name, self.node.user, self.node.ssh, output)
         if not quiet:
             self._transcript.record(self.name, command, output.exit, seconds, output.stderr or output.stdout)
-        if output.exit in (_NO_EXIT, *_ENDED):  # an empty answer would be taken for one: nothing there, nothing running
+        if output.exit in (_NO_EXIT, *_SIGNAL_EXITS):  # otherwise empty output would be mistaken for a valid result
             raise CommandFailed(
                 f"a command on {self.name} was killed before it finished",
                 where=f"{self.name}: {mask(command)[:500]}",
@@ -335,16 +339,16 @@ class Host:
         return output
 
     def ask(self, probe: Probe[T], *, timeout_s: float | None = None, quiet: bool = False) -> T:
-        """Ask the node, and read what it says.
+        """Run a probe on the node, and return its parsed result.
 
         Args:
-            probe: The question.
-            timeout_s: Seconds after which it is ended; by default the host's patience.
-            quiet: Leave it out of the transcript (polls).
+            probe: The probe.
+            timeout_s: The timeout; by default the host's timeout.
+            quiet: Omit the probe from the transcript, as for polling.
 
         Raises:
-            Refused: The answer is not what it should be.
-            CommandFailed: It ran out of time, or said too much.
+            Refused: The output is invalid.
+            CommandFailed: The probe timed out or exceeded the output limit.
         """
         return probe.answer(
             self._run(probe.command, timeout_s=timeout_s or self.patience_s, quiet=quiet, most=MOST_ANSWER).stdout,
@@ -352,22 +356,25 @@ class Host:
         )
 
     def put(self, path: str, content: str | bytes | Path, mode: int = 0o644) -> None:
-        """Write a file on the node as root: sent aside, given its mode, renamed.
+        """Write a file on the node atomically, as root.
 
         Args:
-            path: Absolute path over there.
-            content: Text or bytes, never shown; or a file of this computer, of any size.
-            mode: Permissions.
+            path: The absolute path on the node.
+            content: Text or bytes, which are never logged; or a local file of any size.
+            mode: The file's permissions.
         """
         self._refuse_changes()
         if isinstance(content, Path):
-            size, pieces = content.stat().st_size, pieces_of(content)
+            size, chunks = content.stat().st_size, read_chunks(content)
         else:
             data = content.encode() if isinstance(content, str) else content
-            size, pieces = len(data), iter([data])
-        # Over the command's own channel: a server may have no SFTP.
+            size, chunks = len(data), iter([data])
+        # Use the command's standard input, because the server may not offer SFTP.
         self._run(
-            taking({path: (size, mode)}), timeout_s=self.patience_s + size / _SLOWEST, quiet=False, flow=Flow(pieces)
+            taking({path: (size, mode)}),
+            timeout_s=self.patience_s + size / _MIN_UPLOAD_RATE,
+            quiet=False,
+            flow=Flow(chunks),
         )
 
     def refuses_forward(self, address: str, port: int) -> str:
@@ -379,8 +386,8 @@ class Host:
             channel = self.connection().transport.open_channel(
                 "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_S, self.patience_s)
             )
-        except Exception as error:  # paramiko raises what it likes
-            return (str(error) or type(error).__name__) if prohibited(error) else ""
+        except Exception as error:  # paramiko raises many exception types
+            return (str(error) or type(error).__name__) if is_forwarding_prohibited(error) else ""
         channel.close()
         return ""
 
@@ -395,12 +402,12 @@ class Host:
         """
         self.connection()
 
-        def opened() -> Any:  # a transport that died has been replaced
+        def open_channel() -> Any:  # uses the new transport after a reconnect
             return self.connection().transport.open_channel(
                 "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_S, self.patience_s)
             )
 
-        with forwarded(opened) as local:
+        with forwarded(open_channel) as local:
             yield local
 
     @contextlib.contextmanager
@@ -415,47 +422,41 @@ class Host:
             while not banner.endswith(frame.begins):
                 byte = channel.recv(1)
                 if not byte or len(banner) > MOST_ANSWER:
-                    raise not_root(self.name, self.node.user, self.node.ssh, Output(1, "", "the command did not start"))
+                    raise cannot_become_root(
+                        self.name, self.node.user, self.node.ssh, Output(1, "", "the command did not start")
+                    )
                 banner += byte
             yield channel
 
 
 def _close(connection: Any) -> None:
-    """Close a connection, and those by way of which it was opened."""
+    """Close a connection and its jump host connections."""
     while connection is not None:
         connection.close()
         connection = getattr(connection, "gateway", None)
 
 
-def transport(way: Any, *args: Any, **kwargs: Any) -> Any:
-    """Build a transport.
+def transport(sock: Any, *args: Any, **kwargs: Any) -> Any:
+    """Create a tuned ``paramiko.Transport`` on a socket or a jump host's channel.
 
-    It prefers AES-GCM, with which a stream is faster by a third, and costs a third less CPU; and it waits for no
-    acknowledgement before it sends the next packet, else every command takes 48 ms instead of 12 (both measured).
-
-    Args:
-        way: A socket, or a channel of the gateway.
-        args: As ``paramiko.Transport`` takes them.
-        kwargs: As well.
+    It prefers AES-GCM, which makes streams a third faster and uses a third less CPU. It also sets TCP_NODELAY, without
+    which a command takes 48 ms instead of 12 ms. Both were measured.
     """
     import paramiko
 
-    if isinstance(way, socket.socket):
-        with contextlib.suppress(OSError):  # it is gone again: the handshake says so
-            way.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    built = paramiko.Transport(way, *args, **kwargs)
-    options = built.get_security_options()
+    if isinstance(sock, socket.socket):
+        with contextlib.suppress(OSError):  # if the socket is already closed, the handshake reports it
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    result = paramiko.Transport(sock, *args, **kwargs)
+    options = result.get_security_options()
     options.ciphers = sorted(options.ciphers, key=lambda name: "-gcm@" not in name)
-    return built
+    return result
 
 
-def door(end: Endpoint) -> threading.Semaphore:
+def server_login_limit(endpoint: Endpoint) -> threading.Semaphore:
     """Return the semaphore that limits concurrent logins to an SSH server.
 
     A jump host receives one login for each node behind it.
-
-    Args:
-        end: Where the server listens.
     """
     with _opening:
-        return _doors[end]
+        return _server_limits[endpoint]

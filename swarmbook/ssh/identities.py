@@ -20,77 +20,72 @@ from swarmbook.base.translate import foreign, words
 from swarmbook.model.node import Identity
 from swarmbook.state.ssh_config import ENVIRONMENT
 
-#: Seconds for an agent to answer; one that asks its owner first is given time to be answered.
-_AGENT_S = 60
+#: The agent timeout in seconds. It is long enough for an agent that asks its owner for confirmation.
+_AGENT_TIMEOUT_S = 60
 
 
 @dataclass(frozen=True)
 class AgentKey:
-    """A key that an agent holds.
-
-    Args:
-        public: Type and key.
-        comment: What its owner calls it.
-    """
+    """A key in an SSH agent. ``public`` is the key type and the base64 key."""
 
     public: str
     comment: str
 
 
-def print_of(public: str) -> str:
+def sha256_fingerprint(public: str) -> str:
     """Return a key's fingerprint as ``ssh-keygen -l`` and ``ssh-add -l`` write it."""
     digest = hashlib.sha256(base64.b64decode(public.split()[1])).digest()
     return f"SHA256:{base64.b64encode(digest).decode().rstrip('=')}"
 
 
 def in_words(identity: Identity) -> str:
-    """Say which key it is."""
+    """Describe a key for a message."""
     if identity.own:
         return "the cluster's key"
     if identity.file:
         return identity.file
-    at = f"${ENVIRONMENT}" if identity.agent == ENVIRONMENT else identity.agent
-    return f"{identity.public.split()[0]} {print_of(identity.public)} of the agent at {at}"
+    location = f"${ENVIRONMENT}" if identity.agent == ENVIRONMENT else identity.agent
+    return f"{identity.public.split()[0]} {sha256_fingerprint(identity.public)} of the agent at {location}"
 
 
-def lacks_key(what: str, agent: str, *, wanted: str, seen: str, next: str) -> WorldError:
-    """Return the error of an agent that does not help."""
+def agent_error(what: str, agent: str, *, wanted: str, seen: str, next: str) -> WorldError:
+    """Build the error for an SSH agent that cannot supply the required key."""
     named = f"{agent} ({os.environ.get(ENVIRONMENT) or 'empty'})" if agent == ENVIRONMENT else agent
     return WorldError(what, where=named, wanted=wanted, seen=seen, next=next, code=Code.SSH_AGENT_LACKS_KEY)
 
 
 def held_by(agent: str) -> list[AgentKey]:
-    """List the keys that an agent holds.
+    """List the keys in an agent.
 
     Raises:
-        WorldError: There is none, or it holds none.
+        WorldError: The agent is unavailable or has no keys.
     """
-    with _asked(agent) as keys:
-        found = [AgentKey(f"{key.get_name()} {base64.b64encode(key.blob).decode()}", key.comment) for key in keys]
-    if not found:
-        raise lacks_key(
+    with _agent_keys(agent) as keys:
+        agent_keys = [AgentKey(f"{key.get_name()} {base64.b64encode(key.blob).decode()}", key.comment) for key in keys]
+    if not agent_keys:
+        raise agent_error(
             "the SSH agent has no keys",
             agent,
             wanted="a key that your hosts accept",
             seen="no keys",
             next="add your default key with ssh-add, or another key with ssh-add FILE",
         )
-    return found
+    return agent_keys
 
 
 @contextlib.contextmanager
-def _asked(agent: str) -> Iterator[Sequence[Any]]:
-    """Yield the keys of an agent; they sign as long as this lasts."""
+def _agent_keys(agent: str) -> Iterator[Sequence[Any]]:
+    """Yield an agent's keys, which can sign until the context exits."""
     from paramiko.agent import AgentSSH
 
-    class Asked(AgentSSH):  # type: ignore[misc]  # paramiko's own goes to the socket of the environment alone
+    class SocketAgent(AgentSSH):  # type: ignore[misc]  # paramiko's Agent can use only SSH_AUTH_SOCK
         def __init__(self, connection: socket.socket) -> None:
             super().__init__()
             self._connect(connection)
 
     path = os.environ.get(ENVIRONMENT, "") if agent == ENVIRONMENT else os.path.expanduser(agent)
     if not path:
-        raise lacks_key(
+        raise agent_error(
             "no SSH agent was found",
             agent,
             wanted="an environment with an SSH agent",
@@ -98,14 +93,14 @@ def _asked(agent: str) -> Iterator[Sequence[Any]]:
             next='start an agent: eval "$(ssh-agent)" && ssh-add; or set ssh_agent to the path of an agent\'s socket',
         )
     with contextlib.closing(socket.socket(socket.AF_UNIX)) as connection:
-        connection.settimeout(_AGENT_S)
+        connection.settimeout(_AGENT_TIMEOUT_S)
         try:
             connection.connect(path)
-            keys = Asked(connection).get_keys()
+            keys = SocketAgent(connection).get_keys()
         except Exception as error:
             if not foreign(error):
                 raise
-            raise lacks_key(
+            raise agent_error(
                 "the SSH agent does not respond",
                 agent,
                 wanted=f"an agent at {path}",
@@ -118,12 +113,8 @@ def _asked(agent: str) -> Iterator[Sequence[Any]]:
 class KeySequence:
     """SSH keys that are tried in turn within one connection.
 
-    A single connection is used because the server may penalize repeated failed connections.
-
-    Args:
-        user: Who logs in.
-        identities: The keys, in turn.
-        own: The file of the cluster's own key.
+    A single connection is used because the server may penalize repeated failed connections. ``own`` is the path of the
+    cluster's own key.
     """
 
     def __init__(self, user: str, identities: Sequence[Identity], own: Path) -> None:
@@ -133,19 +124,19 @@ class KeySequence:
 
     @property
     def own_key(self) -> bool:
-        """Whether it is the cluster's own key alone."""
+        """Whether the cluster's own key is the only one."""
         return all(identity.own for identity in self._identities)
 
     def __str__(self) -> str:
         return "; ".join(map(in_words, self._identities))
 
     def authenticate(self, transport: Any) -> list[str]:
-        """Log in; paramiko calls it, in the place of its own tries.
+        """Log in. paramiko calls this instead of its default authentication.
 
         Raises:
-            AuthenticationException: No key was accepted, or more than a key is asked for.
-            FileNotFoundError: A file is gone.
-            WorldError: An agent is gone, or has the key no more.
+            AuthenticationException: No key was accepted, or the server requires more than a key.
+            FileNotFoundError: A key file is missing.
+            WorldError: An agent is unavailable or no longer has the key.
         """
         import paramiko
 
@@ -155,15 +146,15 @@ class KeySequence:
             for identity in self._identities:
                 self.tried += 1
                 try:
-                    more = transport.auth_publickey(self.user, self._key(identity, agents, stack))
+                    further_methods = transport.auth_publickey(self.user, self._key(identity, agents, stack))
                 except paramiko.AuthenticationException as error:
                     refused = error
                     if not transport.is_active():
                         break
                     continue
                 except paramiko.SSHException as error:
-                    if identity.public and re.search("agent|sign", str(error)):  # its owner was asked, and said no
-                        raise lacks_key(
+                    if identity.public and re.search("agent|sign", str(error)):  # the agent's owner declined to confirm
+                        raise agent_error(
                             "the SSH agent did not sign the login request",
                             identity.agent,
                             wanted=f"a signature by {in_words(identity)}",
@@ -171,8 +162,10 @@ class KeySequence:
                             next="check whether the agent is waiting for a confirmation (ssh-add -c) or a security key, then run again",
                         ) from None
                     raise
-                if more:
-                    raise paramiko.BadAuthenticationType("the server requires more than a key to log in", more)
+                if further_methods:
+                    raise paramiko.BadAuthenticationType(
+                        "the server requires more than a key to log in", further_methods
+                    )
                 self.accepted = identity
                 return []
         raise refused
@@ -183,15 +176,15 @@ class KeySequence:
         if not identity.public:
             return paramiko.PKey.from_path(Path(identity.file) if identity.file else self.own)
         if identity.agent not in agents:
-            keys = stack.enter_context(_asked(identity.agent))
+            keys = stack.enter_context(_agent_keys(identity.agent))
             agents[identity.agent] = {base64.b64encode(key.blob).decode(): key for key in keys}
         key = agents[identity.agent].get(identity.public.split()[1])
         if key is None:
-            raise lacks_key(
+            raise agent_error(
                 "the key is no longer loaded in the SSH agent",
                 identity.agent,
                 wanted=in_words(identity),
                 seen=f"the agent has only {many(len(agents[identity.agent]), 'other key')}",
-                next=f"load the key with ssh-add FILE, and check that ssh-add -l lists {typed(print_of(identity.public))}",
+                next=f"load the key with ssh-add FILE, and check that ssh-add -l lists {typed(sha256_fingerprint(identity.public))}",
             )
         return key

@@ -17,10 +17,10 @@ from swarmbook.base.files import write_atomic, write_private
 from swarmbook.base.text import typed
 from swarmbook.base.translate import foreign
 from swarmbook.model.node import Endpoint, known_name
-from swarmbook.ssh.login_errors import forwarding_refused, unanswered
+from swarmbook.ssh.login_errors import describe_no_response, forwarding_refused
 
-#: What OpenSSH's server says, where it has the time for it, to whom it takes no connection of for a while (``sshd.c``).
-_FOR_NOW = (b"Not allowed at this time", b"Exceeded MaxStartups")
+#: The messages with which OpenSSH's server temporarily refuses a client, if it sends any (``sshd.c``).
+_TEMPORARY_REFUSALS = (b"Not allowed at this time", b"Exceeded MaxStartups")
 _PUBLIC = re.compile(rb"(ssh-|ecdsa-|sk-)[a-z0-9@.-]+ [A-Za-z0-9+/]+=*")
 _OPENSSH = re.compile(rb"-----BEGIN OPENSSH PRIVATE KEY-----([A-Za-z0-9+/=\s]+)-----END")
 _MAGIC = b"openssh-key-v1\0"
@@ -28,13 +28,10 @@ _PROHIBITED = 1  # SSH_OPEN_ADMINISTRATIVELY_PROHIBITED, RFC 4254
 
 
 def read_private(path: Path) -> Any:
-    """Read a private key from its file.
-
-    Args:
-        path: In OpenSSH's or in PEM's form, without a passphrase.
+    """Read a private key in OpenSSH or PEM format.
 
     Raises:
-        UsageError: It is not there, is no private key, or wants a passphrase.
+        UsageError: The file is missing, is not a private key, or requires a passphrase.
     """
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
@@ -52,7 +49,7 @@ def read_private(path: Path) -> Any:
     load = serialization.load_ssh_private_key if b"BEGIN OPENSSH" in data else serialization.load_pem_private_key
     try:
         return load(data, password=None)
-    except (ValueError, TypeError, UnsupportedAlgorithm):  # its words may quote the file
+    except (ValueError, TypeError, UnsupportedAlgorithm):  # the message may quote the file, so it is dropped
         raise UsageError(
             "the file is not a private SSH key, or the key has a passphrase",
             where=str(path),
@@ -75,11 +72,10 @@ def usable(path: Path) -> bool:
 
 
 def public_beside(path: Path) -> str:
-    """Return the public key from a public key file, or for a passphrase-protected private key.
+    """Return the public key from a public key file, or for a passphrase-protected private key; empty if unknown.
 
-    The result is empty if the public key cannot be determined.
-
-    OpenSSH's form has it in the clear (PROTOCOL.key), other forms in a file of the same name with ``.pub``.
+    OpenSSH's private key format stores the public key unencrypted (PROTOCOL.key). For other formats, it is read from
+    the ``.pub`` file next to the key.
     """
     for file in (path, path.with_name(path.name + ".pub")):
         with contextlib.suppress(OSError, ValueError):
@@ -89,22 +85,18 @@ def public_beside(path: Path) -> str:
             block = _OPENSSH.search(data)
             inner = base64.b64decode(b"".join(block[1].split())) if block else b""
             if inner.startswith(_MAGIC):
-                at = len(_MAGIC)
+                offset = len(_MAGIC)
                 for _ in range(3):  # cipher, kdf and its options
-                    at += 4 + int.from_bytes(inner[at : at + 4], "big")
-                at += 4  # how many keys
-                blob = inner[at + 4 : at + 4 + int.from_bytes(inner[at : at + 4], "big")]
+                    offset += 4 + int.from_bytes(inner[offset : offset + 4], "big")
+                offset += 4  # the number of keys
+                blob = inner[offset + 4 : offset + 4 + int.from_bytes(inner[offset : offset + 4], "big")]
                 kind = blob[4 : 4 + int.from_bytes(blob[:4], "big")].decode("ascii")
                 return f"{kind} {base64.b64encode(blob).decode()}" if kind else ""
     return ""
 
 
 def public_part(path: Path) -> str:
-    """Return the public key of a private one, as ``authorized_keys`` has it, without a comment.
-
-    Raises:
-        UsageError: See :func:`read_private`.
-    """
+    """Return a private key's public key in ``authorized_keys`` format, without a comment."""
     from cryptography.hazmat.primitives import serialization
 
     public = read_private(path).public_key()
@@ -112,11 +104,7 @@ def public_part(path: Path) -> str:
 
 
 def take_key(source: Path, target: Path, comment: str) -> None:
-    """Take a key into the cluster's folder, with its public part beside it.
-
-    Raises:
-        UsageError: See :func:`read_private`.
-    """
+    """Copy a private key into the cluster's folder, and write its public key next to it."""
     from cryptography.hazmat.primitives import serialization
 
     private = read_private(source).private_bytes(
@@ -127,11 +115,7 @@ def take_key(source: Path, target: Path, comment: str) -> None:
 
 
 def generate_key(path: Path, comment: str) -> bool:
-    """Make an ed25519 key for the operator if there is none.
-
-    Returns:
-        Whether one was made.
-    """
+    """Generate an ed25519 key unless the file exists, and return whether one was generated."""
     if path.exists():
         return False
     from cryptography.hazmat.primitives import serialization
@@ -150,59 +134,50 @@ def generate_key(path: Path, comment: str) -> bool:
 
 
 def same_key(one: str, other: str) -> bool:
-    """Tell whether two public keys are the same, whatever comment they carry."""
+    """Tell whether two public keys are equal, ignoring their comments."""
     return one.split()[:2] == other.split()[:2]
 
 
 def fingerprint(public: str) -> str:
-    """Return a key's MD5 in pairs, as SoftLayer (and ``ssh-keygen -E md5``) writes it.
+    """Return the MD5 fingerprint of an ``authorized_keys`` line, as SoftLayer and ``ssh-keygen -E md5`` show it.
 
-    It identifies a key, and protects nothing.
-
-    Args:
-        public: A line of ``authorized_keys``.
+    It is used only as an identifier, not for security.
     """
     digest = hashlib.md5(base64.b64decode(public.split()[1]), usedforsecurity=False).hexdigest()
-    return ":".join(digest[at : at + 2] for at in range(0, len(digest), 2))
+    return ":".join(digest[offset : offset + 2] for offset in range(0, len(digest), 2))
 
 
-def scan_host_key(end: Endpoint, timeout_s: float = 10, *, by: Any = None) -> str:
-    """Return the host key that an SSH server shows, without logging in.
+def scan_host_key(endpoint: Endpoint, timeout_s: float = 10, *, by: Any = None) -> str:
+    """Return an SSH server's host key in ``known_hosts`` format, without logging in.
 
-    This is trust on first use: the machine that answers at that address is trusted, once. What a rented machine has for
-    a host key cannot be asked of any other.
-
-    Args:
-        end: Where it listens.
-        timeout_s: Seconds to wait for it.
-        by: An open transport of the jump host from which it is asked.
-
-    Returns:
-        Type and key, as ``known_hosts`` has them.
+    This is trust on first use, because there is no other source for a cloud machine's host key. ``by`` is an open
+    transport to the jump host, if there is one.
 
     Raises:
-        HostUnreachable: Nothing answers, or what answers does not speak SSH.
-        LoginRefused: The jump host forwards no connections.
+        HostUnreachable: Nothing responds, or the server does not speak SSH.
+        LoginRefused: The jump host does not allow forwarding.
     """
     import paramiko
 
     logging.getLogger("paramiko.transport").setLevel(logging.CRITICAL)  # it logs tracebacks of refused handshakes
     try:
         if by is None:
-            connection: Any = socket.create_connection((end.host, end.port), timeout_s)
+            connection: Any = socket.create_connection((endpoint.host, endpoint.port), timeout_s)
         else:
-            connection = by.open_channel("direct-tcpip", (end.host, end.port), ("127.0.0.1", 0), timeout=timeout_s)
+            connection = by.open_channel(
+                "direct-tcpip", (endpoint.host, endpoint.port), ("127.0.0.1", 0), timeout=timeout_s
+            )
     except Exception as error:
         if not foreign(error):
             raise
-        if by is not None and prohibited(error):
+        if by is not None and is_forwarding_prohibited(error):
             raise forwarding_refused(
                 "the jump host", by.get_username(), Endpoint(*by.getpeername()[:2]), str(error)
             ) from None
-        raise _unreachable(end, timeout_s, error) from None
-    transport, silent = None, False
+        raise _unreachable(endpoint, timeout_s, error) from None
+    transport, throttled = None, False
     try:
-        silent = by is None and _closes_at_once(connection, timeout_s)
+        throttled = by is None and _closes_at_once(connection, timeout_s)
         transport = paramiko.Transport(connection)
         transport.banner_timeout = timeout_s
         transport.start_client(timeout=timeout_s)
@@ -210,7 +185,7 @@ def scan_host_key(end: Endpoint, timeout_s: float = 10, *, by: Any = None) -> st
     except Exception as error:
         if not foreign(error):
             raise
-        raise _unreachable(end, timeout_s, error, silent=silent) from None
+        raise _unreachable(endpoint, timeout_s, error, throttled=throttled) from None
     finally:
         if transport is not None:
             transport.close()
@@ -218,66 +193,57 @@ def scan_host_key(end: Endpoint, timeout_s: float = 10, *, by: Any = None) -> st
     return f"{key.get_name()} {key.get_base64()}"
 
 
-def pin(client: Any, file: Path, end: Endpoint) -> None:
-    """Have a client take no other host key at an address than those of a ``known_hosts`` file.
+def pin(client: Any, file: Path, endpoint: Endpoint) -> None:
+    """Load the pinned host keys for one address from a ``known_hosts`` file into a paramiko ``SSHClient``.
 
-    Only the lines of that address are read: paramiko compares each line with all before it, which for a hundred hosts
-    takes longer than to log in to them.
-
-    Args:
-        client: paramiko's ``SSHClient``.
-        file: The file.
-        end: Where the server listens.
+    Other lines are skipped. paramiko compares each line with all earlier ones, which for a hundred hosts takes longer
+    than logging in to them.
 
     Raises:
         OSError: The file cannot be read.
-        paramiko.SSHException: What it says of that address is no key.
+        paramiko.SSHException: A line for this address has an invalid key.
     """
     from paramiko.hostkeys import HostKeyEntry, HostKeys
 
-    name = known_name(end)
+    name = known_name(endpoint)
     for line in map(str.strip, file.read_text("utf-8").splitlines()):
         names = line.partition(" ")[0].split(",")
-        # `ssh-keygen -H` puts a salted hash in a name's place.
+        # `ssh-keygen -H` replaces names with salted hashes.
         if name in names or any(each.startswith("|1|") and HostKeys.hash_host(name, each) == each for each in names):
             entry = HostKeyEntry.from_line(line)
             if entry is not None:
                 client.get_host_keys().add(name, entry.key.get_name(), entry.key)
 
 
-def prohibited(error: Exception) -> bool:
-    """Tell whether a server forwards nothing, or not there, from a connection that found no one at its other end."""
+def is_forwarding_prohibited(error: Exception) -> bool:
+    """Tell whether a forwarding error means that the server forbids it, rather than that nothing was listening."""
     import paramiko
 
     return isinstance(error, paramiko.ChannelException) and error.code == _PROHIBITED
 
 
 def _closes_at_once(connection: socket.socket, timeout_s: float) -> bool:
-    """Tell whether a server closes a connection before it has said anything but that it does so for now."""
+    """Tell whether a server closes the connection without a banner, or with a temporary refusal."""
     connection.settimeout(timeout_s)
     try:
-        said = connection.recv(64, socket.MSG_PEEK)
-        return not said or said.startswith(_FOR_NOW)
+        greeting = connection.recv(64, socket.MSG_PEEK)
+        return not greeting or greeting.startswith(_TEMPORARY_REFUSALS)
     except ConnectionResetError:
         return True
 
 
-def _unreachable(end: Endpoint, timeout_s: float, error: Exception, *, silent: bool = False) -> HostUnreachable:
-    """Return the error of a server that showed no host key.
+def _unreachable(endpoint: Endpoint, timeout_s: float, error: Exception, *, throttled: bool = False) -> HostUnreachable:
+    """Build the error for a server that sent no host key.
 
-    Args:
-        end: Where.
-        timeout_s: Seconds that it had.
-        error: What came of it.
-        silent: Whether it took the connection and closed it before it said anything; another kind of server says
-            something.
+    ``throttled`` means that it accepted the connection and closed it at once, as a busy sshd does. Other kinds of
+    servers send something first.
     """
-    seen = unanswered(error)
+    details = describe_no_response(error)
     return HostUnreachable(
         "no host key was received from the SSH server",
-        where=str(end),
+        where=str(endpoint),
         wanted=f"a host key within {timeout_s:g} s",
-        seen=seen,
+        seen=details,
         next="run it again",
-        code=Code.LOGIN_NOT_YET if silent else None,
+        code=Code.LOGIN_NOT_YET if throttled else None,
     )

@@ -13,11 +13,11 @@ from swarmbook.model.node import Endpoint, known_name
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.identities import KeySequence
 
-_MOST = 300
-#: paramiko's words for a server that closed the connection before it said who it is.
+_MAX_LENGTH = 300
+#: paramiko's message when a server closes the connection before sending its banner.
 NO_GREETING = "Error reading SSH protocol banner"
-#: Words of PAM, of sshd, of the shadow suite and of cloud images. They only choose the advice; what was said is quoted
-#: all the same.
+#: Messages of PAM, sshd, the shadow suite and cloud images. They only select the advice; the error always quotes the
+#: original.
 _STARTING = re.compile(r"pam_nologin|system is booting up|system is going down", re.IGNORECASE)
 _EXPIRED_PASSWORD = re.compile(r"password .{0,20}expired|password change required|change your password", re.IGNORECASE)
 _EXPIRED_ACCOUNT = re.compile(r"account .{0,20}expired", re.IGNORECASE)
@@ -25,33 +25,32 @@ _ANOTHER_USER = re.compile(r"log ?in as the user [\"'`]?(?P<user>[A-Za-z_][A-Za-
 _NO_SHELL = re.compile(r"account is currently not available|nologin", re.IGNORECASE)
 
 
-def _words(*texts: str) -> str:
-    return mask("\n".join(text.strip() for text in texts if text.strip()))[:_MOST]
+def _excerpt(*texts: str) -> str:
+    return mask("\n".join(text.strip() for text in texts if text.strip()))[:_MAX_LENGTH]
 
 
-def not_yet(banner: str) -> bool:
-    """Tell whether a login is refused only for now: the machine starts, or goes down."""
+def is_booting(banner: str) -> bool:
+    """Tell whether a login is refused only temporarily, because the machine is booting or shutting down."""
     return bool(_STARTING.search(banner))
 
 
-def key_refused(name: str, user: str, end: Endpoint, tries: KeySequence, banner: str, allowed: str) -> SwarmbookError:
-    """Return the error of a login that sshd did not let in.
+def key_refused(
+    name: str, user: str, endpoint: Endpoint, keys: KeySequence, banner: str, allowed: str
+) -> SwarmbookError:
+    """Build the error for a login that sshd rejected.
 
     Args:
-        name: The node.
-        user: Who wanted in.
-        end: Where.
-        tries: The keys that were tried.
-        banner: What the server said meanwhile.
-        allowed: The ways of logging in that it would take; empty where it did not say.
+        keys: The keys that were tried.
+        banner: The server's authentication banner.
+        allowed: The authentication methods that the server offers; empty if unknown.
     """
-    where, said = f"{name} ({user}@{end})", _words(banner)
-    if not_yet(banner):
+    where, message = f"{name} ({user}@{endpoint})", _excerpt(banner)
+    if is_booting(banner):
         return HostUnreachable(
             f"{name} is still booting and accepts only root logins",
             where=where,
             wanted="a machine that has finished booting",
-            seen=said,
+            seen=message,
             next="run it again in a minute",
             code=Code.LOGIN_NOT_YET,
         )
@@ -60,128 +59,123 @@ def key_refused(name: str, user: str, end: Endpoint, tries: KeySequence, banner:
             f"the account {user} on {name} has expired",
             where=where,
             wanted="an account that has not expired",
-            seen=said,
+            seen=message,
             next=f"on that host, as root: chage -E -1 {user}",
             code=Code.LOGIN_RUNS_NOTHING,
         )
-    seen = _words(f"permission denied ({allowed or 'publickey'})", banner)
-    if tries.own_key:
+    actual = _excerpt(f"permission denied ({allowed or 'publickey'})", banner)
+    if keys.own_key:
         return LoginRefused(
             f"{name} does not accept the cluster's SSH key",
             where=where,
-            wanted=f"{tries.own}.pub in {user}'s authorized_keys, and an sshd that allows this user to log in",
-            seen=seen,
-            next=f"restore {typed(tries.own)}; if you replaced the key on purpose: swarmbook run PARAMS --only 01",
+            wanted=f"{keys.own}.pub in {user}'s authorized_keys, and an sshd that allows this user to log in",
+            seen=actual,
+            next=f"restore {typed(keys.own)}; if you replaced the key on purpose: swarmbook run PARAMS --only 01",
         )
     return LoginRefused(
-        f"{name} accepts none of the {tries.tried} keys that were tried",
+        f"{name} accepts none of the {keys.tried} keys that were tried",
         where=where,
-        wanted=f"an sshd that allows {user} to log in, and one of these keys in that user's authorized_keys: {tries}",
-        seen=seen,
+        wanted=f"an sshd that allows {user} to log in, and one of these keys in that user's authorized_keys: {keys}",
+        seen=actual,
         next=(
-            f"from a computer that can still log in: ssh-copy-id -p {end.port} {user}@{end.host}; or select the "
+            f"from a computer that can still log in: ssh-copy-id -p {endpoint.port} {user}@{endpoint.host}; or select the "
             "correct key with ssh_key_file, or with IdentityFile and IdentitiesOnly yes in your SSH configuration"
         ),
     )
 
 
-def another_host_key(name: str, user: str, end: Endpoint, wanted: str, seen: str, known_hosts: Path) -> HostKeyMismatch:
-    """Return the error of a host that shows another key than before."""
+def host_key_changed(
+    name: str, user: str, endpoint: Endpoint, expected: str, actual: str, known_hosts: Path
+) -> HostKeyMismatch:
+    """Build the error for a host whose key has changed."""
     return HostKeyMismatch(
         f"the host key of {name} differs from the key that was pinned on the first connection",
-        where=f"{name} ({user}@{end})",
-        wanted=wanted,
-        seen=seen,
+        where=f"{name} ({user}@{endpoint})",
+        wanted=expected,
+        seen=actual,
         next=(
-            f"verify which machine is at {end}; if you reinstalled the machine: "
-            f"ssh-keygen -f {typed(known_hosts)} -R '{known_name(end)}' && swarmbook run PARAMS --only 01"
+            f"verify which machine is at {endpoint}; if you reinstalled the machine: "
+            f"ssh-keygen -f {typed(known_hosts)} -R '{known_name(endpoint)}' && swarmbook run PARAMS --only 01"
         ),
     )
 
 
-def nothing_in_common(name: str, user: str, end: Endpoint, seen: str) -> LoginRefused:
-    """Return the error of a server with which no algorithm is shared."""
+def no_common_algorithms(name: str, user: str, endpoint: Endpoint, actual: str) -> LoginRefused:
+    """Build the error for a server that supports none of the client's algorithms."""
     return LoginRefused(
         f"{name} and this computer have no SSH algorithms in common",
-        where=f"{name} ({user}@{end})",
+        where=f"{name} ({user}@{endpoint})",
         wanted="a key exchange, a cipher and a host key type (ed25519, ECDSA or RSA) that both sides support",
-        seen=seen[:_MOST],
+        seen=actual[:_MAX_LENGTH],
         next=(
             "check KexAlgorithms and HostKeyAlgorithms in the host's sshd_config; "
-            f"to list its algorithms: ssh -vv -p {end.port} {user}@{end.host}"
+            f"to list its algorithms: ssh -vv -p {endpoint.port} {user}@{endpoint.host}"
         ),
         code=Code.LOGIN_RUNS_NOTHING,
     )
 
 
-def unanswered(error: Exception) -> str:
-    """Say what became of a connection that got no answer, in words that lead somewhere."""
-    said = str(error) or type(error).__name__
-    if NO_GREETING in said:
+def describe_no_response(error: Exception) -> str:
+    """Describe a failed connection attempt, with the likely causes if the server sent no banner."""
+    message = str(error) or type(error).__name__
+    if NO_GREETING in message:
         return (
-            f"{said}: the server accepted the connection but sent no banner; "
+            f"{message}: the server accepted the connection but sent no banner; "
             "it may be starting, or limiting connections from this computer (MaxStartups, PerSourcePenalties)"
         )
-    return said
+    return message
 
 
-def runs_nothing(name: str, user: str, end: Endpoint, said: Output) -> LoginRefused:
-    """Return the error of a login that was let in, and ran nothing of ours.
-
-    Args:
-        name: The node.
-        user: Who logged in.
-        end: Where.
-        said: What came instead.
-    """
-    words = _words(said.stdout, said.stderr)
-    again = f"to reproduce the problem: swarmbook ssh {name}"
-    if match := _ANOTHER_USER.search(words):
+def cannot_run_commands(name: str, user: str, endpoint: Endpoint, output: Output) -> LoginRefused:
+    """Build the error for a successful login that did not run the command, given the login's output."""
+    message = _excerpt(output.stdout, output.stderr)
+    reproduce = f"to reproduce the problem: swarmbook ssh {name}"
+    if match := _ANOTHER_USER.search(message):
         what, next = (
             f"{name} requires a login as a user other than {user}",
-            f"set hosts: [{name}={match['user']}@{end}] in the parameters",
+            f"set hosts: [{name}={match['user']}@{endpoint}] in the parameters",
         )
-    elif _EXPIRED_PASSWORD.search(words):
+    elif _EXPIRED_PASSWORD.search(message):
         what = f"the password of {user} on {name} has expired and must be changed before commands can run"
         next = (
-            f"log in to set a new password: ssh -t -p {end.port} {user}@{end.host}; "
+            f"log in to set a new password: ssh -t -p {endpoint.port} {user}@{endpoint.host}; "
             f"or, as root on that host: chage -M -1 -d $(date +%F) {user}"
         )
-    elif _NO_SHELL.search(words):
+    elif _NO_SHELL.search(message):
         what = f"{user} on {name} has no login shell"
         next = f"on that host, as root: chsh -s /bin/sh {user}; or log in as another user"
     else:
         what = f"{user} can log in to {name}, but cannot run commands"
-        next = f"check for a restricted shell or a forced command (command=... in authorized_keys, ForceCommand in sshd_config); {again}"
+        next = f"check for a restricted shell or a forced command (command=... in authorized_keys, ForceCommand in sshd_config); {reproduce}"
     return LoginRefused(
         what,
-        where=f"{name} ({user}@{end})",
+        where=f"{name} ({user}@{endpoint})",
         wanted="a shell that runs commands",
-        seen=words or f"no output, exit {said.exit}",
+        seen=message or f"no output, exit {output.exit}",
         next=next,
         code=Code.LOGIN_RUNS_NOTHING,
     )
 
 
-def not_root(name: str, user: str, end: Endpoint, said: Output) -> WorldError:
-    """Return the error of a user who runs commands, and may not become root."""
+def cannot_become_root(name: str, user: str, endpoint: Endpoint, output: Output) -> WorldError:
+    """Build the error for a user who can run commands but cannot become root."""
     return WorldError(
         f"{user} cannot use sudo on {name} without a password",
-        where=f"{name} ({user}@{end})",
+        where=f"{name} ({user}@{endpoint})",
         wanted=f"passwordless sudo, granted by this line in a file in /etc/sudoers.d: {user} ALL=(ALL) NOPASSWD: ALL",
-        seen=_words(said.stderr, said.stdout) or f"exit {said.exit}",
-        next=f"add that line: ssh -t -p {end.port} {user}@{end.host} sudo visudo -f /etc/sudoers.d/{user}; or log in as root",
+        seen=_excerpt(output.stderr, output.stdout) or f"exit {output.exit}",
+        next=f"add that line: ssh -t -p {endpoint.port} {user}@{endpoint.host} sudo visudo -f /etc/sudoers.d/{user}; or log in as root",
         code=Code.SUDO_ASKS,
     )
 
 
-def forwarding_refused(name: str, user: str, end: Endpoint, seen: str) -> LoginRefused:
-    """Return the error of an SSH server that forwards no connection for us."""
+def forwarding_refused(name: str, user: str, endpoint: Endpoint, actual: str) -> LoginRefused:
+    """Build the error for an SSH server that refuses port forwarding."""
     return LoginRefused(
         f"the SSH server of {name} does not allow port forwarding",
-        where=f"{name} ({user}@{end})",
+        where=f"{name} ({user}@{endpoint})",
         wanted="AllowTcpForwarding yes (or local), no DisableForwarding, and no PermitOpen that excludes the cluster's ports",
-        seen=seen[:_MOST],
+        seen=actual[:_MAX_LENGTH],
         next=(
             f"on {name}, correct sshd_config and remove restrict or no-port-forwarding from {user}'s authorized_keys, "
             "then: systemctl reload ssh"

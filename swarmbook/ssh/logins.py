@@ -11,7 +11,7 @@ from swarmbook.model.node import Endpoint
 
 @dataclass(frozen=True)
 class Login:
-    """Who logs in, and where."""
+    """A user and an SSH endpoint."""
 
     user: str
     end: Endpoint
@@ -21,10 +21,10 @@ class Login:
 
 
 def parse_login(text: str) -> Login:
-    """Parse ``[USER@]ADDRESS[:PORT]``; an IPv6 address stands in brackets. The defaults are root and port 22."""
+    """Parse ``[USER@]ADDRESS[:PORT]``, with an IPv6 address in brackets. The defaults are root and port 22."""
     user, _, rest = text.rpartition("@")
     match = re.fullmatch(r"\[(?P<six>[^]]+)\](:(?P<port6>\d+))?|(?P<host>[^:]+)(:(?P<port>\d+))?", rest)
-    assert match is not None, text  # the schema of the parameters has seen to it
+    assert match is not None, text  # the parameter schema has validated it
     return Login(user or "root", Endpoint(match["six"] or match["host"], int(match["port6"] or match["port"] or 22)))
 
 

@@ -1,12 +1,12 @@
 """A probe: a script that queries a host, and the pure function that parses its output.
 
-One wire format. The script names each fact and pipes what belongs to it into ``as``::
+All probes use one wire format. The script pipes each fact into ``as``, followed by the fact's name::
 
     hostname | as name
     cat /etc/resolv.conf | as resolver
 
-and the answer has the name alone on a line, below it the lines of the fact, each behind a blank. So nothing that a file
-or a log says can look like another fact, and nothing is glued into JSON by a shell.
+The output has the name on its own line, followed by the fact's lines, each indented by one space. The content of a file
+or a log therefore cannot forge another fact, and the shell never has to build JSON.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ __all__ = [
 
 T = TypeVar("T")
 
-#: Marks each line as belonging to the fact; ``$a\\`` ends the last one, whether or not it came with its newline.
+#: Defines ``as``, which indents each line of a fact. ``$a\\`` adds the final newline if it is missing.
 PROLOGUE = """as() { echo "$1"; sed -e 's/^/ /' -e '$a\\'; }\n"""
 
 _NODE_ID = re.compile(r"[0-9a-z]{25}")
@@ -52,13 +52,14 @@ _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:/@-]{0,254}")
 _WORD = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.+~:-]{0,79}")
 _DEVICE = re.compile(r"/dev/[A-Za-z0-9][A-Za-z0-9_.:/@+=#%-]{0,250}")
 
-#: Bytes of an answer. The longest of a healthy cluster, of 100 nodes with certificates and labels, is below half of it.
+#: The maximum size of a probe's output in bytes. The largest legitimate output, for 100 nodes with certificates and
+#: labels, is below half of it.
 MOST_ANSWER = 1 << 20
-_LINE = 200
+_MAX_LINE_LENGTH = 200
 
 
 class Refused(WorldError):
-    """A host's answer is not what it should be; nothing was done with it."""
+    """A host's response is invalid, and was discarded."""
 
 
 Facts = Mapping[str, Sequence[str]]
@@ -66,7 +67,7 @@ Facts = Mapping[str, Sequence[str]]
 
 @dataclass(frozen=True)
 class Probe(Generic[T]):
-    """A question and how its answer is read.
+    """A script that queries a host, and the function that parses its output.
 
     Example:
         >>> free = Probe(sh("df --output=avail -B1 / | tail -n 1 | as free"),
@@ -78,8 +79,8 @@ class Probe(Generic[T]):
         swarmbook.ssh.probe.Refused: sw1 returned an invalid response, which was discarded...
 
     Args:
-        script: Without :data:`PROLOGUE`, which :meth:`command` puts before it.
-        read: Pure; from the facts to a type, or an error of :func:`refuse`.
+        script: The script, without :data:`PROLOGUE`, which :attr:`command` adds.
+        read: A pure function from the facts to the result. It raises, for example, ``ValueError`` for invalid facts.
     """
 
     script: Script
@@ -87,18 +88,18 @@ class Probe(Generic[T]):
 
     @property
     def command(self) -> Script:
-        """What is run on the host."""
+        """The complete script that runs on the host."""
         return Script(PROLOGUE + self.script)
 
     def answer(self, output: str, host: str) -> T:
-        """Read what a host printed.
+        """Parse a host's output.
 
         Args:
-            output: All of it.
-            host: Its name, for the message.
+            output: The complete standard output.
+            host: The host's name, for the error message.
 
         Raises:
-            Refused: It is not what it should be.
+            Refused: The output is invalid.
         """
         with understood(host):
             if len(output) > MOST_ANSWER:
@@ -108,18 +109,18 @@ class Probe(Generic[T]):
 
 @contextlib.contextmanager
 def understood(host: str, next: str = "") -> Iterator[None]:
-    """Refuse an answer that cannot be read.
+    """Convert errors from parsing a host's response into :class:`Refused`.
 
     Args:
-        host: Who gave it, for the message.
-        next: What to do where it is no node.
+        host: The source of the response, for the error message.
+        next: The advice in the error; by default, to log in to the node.
 
     Raises:
-        Refused: It is not what it should be.
+        Refused: The response could not be parsed.
     """
     try:
         yield
-    # RecursionError: JSON of ten thousand brackets. ArithmeticError: a number that is infinite.
+    # Deeply nested JSON raises RecursionError, and an infinite number raises ArithmeticError.
     except (
         ValueError,
         LookupError,
@@ -139,12 +140,12 @@ def understood(host: str, next: str = "") -> Iterator[None]:
 
 
 def read_facts(output: str) -> dict[str, list[str]]:
-    """Parse the facts in what a probe printed, by name; of a fact that comes twice, all lines.
+    """Parse a probe's output into each fact's lines, by name. The lines of a repeated fact are concatenated.
 
     Raises:
         ValueError: A line belongs to no fact.
     """
-    found: dict[str, list[str]] = {}
+    facts: dict[str, list[str]] = {}
     current: list[str] | None = None
     for line in output.split("\n"):
         if line.startswith(" "):
@@ -154,11 +155,11 @@ def read_facts(output: str) -> dict[str, list[str]]:
             if not line.startswith(" OCI runtime exec failed: "):
                 current.append(line[1:])
         elif line:
-            current = found.setdefault(line.strip(), [])
-    return found
+            current = facts.setdefault(line.strip(), [])
+    return facts
 
 
-# -- what a host may say -----------------------------------------------------------------------------------------------
+# -- validators for values from a host ---------------------------------------------------------------------------------
 
 
 def _match(pattern: re.Pattern[str], text: str, what: str) -> str:
@@ -168,12 +169,12 @@ def _match(pattern: re.Pattern[str], text: str, what: str) -> str:
 
 
 def node_id(text: str) -> str:
-    """Parse the id of a swarm or of a swarm's node."""
+    """Validate the ID of a swarm or a swarm node."""
     return _match(_NODE_ID, text, "swarm id")
 
 
 def container_id(text: str) -> str:
-    """Parse a container's id, short or whole."""
+    """Validate a container's short or full ID."""
     return _match(_CONTAINER_ID, text, "container id")
 
 
@@ -183,30 +184,30 @@ def name(text: str) -> str:
 
 
 def names(lines: Iterable[str]) -> tuple[str, ...]:
-    """Parse names, one a line."""
+    """Parse one name per line."""
     return tuple(name(line) for line in lines if line)
 
 
 def word(text: str) -> str:
-    """Parse a word or a version, as programs print them; nothing is one, too."""
+    """Validate a single word or version number. An empty string is accepted."""
     return _match(_WORD, text, "word") if text else ""
 
 
 def line(text: str) -> str:
-    """Parse words that are shown to a person and go nowhere else: one line, cut."""
-    return " ".join(plain(text).split())[:_LINE]
+    """Sanitize text that is only displayed: reduce it to one line and truncate it."""
+    return " ".join(plain(text).split())[:_MAX_LINE_LENGTH]
 
 
 def device(text: str) -> str:
     """Parse the path of a device."""
-    found = _match(_DEVICE, text, "device")
-    if ".." in found.split("/"):
+    path = _match(_DEVICE, text, "device")
+    if ".." in path.split("/"):
         raise ValueError(f"invalid device: {text[:80]!r}")
-    return found
+    return path
 
 
 def number(text: str | int, most: int = 1 << 62) -> int:
-    """Parse a count or a size that is not negative."""
+    """Parse a non-negative integer of at most ``most``."""
     if isinstance(text, float):
         raise ValueError(f"not an integer: {text}")
     value = int(text)
@@ -216,7 +217,7 @@ def number(text: str | int, most: int = 1 << 62) -> int:
 
 
 def address(text: str) -> str:
-    """Parse an IPv4 address; a prefix length behind it is left out."""
+    """Parse an IPv4 address, and drop any prefix length."""
     return str(IPv4Interface(text).ip if "/" in text else IPv4Address(text))
 
 

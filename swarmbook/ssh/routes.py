@@ -16,8 +16,8 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.text import typed
 from swarmbook.model.node import Endpoint, Identity
-from swarmbook.ssh.config_parser import Entry, Setting, filled, look_up, unclear
-from swarmbook.ssh.identities import held_by, lacks_key
+from swarmbook.ssh.config_parser import Entry, Setting, config_error, expand_tokens, look_up
+from swarmbook.ssh.identities import agent_error, held_by
 from swarmbook.ssh.keys import public_beside, read_private
 from swarmbook.ssh.logins import Login
 from swarmbook.state.ssh_config import ENVIRONMENT
@@ -27,24 +27,24 @@ _LOGIN = re.compile(
 )
 _HOST = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9._:-]*)")
 _USER = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]*")
-#: ssh as its own ProxyCommand, as it was written before there was ProxyJump.
-_BY_SSH = re.compile(
+#: Matches `ProxyCommand ssh -W ...`, the predecessor of ProxyJump.
+_SSH_PROXY_COMMAND = re.compile(
     r"(exec )?(/usr/bin/)?ssh( -[aqxT]+)* (-W \[?%h\]?:%p (?P<last>[\w@.:-]+)|(?P<first>[\w@.:-]+) -W \[?%h\]?:%p)"
 )
-_DEEPEST = 8
+_MAX_JUMPS = 8
 
 
 @dataclass(frozen=True)
 class Route:
-    """How one gets in to a host.
+    """How to log in to a host.
 
     Args:
-        login: Who logs in, and where.
-        files: The keys that are named for it, each with where it is named.
-        only: Whether no other key is to be tried.
-        agent: Where the agent listens that may be asked; empty for none.
-        by: What it is called in the SSH configuration, and where; empty where there is none.
-        jump: The way to its jump host.
+        login: The user and the endpoint.
+        files: The configured key files, each with the place that configures it.
+        only: Whether only those keys may be tried (``IdentitiesOnly``).
+        agent: The SSH agent's socket; empty for no agent.
+        by: The host's alias and its location in the SSH configuration; empty if there is none.
+        jump: The route to its jump host.
     """
 
     login: Login
@@ -61,10 +61,10 @@ class Route:
 
 @dataclass(frozen=True)
 class RouteSettings:
-    """What the parameters say of ways.
+    """The parameters that determine SSH routes.
 
     Args:
-        root: The book's folder, where relative paths start.
+        root: The project directory, against which relative paths are resolved.
         config: ``ssh_config``.
         key: ``ssh_key_file``.
         agent: ``ssh_agent``.
@@ -78,64 +78,64 @@ class RouteSettings:
     jump: str = ""
 
     def ways(self, hosts: Iterable[str]) -> dict[str, Route]:
-        """Find the way to each host of entries ``NAME=[USER@]HOST[:PORT]``.
+        """Resolve the route for each entry of the form ``NAME=[USER@]HOST[:PORT]``.
 
         Raises:
-            UsageError: The SSH configuration cannot be read, or does not say how to get to one.
+            UsageError: The SSH configuration cannot be read, or does not determine a route.
         """
         return {name: self.way(login) for name, _, login in (entry.partition("=") for entry in hosts)}
 
     def way(self, login: str, jump: str | None = None, depth: int = 0) -> Route:
-        """Find the way to one host.
+        """Resolve the route to one host.
 
         Args:
             login: ``[USER@]HOST[:PORT]``.
-            jump: The jump host, whatever else is said of one; empty for none, None for what is said.
-            depth: How many hosts it leads to.
+            jump: Overrides the configured jump host; empty for a direct connection, None for no override.
+            depth: The number of hosts behind this one, if it is a jump host.
         """
         match = _LOGIN.fullmatch(login)
-        assert match is not None, login  # the schema, or who read it, has seen to it
+        assert match is not None, login  # the schema or the caller has validated it
         user, host, port = match["user"] or "", match["six"] or match["host"], match["port"]
         if depth == 0 and jump is None and self.jump:
             jump = self.jump
         if not self.config:
-            way = Route(Login(user or "root", Endpoint(host, int(port or 22))), agent=self._agent)
-            return self._with_key(way, jump, depth)
+            route = Route(Login(user or "root", Endpoint(host, int(port or 22))), agent=self._agent)
+            return self._with_key(route, jump, depth)
         file = self._path(self.config)
         entry = look_up(file, host, user)
         number = int(port) if port else self._port(entry)
-        user = user or _checked(entry.first("user"), _USER, "user name") or getpass.getuser()
+        user = user or _validated(entry.first("user"), _USER, "user name") or getpass.getuser()
         address = self._address(entry, file)
         files = tuple(
-            Setting(os.path.expanduser(filled(said, host, address, number, user)), said.where)
-            for said in entry.settings.get("identityfile", ())
-            if said.value != "none"
+            Setting(os.path.expanduser(expand_tokens(setting, host, address, number, user)), setting.where)
+            for setting in entry.settings.get("identityfile", ())
+            if setting.value != "none"
         )
-        _certificates(entry, files, lambda said: filled(said, host, address, number, user))
-        only = (said := entry.first("identitiesonly")) is not None and said.value.lower() == "yes"
+        _check_certificates(entry, files, lambda setting: expand_tokens(setting, host, address, number, user))
+        only = (setting := entry.first("identitiesonly")) is not None and setting.value.lower() == "yes"
         by = f"{host} in {entry.by}" if entry.by else ""
-        way = Route(Login(user, Endpoint(address, number)), files, only, self._agent_of(entry), by)
+        route = Route(Login(user, Endpoint(address, number)), files, only, self._agent_of(entry), by)
         if jump is None:
             jump = _jump(entry)
-        way = self._with_key(way, jump, depth)
-        if way.jump is None and entry.first("hostname") is None:
+        route = self._with_key(route, jump, depth)
+        if route.jump is None and entry.first("hostname") is None:
             _refuse_unknown(entry, file)
-        return way
+        return route
 
-    def _with_key(self, way: Route, jump: str | None, depth: int) -> Route:
-        if not way.files and self.key:
-            way = replace(way, files=(Setting(str(self._path(self.key)), "ssh_key_file"),))
+    def _with_key(self, route: Route, jump: str | None, depth: int) -> Route:
+        if not route.files and self.key:
+            route = replace(route, files=(Setting(str(self._path(self.key)), "ssh_key_file"),))
         if not jump:
-            return way
-        if depth == _DEEPEST:
-            raise unclear(
+            return route
+        if depth == _MAX_JUMPS:
+            raise config_error(
                 "the jump hosts form a loop",
                 self.config or "ssh_jump",
                 seen=jump,
                 next="correct the ProxyJump lines",
             )
         *earlier, last = jump.split(",")
-        return replace(way, jump=self.way(last, ",".join(earlier) or None, depth + 1))
+        return replace(route, jump=self.way(last, ",".join(earlier) or None, depth + 1))
 
     def _path(self, named: str) -> Path:
         return self.root / Path(named).expanduser()
@@ -145,114 +145,117 @@ class RouteSettings:
         return self.agent if self.agent in ("", ENVIRONMENT) else str(self._path(self.agent))
 
     def _agent_of(self, entry: Entry) -> str:
-        """Return the agent of an entry: that of the parameters, if the entry does not rule it out."""
-        said = entry.first("identityagent")
-        if said is None or not self.agent:
+        """Return the agent from the parameters, unless the host's entry disables it or names another."""
+        setting = entry.first("identityagent")
+        if setting is None or not self.agent:
             return self._agent
-        if said.value == "none":
+        if setting.value == "none":
             return ""
-        named = ENVIRONMENT if said.value in (ENVIRONMENT, f"${ENVIRONMENT}") else os.path.expanduser(said.value)
+        named = ENVIRONMENT if setting.value in (ENVIRONMENT, f"${ENVIRONMENT}") else os.path.expanduser(setting.value)
         if named != self._agent:
-            raise unclear(
+            raise config_error(
                 f"the SSH configuration for {entry.name} specifies a different agent from ssh_agent",
-                said.where,
-                wanted=said.value,
+                setting.where,
+                wanted=setting.value,
                 seen=f"ssh_agent: {self.agent}",
-                next=f"set ssh_agent: {said.value} in the parameters, or remove that line",
+                next=f"set ssh_agent: {setting.value} in the parameters, or remove that line",
             )
         return named
 
     @staticmethod
     def _port(entry: Entry) -> int:
-        said = entry.first("port")
-        if said is None:
+        setting = entry.first("port")
+        if setting is None:
             return 22
-        if not said.value.isdigit() or not 0 < int(said.value) < 65536:
-            raise unclear("invalid port", said.where, seen=said.value, next="correct that line")
-        return int(said.value)
+        if not setting.value.isdigit() or not 0 < int(setting.value) < 65536:
+            raise config_error("invalid port", setting.where, seen=setting.value, next="correct that line")
+        return int(setting.value)
 
     @staticmethod
     def _address(entry: Entry, file: Path) -> str:
-        said = entry.first("hostname")
-        value = filled(said, entry.name, entry.name, 0, "", only="%h") if said is not None else entry.name
+        setting = entry.first("hostname")
+        value = expand_tokens(setting, entry.name, entry.name, 0, "", only="%h") if setting is not None else entry.name
         canonical = entry.first("canonicalizehostname")
         if canonical is not None and canonical.value.lower() != "no":
-            raise unclear(
+            raise config_error(
                 f"cannot resolve {entry.name}, because CanonicalizeHostname is not supported",
                 canonical.where,
                 wanted="CanonicalizeHostname no",
                 seen=canonical.value,
                 next=f"above that line, add a `Host {entry.name}` block with HostName and `CanonicalizeHostname no`",
             )
-        return _checked(Setting(value, said.where if said is not None else str(file)), _HOST, "address")
+        return _validated(Setting(value, setting.where if setting is not None else str(file)), _HOST, "address")
 
 
-def _checked(said: Setting | None, pattern: re.Pattern[str], what: str) -> str:
-    if said is not None and not pattern.fullmatch(said.value):
-        raise unclear(f"invalid or unsupported {what}", said.where, seen=said.value, next="correct that line")
-    return said.value if said is not None else ""
+def _validated(setting: Setting | None, pattern: re.Pattern[str], what: str) -> str:
+    if setting is not None and not pattern.fullmatch(setting.value):
+        raise config_error(
+            f"invalid or unsupported {what}", setting.where, seen=setting.value, next="correct that line"
+        )
+    return setting.value if setting is not None else ""
 
 
-def _certificates(entry: Entry, files: Iterable[Setting], fill: Callable[[Setting], str]) -> None:
-    for said in entry.settings.get("certificatefile", ()):
-        beside = [f"{each.value}-cert.pub" for each in files]
-        if said.value != "none" and os.path.expanduser(fill(said)) not in beside:
-            raise unclear(
+def _check_certificates(entry: Entry, files: Iterable[Setting], fill: Callable[[Setting], str]) -> None:
+    for setting in entry.settings.get("certificatefile", ()):
+        expected = [f"{each.value}-cert.pub" for each in files]
+        if setting.value != "none" and os.path.expanduser(fill(setting)) not in expected:
+            raise config_error(
                 "an SSH certificate must be stored next to its key",
-                said.where,
-                wanted=" or ".join(beside) or "an IdentityFile line for the certificate's key",
-                seen=said.value,
+                setting.where,
+                wanted=" or ".join(expected) or "an IdentityFile line for the certificate's key",
+                seen=setting.value,
                 next="move the certificate next to its key, and name it KEY-cert.pub",
             )
 
 
 def _jump(entry: Entry) -> str | None:
-    """Return by way of whom an entry leads; None where it leads there by itself."""
-    said = entry.first("proxyjump")
-    if said is None:
-        said = entry.first("proxycommand")
-        if said is None or said.value == "none":
+    """Return an entry's comma-separated jump hosts; None for a direct connection."""
+    setting = entry.first("proxyjump")
+    if setting is None:
+        setting = entry.first("proxycommand")
+        if setting is None or setting.value == "none":
             return None
-        match = _BY_SSH.fullmatch(" ".join(said.value.split()))
+        match = _SSH_PROXY_COMMAND.fullmatch(" ".join(setting.value.split()))
         if match is None:
-            raise unclear(
+            raise config_error(
                 f"{entry.name} uses an unsupported ProxyCommand",
-                said.where,
+                setting.where,
                 wanted="ProxyJump, or ProxyCommand ssh -W %h:%p JUMP",
-                seen=f"ProxyCommand {said.value}",
+                seen=f"ProxyCommand {setting.value}",
                 next="if the proxy is an SSH server, replace the line with ProxyJump JUMP",
             )
-        said = Setting(match["last"] or match["first"], said.where)
-    if said.value == "none":
+        setting = Setting(match["last"] or match["first"], setting.where)
+    if setting.value == "none":
         return None
-    each = [part.removeprefix("ssh://") for part in said.value.split(",")]
+    each = [part.removeprefix("ssh://") for part in setting.value.split(",")]
     for part in each:
         match = _LOGIN.fullmatch(part)
         host = (match["six"] or match["host"]) if match is not None else ""
         if match is None or not _HOST.fullmatch(host) or not _USER.fullmatch(match["user"] or "u"):
-            raise unclear("invalid jump host", said.where, seen=said.value, next="correct that line")
+            raise config_error("invalid jump host", setting.where, seen=setting.value, next="correct that line")
     return ",".join(each)
 
 
 def _refuse_unknown(entry: Entry, file: Path) -> None:
-    """Refuse a name that only stands for itself, and for nothing that has an address."""
+    """Refuse an alias without a HostName unless it is an address or resolves in DNS."""
     try:
         ipaddress.ip_address(entry.name)
         return
     except ValueError:
-        if "." in entry.name:  # a name of the network's: connecting to it tells
+        if "." in entry.name:  # probably a DNS name; the connection attempt will show
             return
     try:
         socket.getaddrinfo(entry.name, None)
     except OSError as error:
-        near = difflib.get_close_matches(entry.name, entry.names, 3)
-        raise unclear(
+        similar = difflib.get_close_matches(entry.name, entry.names, 3)
+        raise config_error(
             f"the address of {entry.name} cannot be resolved",
             entry.by or str(file),
             wanted="a HostName line with the host's address"
             if entry.by
             else f"a `Host {entry.name}` block with a HostName line",
-            seen=str(error.strerror or error) + (f"; similar names in the file: {', '.join(near)}" if near else ""),
+            seen=str(error.strerror or error)
+            + (f"; similar names in the file: {', '.join(similar)}" if similar else ""),
             next=(
                 "add HostName, or correct hosts or ssh_jump in the parameters; "
                 f"to see the effective settings: ssh -G -F {typed(file)} {entry.name}"
@@ -263,63 +266,61 @@ def _refuse_unknown(entry: Entry, file: Path) -> None:
 # -- keys --------------------------------------------------------------------------------------------------------------
 
 
-def identities_of(way: Route, name: str) -> list[Identity]:
-    """Find the keys that may be tried on a way: those that are named for it, then what else its agent holds.
-
-    Args:
-        way: The way.
-        name: To whom, for the message.
+def identities_of(route: Route, name: str) -> list[Identity]:
+    """List the keys to try on a route: the configured ones first, then the agent's other keys.
 
     Raises:
-        UsageError: There is none.
-        WorldError: Its agent is not there, or holds none of them.
+        UsageError: There is no usable key.
+        WorldError: The agent is unavailable, or has none of the configured keys.
     """
-    found: list[Identity] = []
-    lacking: list[str] = []
+    identities: list[Identity] = []
+    unusable: list[str] = []
     problem: WorldError | None = None
     try:
-        held = [each.public for each in held_by(way.agent)] if way.agent else []
+        agent_keys = [each.public for each in held_by(route.agent)] if route.agent else []
     except WorldError as error:
-        held, problem = [], error
-    for said in way.files:
-        path = Path(said.value)
+        agent_keys, problem = [], error
+    for setting in route.files:
+        path = Path(setting.value)
         try:
             read_private(path)
-            found.append(Identity() if said.where == "ssh_key_file" else Identity(str(path)))
+            identities.append(Identity() if setting.where == "ssh_key_file" else Identity(str(path)))
             continue
         except UsageError as error:
             reason = error.seen or error.what
         public = public_beside(path)
-        if public in held:
-            found.append(Identity(public=public, agent=way.agent))
+        if public in agent_keys:
+            identities.append(Identity(public=public, agent=route.agent))
         elif not public:
-            lacking.append(f"{path} ({said.where}): {reason}")
-        elif way.agent:
-            lacking.append(f"{path} ({said.where}): not loaded in the agent")
+            unusable.append(f"{path} ({setting.where}): {reason}")
+        elif route.agent:
+            unusable.append(f"{path} ({setting.where}): not loaded in the agent")
         else:
-            lacking.append(f"{path} ({said.where}): the key has a passphrase, or the file is only a public key")
-    if not way.only:
-        found += [one for each in held if (one := Identity(public=each, agent=way.agent)) not in found]
-    if found:
-        return found
+            unusable.append(f"{path} ({setting.where}): the key has a passphrase, or the file is only a public key")
+    if not route.only:
+        identities += [
+            one for each in agent_keys if (one := Identity(public=each, agent=route.agent)) not in identities
+        ]
+    if identities:
+        return identities
     if problem is not None:
         raise problem
-    seen = "; ".join(lacking) or "no key is configured"
-    if way.agent:
-        raise lacks_key(
+    details = "; ".join(unusable) or "no key is configured"
+    if route.agent:
+        raise agent_error(
             f"the SSH agent has no key for {name}",
-            way.agent,
-            wanted="one of the configured keys: " + ", ".join(said.value for said in way.files)
-            if way.files
+            route.agent,
+            wanted="one of the configured keys: " + ", ".join(setting.value for setting in route.files)
+            if route.files
             else "a key",
-            seen=seen,
-            next=f"ssh-add {typed(way.files[0].value)}" if way.files else "ssh-add",
+            seen=details,
+            next=f"ssh-add {typed(route.files[0].value)}" if route.files else "ssh-add",
         )
     raise UsageError(
         f"no usable SSH key was found for {name}",
-        where=f"{name} ({way})",
+        where=f"{name} ({route})",
         wanted="a private key without a passphrase, or a key in an SSH agent",
-        seen=seen,
+        seen=details,
         next="set ssh_key_file, or IdentityFile in your SSH configuration; or run ssh-add FILE and set ssh_agent: SSH_AUTH_SOCK",
         code=Code.SSH_KEY_UNUSABLE,
     )

@@ -13,9 +13,8 @@ if TYPE_CHECKING:
     from swarmbook.ssh.hosts import Host
 
 
-# A connection that breaks is an end of file over there: no file takes the old one's place before all have arrived
-# whole.
-_TAKE = """(umask 022; mkdir -p @{folder}) && umask 077 && rm -f @{new} && head -c @{size} > @{new} || exit 1
+# A lost connection looks like end of file on the node, so check every file's size before replacing any.
+_RECEIVE = """(umask 022; mkdir -p @{folder}) && umask 077 && rm -f @{new} && head -c @{size} > @{new} || exit 1
 [ "$(stat -c %s @{new})" = @{size} ] || { rm -f @{new}; echo 'the file was truncated in transit' >&2; exit 1; }
 chmod @{mode} @{new} || exit 1"""
 
@@ -23,21 +22,19 @@ chmod @{mode} @{new} || exit 1"""
 def taking(files: Mapping[str, tuple[int, int]]) -> Script:
     """Build the command that reads consecutive files from standard input.
 
-    Each file is written under a temporary name, given its mode, and renamed.
-
-    They are synced before they are renamed, so that a power cut leaves the old file or the new one, and never an empty
-    one.
+    Each file is written under a temporary name, given its mode, synced and renamed. A power cut therefore leaves the
+    old file or the new one, but never an empty one.
 
     Args:
-        files: Size in bytes, and permissions, by absolute path.
+        files: Each file's size in bytes and permissions, by absolute path.
     """
     folders = {path: str(PurePosixPath(path).parent) for path in files}
-    arrive = [
-        sh(_TAKE, folder=folders[path], new=f"{path}.new", size=size, mode=f"{mode:04o}")
+    receive = [
+        sh(_RECEIVE, folder=folders[path], new=f"{path}.new", size=size, mode=f"{mode:04o}")
         for path, (size, mode) in files.items()
     ]
     return lines(
-        *arrive,
+        *receive,
         sh("sync @{new} || exit 1", new=[f"{path}.new" for path in files]),
         *(sh("mv -f @{new} @{path} || exit 1", new=f"{path}.new", path=path) for path in files),
         sh("sync @{folders}", folders=sorted(set(folders.values()))),
@@ -45,14 +42,10 @@ def taking(files: Mapping[str, tuple[int, int]]) -> Script:
 
 
 def put_all(host: Host, files: Mapping[str, tuple[bytes, int]]) -> None:
-    """Write several small files on a node as root, by one command.
+    """Write several small files on a node as root, with one command.
 
     Args:
-        host: The node.
-        files: Contents, never shown, and permissions, by absolute path over there.
-
-    Raises:
-        CommandFailed: One could not be written, or did not arrive whole.
+        files: Each file's content, which is never logged, and permissions, by absolute path.
     """
     sizes = {path: (len(content), mode) for path, (content, mode) in files.items()}
     host.run(taking(sizes), flow=Flow([content for content, _ in files.values()]))

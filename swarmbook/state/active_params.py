@@ -7,20 +7,15 @@ from pathlib import Path
 
 from swarmbook.base.files import write_atomic
 
-#: Names the file, for a notebook server that is started with it.
+#: The environment variable that selects the file for a notebook server.
 VARIABLE = "SWARMBOOK_PARAMS"
-#: Keeps the file that was saved last by the form, below the book's folder.
-_KEPT = Path("clusters", ".notebooks-follow")
+#: Stores the path of the file that the form saved last. Relative to the project directory.
+_LAST_SAVED = Path("clusters", ".notebooks-follow")
 
 
 def follow(root: Path, file: Path) -> str:
-    """Let the notebooks follow a file from now on, and say so; or what they follow in its place.
-
-    Args:
-        root: The book's folder.
-        file: The parameter file.
-    """
-    write_atomic(root / _KEPT, f"{os.path.relpath(file, root)}\n")
+    """Make ``file`` the notebooks' parameter file, and return a message that says which file they will use."""
+    write_atomic(root / _LAST_SAVED, f"{os.path.relpath(file, root)}\n")
     named = os.environ.get(VARIABLE, "")
     return (
         "the notebooks now use this file"
@@ -30,20 +25,17 @@ def follow(root: Path, file: Path) -> str:
 
 
 def followed(root: Path, cluster: str, default: str) -> Path | None:
-    """Return the parameter file for a notebook's cluster; nothing where there is none.
+    """Return the parameter file for a notebook's cluster, or None.
 
-    That is the one which ``SWARMBOOK_PARAMS`` names, or else the one that was saved last. A notebook whose own cell
-    names another cluster than the default is not about either: it follows ``params/CLUSTER.yaml``.
-
-    Args:
-        root: The book's folder.
-        cluster: The cluster, as the notebook's cell names it.
-        default: The name that the cell has as long as no one changes it.
+    If the notebook's cell has the ``default`` cluster name, this is the file in ``SWARMBOOK_PARAMS``, or else the file
+    that was saved last. Otherwise it is ``params/CLUSTER.yaml``.
     """
     if cluster == default:
         if named := os.environ.get(VARIABLE, ""):
-            return root / named  # also if it is not there: who names one wants to hear of it
-        if (root / _KEPT).is_file() and (kept := root / (root / _KEPT).read_text("utf-8").strip()).is_file():
-            return kept
+            return root / named  # even if it is missing, so that the user gets an error
+        if (root / _LAST_SAVED).is_file() and (
+            saved := root / (root / _LAST_SAVED).read_text("utf-8").strip()
+        ).is_file():
+            return saved
     file = root / "params" / f"{cluster}.yaml"
     return file if file.is_file() else None

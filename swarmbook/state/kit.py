@@ -24,7 +24,7 @@ _FORMAT = Format("the recovery kit", 1)
 _MANIFEST = "kit.json"
 #: In the cluster's folder: the digest of its keys and secrets at the last export.
 _EXPORTED = "kit.sha256"
-#: In the parameters of a kit, this stands for the folder that receives the files to which they refer.
+#: In a kit's parameters, the placeholder for the folder into which the referenced files are unpacked.
 _FILES = "@KIT@"
 _REFERENCE = re.compile(r"(?:^|(?<=[=: ]))(env|file):(.+)$")
 _PATHS = ("ssh_key_file", "mariadb_init_scripts")
@@ -69,13 +69,11 @@ class Kit:
 
 
 def export_kit(params: Params, repository: str, recipients: Sequence[str], out: Path) -> None:
-    """Write the encrypted kit, and then record the export in the cluster's folder.
+    """Write the encrypted kit to ``out``, and then record the export in the cluster's folder.
 
     Args:
-        params: The parameters.
         repository: The backup repository, as an address or an absolute path.
         recipients: SSH or age public keys, or files of such keys.
-        out: The file to write.
 
     Raises:
         UsageError: A secret or file is missing, or a recipient is invalid.
@@ -83,7 +81,7 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str], out: 
     cluster = Cluster(params.cluster)
     files = {
         f"cluster/{path}": content
-        for path, content in _below(cluster.folder)
+        for path, content in _files_below(cluster.folder)
         if not path.endswith(("lock", "lock.json")) and not path.startswith("kit/")
     }
     for pattern in ("[4-8][0-9]_*.ipynb", "*.py"):
@@ -95,12 +93,12 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str], out: 
             raise UsageError(
                 f"{name} refers to a missing file", where=str(path), next="restore the file, and export the kit again"
             )
-        found = (
-            {f"{name}/{each}": content for each, content in _below(path)}
+        contents = (
+            {f"{name}/{each}": content for each, content in _files_below(path)}
             if path.is_dir()
             else {name: path.read_bytes()}
         )
-        files.update({f"cluster/kit/{each}": content for each, content in found.items()})
+        files.update({f"cluster/kit/{each}": content for each, content in contents.items()})
         return f"{_FILES}/{name}"
 
     def embedded(name: str, value: Any) -> Any:
@@ -108,13 +106,13 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str], out: 
             return [embedded(f"{name}-{at}", each) for at, each in enumerate(value)]
         if name in _PATHS:
             return include(name, value)
-        if not isinstance(value, str) or not (found := _REFERENCE.search(value)):
+        if not isinstance(value, str) or not (match := _REFERENCE.search(value)):
             return value
-        if found[1] == "env":
-            files[f"cluster/kit/{name}"] = f"{resolve(name, found[0], cluster.secrets_folder).reveal()}\n".encode()
+        if match[1] == "env":
+            files[f"cluster/kit/{name}"] = f"{resolve(name, match[0], cluster.secrets_folder).reveal()}\n".encode()
         else:
-            include(name, str(Path(found[2]).expanduser().absolute()))
-        return f"{value[: found.start()]}file:{_FILES}/{name}"
+            include(name, str(Path(match[2]).expanduser().absolute()))
+        return f"{value[: match.start()]}file:{_FILES}/{name}"
 
     values = {name: embedded(name, value) for name, value in params.model_dump(exclude_defaults=True).items()}
     parameters = {"cluster": params.cluster, **values, "backup_repository": repository}
@@ -147,7 +145,7 @@ def read_kit(file: Path, identity: Path) -> Kit:
     """Decrypt a kit.
 
     Raises:
-        UsageError: The key does not fit, or the file is damaged or is no kit.
+        UsageError: The key is wrong, or the file is damaged or is not a kit.
     """
     hint = "use an undamaged kit, and pass the private key of one of its recipients with --identity"
     data = _age(["--decrypt", "--identity", str(identity)], file.read_bytes(), "decrypted", hint)
@@ -171,7 +169,7 @@ def read_kit(file: Path, identity: Path) -> Kit:
         ) from None
 
 
-def _below(folder: Path) -> Iterator[tuple[str, bytes]]:
+def _files_below(folder: Path) -> Iterator[tuple[str, bytes]]:
     return ((str(file.relative_to(folder)), file.read_bytes()) for file in sorted(folder.rglob("*")) if file.is_file())
 
 
@@ -181,7 +179,7 @@ def _digest(cluster: Cluster) -> str:
     return hashlib.sha256(b"\0".join(file.read_bytes() for file in files)).hexdigest()
 
 
-def _age(options: Sequence[str], data: bytes, done: str, hint: str) -> bytes:
+def _age(options: Sequence[str], data: bytes, action: str, hint: str) -> bytes:
     """Run age. It has no timeout, because it may ask on the terminal for a key's passphrase."""
     try:
         process = subprocess.run(["age", *options], input=data, capture_output=True, check=False)
@@ -191,6 +189,6 @@ def _age(options: Sequence[str], data: bytes, done: str, hint: str) -> bytes:
         ) from None
     if process.returncode != 0:
         # age repeats an invalid recipient, which may be a private key that was given by mistake.
-        said = re.sub("AGE-SECRET-KEY-[0-9A-Z]+", "a private key", process.stderr.decode(errors="replace"))
-        raise UsageError(f"the kit cannot be {done}; nothing was written", seen=said.partition("\n")[0], next=hint)
+        message = re.sub("AGE-SECRET-KEY-[0-9A-Z]+", "a private key", process.stderr.decode(errors="replace"))
+        raise UsageError(f"the kit cannot be {action}; nothing was written", seen=message.partition("\n")[0], next=hint)
     return process.stdout

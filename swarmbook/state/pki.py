@@ -1,12 +1,12 @@
 """The cluster's CAs, one for each purpose, and the EC P-256 certificates that they sign.
 
-A certificate is worth something for its purpose only: no verifier trusts more than one authority. An authority is
-replaced with an overlap. Its folder says how far that is::
+Each certificate is valid for one purpose only, because no verifier trusts more than one CA. A CA is rotated with an
+overlap of two generations. Its folder records the progress::
 
-    authority.json    {"issuing": 1, "trusted": [1]}      the state, replaced as a whole
+    authority.json    {"issuing": 1, "trusted": [1]}      the state, replaced atomically
     ca-1.pem ca-1.key                                     the generations
-    ca.pem                                                all that verifiers are given: the trusted generations
-    NAME.pem NAME.key                                     what was signed
+    ca.pem                                                the bundle of trusted generations, for verifiers
+    NAME.pem NAME.key                                     the issued certificates
 """
 
 from __future__ import annotations
@@ -30,15 +30,15 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.files import write_atomic, write_private
 
-_CA_DAYS = 1825  # leaves live a year at most; a CA that dies as soon would take every one of them with it
+_CA_DAYS = 1825  # much longer than a leaf's year, because no leaf outlives its CA
 _STATE = "authority.json"
 _OPERATOR = "operator"
 _OPERATOR_LIFE = timedelta(hours=12)  # longer than any run, and than a working day
-_EARLY = timedelta(minutes=5)  # clocks of nodes differ a little
+_BACKDATE = timedelta(minutes=5)  # allows for clock skew between nodes
 
 
 class Purpose(str, Enum):
-    """What an authority's certificates are worth something for; also the name of its folder."""
+    """The purpose of a CA's certificates, which is also the name of its folder."""
 
     #: The Docker Engines' API: a server certificate for each engine, a client certificate for the operator alone.
     ENGINE = "engine"
@@ -46,33 +46,33 @@ class Purpose(str, Enum):
     CONSUL = "consul"
     #: Replication and state transfer among Galera's members.
     REPLICATION = "replication"
-    #: The database, as its clients see it.
+    #: Client connections to the database.
     DATABASE = "database"
 
 
 class KeyUsage(Enum):
-    """As what a certificate may be shown: its extended key usage."""
+    """A certificate's extended key usage."""
 
     SERVER = (ExtendedKeyUsageOID.SERVER_AUTH,)
     CLIENT = (ExtendedKeyUsageOID.CLIENT_AUTH,)
-    #: A peer listens and dials with the same certificate: Consul's agents, Galera's members.
+    #: A peer uses one certificate as both server and client, as Consul's agents and Galera's members do.
     PEER = (ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH)
 
 
 class Stage(str, Enum):
-    """How far the replacement of an authority is."""
+    """The stage of a CA rotation."""
 
     #: One generation, which signs and is trusted.
     STEADY = "steady"
-    #: The next generation is trusted besides, and signs nothing yet.
+    #: The next generation is trusted too, but does not sign yet.
     INTRODUCED = "introduced"
-    #: The next generation signs; the last one is still trusted.
+    #: The next generation signs, and the previous one is still trusted.
     ISSUING = "issuing"
 
 
 @dataclass(frozen=True)
 class Leaf:
-    """A certificate and its key, PEM."""
+    """A certificate and its key, as PEM."""
 
     name: str
     certificate: bytes
@@ -80,19 +80,19 @@ class Leaf:
 
 
 class CertificateAuthority:
-    """The authority of one purpose of one cluster; made at first use.
+    """A cluster's CA for one purpose, which is created on first use.
 
     Args:
-        folder: Where it and what it signed lie.
-        common_name: Name in its subject.
-        before: Folder of an authority, ``ca.pem`` and ``ca.key``, that is still trusted wherever this one is to be; if
-            one lies there when this one is made, it is its first generation, and on its way out.
+        folder: The directory of the CA and its issued certificates.
+        common_name: The name in its subject.
+        before: The directory of an earlier version's single CA (``ca.pem`` and ``ca.key``). If that CA exists when this
+            one is created, it becomes generation 0, and its rotation begins.
     """
 
     def __init__(self, folder: Path, common_name: str, before: Path | None = None) -> None:
         self.folder = folder
         self._common_name = common_name
-        if not self._whole():
+        if not self._is_complete():
             if any(not file.name.startswith("ca-") for file in folder.glob("*.key")):
                 raise WorldError(
                     "the CA is incomplete, although it has issued certificates; it was not replaced",
@@ -104,31 +104,31 @@ class CertificateAuthority:
             if before is not None and (before / "ca.key").exists():
                 write_private(folder / "ca-0.key", (before / "ca.key").read_bytes())
                 write_atomic(folder / "ca-0.pem", (before / "ca.pem").read_bytes())
-                self._make(1)
-                self._set(0, [0, 1])
+                self._generate(1)
+                self._write_state(0, [0, 1])
             else:
-                self._make(1)
-                self._set(1, [1])
+                self._generate(1)
+                self._write_state(1, [1])
         self._load()
 
-    # -- its generations -------------------------------------------------------------------------------------------
+    # -- generations ---------------------------------------------------------------------------------------------------
 
-    def _whole(self) -> bool:
-        """Tell whether all is there that its state names: a kill may have come in between."""
+    def _is_complete(self) -> bool:
+        """Tell whether all files that the state refers to exist. An interrupted run may have written only some."""
         if not (self.folder / _STATE).exists():
             return False
         state = json.loads((self.folder / _STATE).read_text(encoding="utf-8"))
         issuing, key = self.folder / f"ca-{state['issuing']}.pem", self.folder / f"ca-{state['issuing']}.key"
         return all(
             file.exists() for file in (issuing, key, *(self.folder / f"ca-{number}.pem" for number in state["trusted"]))
-        ) and _fits(issuing.read_bytes(), key.read_bytes())
+        ) and _key_matches(issuing.read_bytes(), key.read_bytes())
 
-    def _make(self, generation: int) -> None:
+    def _generate(self, generation: int) -> None:
         key = ec.generate_private_key(ec.SECP256R1())
         write_atomic(self.folder / f"ca-{generation}.pem", _pem(_self_signed(key, f"{self._common_name} {generation}")))
         write_private(self.folder / f"ca-{generation}.key", _key_pem(key))
 
-    def _set(self, issuing: int, trusted: Sequence[int]) -> None:
+    def _write_state(self, issuing: int, trusted: Sequence[int]) -> None:
         write_atomic(self.folder / _STATE, json.dumps({"issuing": issuing, "trusted": list(trusted)}))
 
     def _load(self) -> None:
@@ -139,22 +139,22 @@ class CertificateAuthority:
         )
         assert isinstance(loaded, ec.EllipticCurvePrivateKey)
         self._key = loaded
-        #: PEM of the generation that signs.
+        #: The issuing generation's certificate, as PEM.
         self.certificate = (self.folder / f"ca-{self._issuing}.pem").read_bytes()
         self._certificate = x509.load_pem_x509_certificate(self.certificate)
-        #: PEM of all generations that verifiers trust.
+        #: All trusted generations' certificates, as PEM.
         self.bundle = b"".join((self.folder / f"ca-{number}.pem").read_bytes() for number in self._trusted)
         if not self.file.exists() or self.file.read_bytes() != self.bundle:
             write_atomic(self.file, self.bundle)
 
     @classmethod
     def there(cls, folder: Path) -> bool:
-        """Tell whether a folder holds an authority."""
+        """Tell whether a folder contains a CA."""
         return (folder / _STATE).exists()
 
     @property
     def file(self) -> Path:
-        """The certificates that verifiers trust."""
+        """The bundle file of the trusted certificates."""
         return self.folder / "ca.pem"
 
     @property
@@ -164,80 +164,73 @@ class CertificateAuthority:
 
     @property
     def stage(self) -> Stage:
-        """How far its replacement is."""
+        """The current stage of its rotation."""
         if len(self._trusted) == 1:
             return Stage.STEADY
         return Stage.ISSUING if self._issuing == max(self._trusted) else Stage.INTRODUCED
 
     def replace(self, *, overlap: bool = True) -> None:
-        """Begin to replace it: make the next generation. One that is being replaced goes on.
+        """Begin a rotation by creating the next generation. Does nothing during a rotation.
 
         Args:
-            overlap: Trust the next generation besides, and go on by :meth:`advance`. Without, it takes the place of
-                this one at once: whom it signs for has to be reached by another way.
+            overlap: Trust both generations, and continue with :meth:`advance`. Otherwise the new generation takes over
+                immediately, and the certificate holders must be reachable by other means.
         """
         if self.stage is not Stage.STEADY:
             return
         following = self._issuing + 1
-        self._make(following)
+        self._generate(following)
         if overlap:
-            self._set(self._issuing, [self._issuing, following])
+            self._write_state(self._issuing, [self._issuing, following])
         else:
-            self._set(following, [following])
+            self._write_state(following, [following])
         self._load()
         self.tidy()
 
     def tidy(self) -> None:
-        """Remove the generations that no verifier trusts any more: what they signed is worth nothing."""
+        """Delete the generations that are no longer trusted."""
         for file in self.folder.glob("ca-*.*"):
             if file.stem.removeprefix("ca-") not in {str(number) for number in self._trusted}:
                 file.unlink()
 
     def advance(self) -> bool:
-        """Go on to the next stage, once all verifiers and holders have what this one gives them.
+        """Advance the rotation by one stage. Call this only after the current stage has been deployed everywhere.
 
         Returns:
-            Whether there was one; then verifiers and holders have to be given what it gives.
+            Whether the rotation advanced. If so, the caller must deploy the new bundle and certificates.
         """
         stage, newest = self.stage, max(self._trusted)
         if stage is Stage.STEADY:
             return False
-        self._set(newest, self._trusted if stage is Stage.INTRODUCED else [newest])
+        self._write_state(newest, self._trusted if stage is Stage.INTRODUCED else [newest])
         self._load()
         self.tidy()
         return True
 
-    # -- what it signs ---------------------------------------------------------------------------------------------
+    # -- issuing -------------------------------------------------------------------------------------------------------
 
     def leaf(self, name: str, names: list[str], use: KeyUsage, *, life: timedelta, renew: timedelta) -> Leaf:
-        """Return a certificate from the folder, or sign one; it never outlives its authority.
+        """Return a stored certificate if it is still suitable; otherwise issue and store a new one.
 
         Args:
-            name: Common name, and the file's name.
-            names: Subject alternative names: host names and addresses.
-            use: As what it may be shown.
-            life: Of a new certificate.
-            renew: A kept one that ends sooner than this is replaced.
+            name: The common name, which is also the file name.
+            names: The subject alternative names: host names and addresses.
+            use: The extended key usage.
+            life: The validity of a new certificate, limited by the CA's expiry.
+            renew: A stored certificate with less validity than this is replaced.
         """
         certificate_file, key_file = self.folder / f"{name}.pem", self.folder / f"{name}.key"
         if certificate_file.exists() and key_file.exists():
-            kept = certificate_file.read_bytes()
-            if reason_to_renew(kept, self.certificate, names, use, renew) is None:
-                return Leaf(name, kept, key_file.read_bytes())
+            stored = certificate_file.read_bytes()
+            if reason_to_renew(stored, self.certificate, names, use, renew) is None:
+                return Leaf(name, stored, key_file.read_bytes())
         leaf = self.sign(name, names, use, life)
         write_private(key_file, leaf.key)
         write_atomic(certificate_file, leaf.certificate)
         return leaf
 
     def sign(self, name: str, names: list[str], use: KeyUsage, life: timedelta) -> Leaf:
-        """Sign a certificate that is kept nowhere; it never outlives its authority.
-
-        Args:
-            name: Common name.
-            names: Subject alternative names: host names and addresses.
-            use: As what it may be shown.
-            life: How long it lives.
-        """
+        """Issue a certificate without storing it. The arguments are as in :meth:`leaf`."""
         key = ec.generate_private_key(ec.SECP256R1())
         now = datetime.now(timezone.utc)
         certificate = (
@@ -246,7 +239,7 @@ class CertificateAuthority:
             .issuer_name(self._certificate.subject)
             .public_key(key.public_key())
             .serial_number(x509.random_serial_number())
-            .not_valid_before(now - _EARLY)
+            .not_valid_before(now - _BACKDATE)
             .not_valid_after(min(now + life, self._certificate.not_valid_after_utc))
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
             .add_extension(_usage(signs=False), critical=True)
@@ -263,12 +256,8 @@ class CertificateAuthority:
 def forget_first(pki: Path) -> None:
     """Remove the single CA of an earlier version, and all certificates that it signed.
 
-    The CA is removed only once each purpose has its own CA.
-
-    The database's goes on trusting it until its clients have the new one (``pki/database``), and keeps it there.
-
-    Args:
-        pki: The cluster's folder of authorities.
+    This happens only once each purpose has its own CA. The database CA keeps a copy of the old one in ``pki/database``,
+    and trusts it until the clients have the new one.
     """
     for purpose in Purpose:
         folder = pki / purpose.value
@@ -282,25 +271,21 @@ def forget_first(pki: Path) -> None:
 
 
 def operator(engines: CertificateAuthority) -> Leaf:
-    """Sign what opens the engines' API: for the operator alone, for hours, and kept nowhere.
-
-    Args:
-        engines: The authority for :attr:`Purpose.ENGINE`.
-    """
+    """Issue the operator's client certificate for the engines' API. It is valid for hours, and is not stored."""
     return engines.sign(_OPERATOR, [_OPERATOR], KeyUsage.CLIENT, _OPERATOR_LIFE)
 
 
 def reason_to_renew(
     certificate: bytes, authority: bytes, names: list[str], use: KeyUsage, renew: timedelta
 ) -> str | None:
-    """Say why a certificate has to be replaced; None if it need not be.
+    """Return the reason why a certificate must be replaced, or None.
 
     Args:
-        certificate: PEM, or anything that was found in its place.
-        authority: PEM of the authority that should have signed it.
-        names: Names and addresses it has to carry, and no others.
-        use: As what it may be shown.
-        renew: Time before its end at which it is replaced.
+        certificate: The certificate file's content, which may not be valid PEM.
+        authority: The expected issuer's certificate, as PEM.
+        names: The exact set of required names and addresses.
+        use: The required extended key usage.
+        renew: How long before its expiry a certificate is replaced.
     """
     try:
         parsed = x509.load_pem_x509_certificate(certificate)
@@ -310,25 +295,25 @@ def reason_to_renew(
         return "not a certificate of this CA"
     except InvalidSignature:
         return "signed by another CA"
-    # One that ends with its authority is not replaced for that: the next one would end as soon.
-    left = parsed.not_valid_after_utc - datetime.now(timezone.utc)
-    if left < renew and parsed.not_valid_after_utc < issuer.not_valid_after_utc:
-        return f"expires in {max(left.days, 0)} days"
-    if _uses(parsed) != set(use.value):
+    # Do not renew a certificate that expires with its CA, because the new one would expire at the same time.
+    remaining = parsed.not_valid_after_utc - datetime.now(timezone.utc)
+    if remaining < renew and parsed.not_valid_after_utc < issuer.not_valid_after_utc:
+        return f"expires in {max(remaining.days, 0)} days"
+    if _extended_usages(parsed) != set(use.value):
         return "has a different extended key usage"
-    found, wanted = set(describe(certificate)), set(names)
-    if wanted - found:
-        return f"does not name {', '.join(sorted(wanted - found))}"
-    return f"names {', '.join(sorted(found - wanted))}" if found - wanted else None
+    actual, expected = set(describe(certificate)), set(names)
+    if expected - actual:
+        return f"does not name {', '.join(sorted(expected - actual))}"
+    return f"names {', '.join(sorted(actual - expected))}" if actual - expected else None
 
 
-def _fits(certificate: bytes, key: bytes) -> bool:
-    """Tell whether a key is a certificate's: with another one, nothing that it signs is worth anything."""
+def _key_matches(certificate: bytes, key: bytes) -> bool:
+    """Tell whether a private key belongs to a certificate."""
     loaded = serialization.load_pem_private_key(key, password=None)
     return loaded.public_key() == x509.load_pem_x509_certificate(certificate).public_key()
 
 
-def _uses(certificate: x509.Certificate) -> set[ObjectIdentifier]:
+def _extended_usages(certificate: x509.Certificate) -> set[ObjectIdentifier]:
     with contextlib.suppress(x509.ExtensionNotFound):
         return set(certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value)
     return set()
@@ -345,12 +330,12 @@ def describe(certificate: bytes) -> list[str]:
 
 
 def days_left(certificate: bytes) -> int:
-    """Count the whole days until a PEM certificate, or the first of several, ends; below 0 if it has."""
+    """Return the whole days until the first certificate in the PEM data expires; negative if it has expired."""
     return (end_of(certificate) - datetime.now(timezone.utc)).days
 
 
 def end_of(certificate: bytes) -> datetime:
-    """Return when a PEM certificate ends."""
+    """Return a PEM certificate's expiry time."""
     return x509.load_pem_x509_certificate(certificate).not_valid_after_utc
 
 
@@ -366,7 +351,7 @@ def _name(common_name: str) -> x509.Name:
 
 
 def _usage(*, signs: bool) -> x509.KeyUsage:
-    """Return what a key may be used for: a CA's signs certificates, a leaf's signs handshakes."""
+    """Return the key usage: a CA's key signs certificates, and a leaf's key signs handshakes."""
     return x509.KeyUsage(
         digital_signature=not signs, key_cert_sign=signs, crl_sign=signs, content_commitment=False,
         key_encipherment=False, data_encipherment=False, key_agreement=False, encipher_only=False, decipher_only=False,
@@ -381,7 +366,7 @@ def _self_signed(key: ec.EllipticCurvePrivateKey, common_name: str) -> x509.Cert
         .issuer_name(_name(common_name))
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - _EARLY)
+        .not_valid_before(now - _BACKDATE)
         .not_valid_after(now + timedelta(days=_CA_DAYS))
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(_usage(signs=True), critical=True)

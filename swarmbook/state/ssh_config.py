@@ -7,45 +7,42 @@ from pathlib import Path
 
 from swarmbook.model.node import Identity, Jump, Node
 
-#: For an agent: the one that this variable of the environment names, whenever someone logs in.
+#: As an agent setting, this means the socket in the environment variable at the time of each login.
 ENVIRONMENT = "SSH_AUTH_SOCK"
 
 
 def ssh_config_of(nodes: Iterable[Node], key_of: Callable[[Identity], Path], known_hosts: Path) -> str:
-    """Return the content of a file for ``ssh -F``.
+    """Return the content of a file for ``ssh -F``, with an entry for each node and each jump host.
 
-    Args:
-        nodes: The nodes; a jump host is an entry of its own.
-        key_of: Gives the file of a key: of one that an agent holds, that of its public part.
-        known_hosts: The pinned host keys.
+    ``key_of`` returns a key's file, which is a public key file for a key in an agent.
     """
     return "".join(_blocks(node.name, node, key_of, known_hosts) for node in nodes)
 
 
-def _blocks(name: str, end: Node | Jump, key_of: Callable[[Identity], Path], known_hosts: Path) -> str:
-    by = f"{name}.jump"  # a node's name has no dot
-    first = _blocks(by, end.jump, key_of, known_hosts) if end.jump is not None else ""
-    more = {"IdentityFile": _quoted(key_of(end.identity)), "UserKnownHostsFile": _quoted(known_hosts)}
-    if agent := end.identity.agent:
-        more["IdentityAgent"] = agent if agent == ENVIRONMENT else _quoted(Path(agent))
-    if end.jump is not None:
-        more["ProxyJump"] = by
-    return first + _block(name, end, more)
+def _blocks(name: str, target: Node | Jump, key_of: Callable[[Identity], Path], known_hosts: Path) -> str:
+    jump_alias = f"{name}.jump"  # a node's name has no dot
+    jump_blocks = _blocks(jump_alias, target.jump, key_of, known_hosts) if target.jump is not None else ""
+    extra = {"IdentityFile": _quoted(key_of(target.identity)), "UserKnownHostsFile": _quoted(known_hosts)}
+    if agent := target.identity.agent:
+        extra["IdentityAgent"] = agent if agent == ENVIRONMENT else _quoted(Path(agent))
+    if target.jump is not None:
+        extra["ProxyJump"] = jump_alias
+    return jump_blocks + _block(name, target, extra)
 
 
-def _block(name: str, end: Node | Jump, more: dict[str, str]) -> str:
+def _block(name: str, target: Node | Jump, extra: dict[str, str]) -> str:
     options = {
-        "HostName": end.ssh.host,
-        "Port": end.ssh.port,
-        "User": end.user,
+        "HostName": target.ssh.host,
+        "Port": target.ssh.port,
+        "User": target.user,
         "IdentitiesOnly": "yes",
         "GlobalKnownHostsFile": "none",
         "StrictHostKeyChecking": "yes",
-        **more,
+        **extra,
     }
     return f"Host {name}\n" + "".join(f"  {key} {value}\n" for key, value in options.items())
 
 
 def _quoted(path: Path) -> str:
-    """Quote a path: a percent sign begins a token there, and a backslash escapes."""
+    """Quote a path, and escape its percent signs, backslashes and quotes."""
     return '"' + str(path).replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%") + '"'

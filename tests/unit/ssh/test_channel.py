@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from swarmbook.ssh.channel import OutputTooLarge, _Answer
+from swarmbook.ssh.channel import OutputTooLarge, _OutputReader
 
 
 class Dead:
@@ -23,7 +23,7 @@ def test_a_stream_of_a_transport_that_has_died_keeps_what_went_wrong_first(
     late: bool, most: int, wanted: type[Exception]
 ) -> None:
     """The thread that reads the other stream raises nothing: Python would print that over the user's terminal."""
-    answer = _Answer(Dead(), time.monotonic() + (-1 if late else 60), most)
+    answer = _OutputReader(Dead(), time.monotonic() + (-1 if late else 60), most)
     pieces = iter([b"some", b"more", b""])
     answer.drain(lambda _: next(pieces), bytearray())
     with pytest.raises(wanted):

@@ -84,13 +84,13 @@ def test_a_run_of_the_same_folder_is_lost(take: Callable[..., Lease]) -> None:
 
 
 def test_a_holder_that_falls_silent_holds_nothing(take: Callable[..., Lease], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(lease, "_BEAT_S", 3600)
+    monkeypatch.setattr(lease, "_HEARTBEAT_S", 3600)
     take("a laptop that was closed", silence_s=1)
     assert free_again(take).holder is None
 
 
 def test_a_holder_that_beats_keeps_it(take: Callable[..., Lease], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(lease, "_BEAT_S", 0.2)
+    monkeypatch.setattr(lease, "_HEARTBEAT_S", 0.2)
     first = take("at work", silence_s=1)
     with pytest.raises(WaitTimeout, match="the lease is free"):
         wait_for("the lease is free", lambda: ((found := take("another")).holder is None, found), timeout_s=2.5)

@@ -14,7 +14,7 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import HostUnreachable, LoginRefused
-from swarmbook.docker.tunnel import _pump_back
+from swarmbook.docker.tunnel import _forward_output
 from swarmbook.model.node import Endpoint, Identity, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.ssh import lease
@@ -25,7 +25,7 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.identities import KeySequence
 from swarmbook.ssh.keys import generate_key
 from swarmbook.ssh.lease import Lease
-from swarmbook.ssh.login_errors import key_refused, not_root, runs_nothing
+from swarmbook.ssh.login_errors import cannot_become_root, cannot_run_commands, key_refused
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
@@ -133,7 +133,7 @@ def test_noise_before_a_lease_and_before_an_engine(
     ):
         near, far = socket.socketpair()
         with near, far:
-            thread = threading.Thread(target=_pump_back, args=(Channel(*pieces), near, begins))
+            thread = threading.Thread(target=_forward_output, args=(Channel(*pieces), near, begins))
             thread.start()
             said = b""
             while data := far.recv(100):
@@ -193,7 +193,7 @@ def test_a_login_that_runs_nothing_of_ours(
 def test_a_user_who_may_not_become_root() -> None:
     marked = Frame("m")
     stage, said = marked.own(Output(1, "welcome\nm-in\n", "noise\nm-in\nsudo: a password is required\n"))
-    error = not_root("sw1", "deploy", END, said)
+    error = cannot_become_root("sw1", "deploy", END, said)
     assert stage is Stage.NOT_ROOT and error.code is Code.SUDO_ASKS
     assert error.seen == "sudo: a password is required" and "visudo -f /etc/sudoers.d/deploy" in str(error)
 
@@ -223,7 +223,7 @@ def test_a_server_that_speaks_another_ssh(login: Callable[..., Host]) -> None:
 
 
 def test_advice_quotes_what_was_said() -> None:
-    error = runs_nothing("sw1", "deploy", END, Output(1, "x" * 5000, ""))
+    error = cannot_run_commands("sw1", "deploy", END, Output(1, "x" * 5000, ""))
     assert len(error.seen or "") <= 300
 
 

@@ -24,7 +24,7 @@ from swarmbook.providers.generic.provider import GenericProvider, HostInfo
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
-from swarmbook.ssh.identities import held_by, in_words, print_of
+from swarmbook.ssh.identities import held_by, in_words, sha256_fingerprint
 from swarmbook.ssh.keys import public_beside, public_part
 from swarmbook.ssh.routes import RouteSettings, identities_of
 from swarmbook.state.cluster import Cluster
@@ -193,7 +193,7 @@ def test_the_keys_of_an_agent(
     log = (one.folder / "log").read_text()
     assert log.count("Accepted publickey") >= 3, "each login of one connection, whatever was tried before"
     shown = own.prerequisites()[0].seen
-    assert all(print_of(public_beside(key)) in shown for key in keys) and "$SSH_AUTH_SOCK" in shown
+    assert all(sha256_fingerprint(public_beside(key)) in shown for key in keys) and "$SSH_AUTH_SOCK" in shown
     assert not own._book.cluster.key_file.exists(), "no key of its own where it needs none"
     # The agent that is named, whatever the environment says.
     os.environ["SSH_AUTH_SOCK"] = "/nonexistent"
@@ -202,7 +202,9 @@ def test_the_keys_of_an_agent(
     # Gone from the agent, or with it.
     agent.call("-d", keys[2])
     host = Host(named._book.cluster.nodes[0], named._book.cluster, Transcript())
-    with raises(Code.SSH_AGENT_LACKS_KEY, "no longer loaded in the SSH agent", print_of(public_beside(keys[2]))):
+    with raises(
+        Code.SSH_AGENT_LACKS_KEY, "no longer loaded in the SSH agent", sha256_fingerprint(public_beside(keys[2]))
+    ):
         host.run(sh("true"))
     with raises(Code.LOGIN_REFUSED, "none of the 2 keys", "ssh-copy-id"):
         named.wait(["n1"])
@@ -235,7 +237,7 @@ def test_a_key_that_wants_a_passphrase_is_taken_from_the_agent(
             ssh_agent="SSH_AUTH_SOCK", ssh_key_file=name, nodes=["n1"], hosts=[f"n1={ME}@127.0.0.1:{one.port}"]
         )
         (node,) = named.wait(["n1"])
-        assert in_words(node.identity).startswith(f"ssh-ed25519 {print_of(public_beside(locked))}")
+        assert in_words(node.identity).startswith(f"ssh-ed25519 {sha256_fingerprint(public_beside(locked))}")
         assert not provision.key(named._book).changes, "it stays where it is"
 
 

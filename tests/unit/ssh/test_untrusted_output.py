@@ -89,7 +89,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.backup.temporary_server:starts": [("swarmbook-trial",)],
     "swarmbook.components.galera.sql:_there": [("galera_sw1",)],
     "swarmbook.phases.rolling.turn:_engine_upgrade": [(FAMILIES["debian"],)],
-    "swarmbook.components.health_gate:_short": [("lab",)],
+    "swarmbook.components.health_gate:_incomplete_services": [("lab",)],
     "swarmbook.phases.restore.probe:place_on": [(Params(), "sw1")],
     "swarmbook.components.galera.replication_source:followed_by": [("galera_sw1",)],
     "swarmbook.phases.standby.probe:member_on": [(Params(), "sw1")],
