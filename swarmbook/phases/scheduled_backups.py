@@ -21,7 +21,7 @@ from swarmbook.components.backup.repository import (
     contents_of,
     owner_of,
     place_of_backups,
-    remember,
+    record_repository_use,
     repository_of,
 )
 from swarmbook.components.backup.scheduler import STATUS
@@ -55,7 +55,7 @@ _FILE = "/run/swarmbook-backup.sql"
 
 @dataclass(frozen=True)
 class Report:
-    """What a scheduler reports. A scheduler that has not finished its first round has only an error.
+    """The status that a scheduler reports. Until it has finished its first round, only ``error`` is set.
 
     Args:
         protection: Whether its login is append-only.
@@ -73,7 +73,7 @@ class Report:
 
 
 def report_of(service: str) -> Probe[Report]:
-    """Read the report of a scheduler's service."""
+    """Build a probe that reads the report of a scheduler's service."""
 
     def read(facts: Facts) -> Report:
         values = json.loads("".join(facts["status"]) or "{}")
@@ -88,11 +88,11 @@ def report_of(service: str) -> Probe[Report]:
 
 
 @dataclass(frozen=True)
-class _Seen:
+class _CurrentState:
     repository: str = ""
     exists: bool = False
     account: Logins | None = None
-    lacking: tuple[str, ...] = ()
+    without_image: tuple[str, ...] = ()
     secrets: frozenset[str] = frozenset()
     specs: Mapping[str, str] = field(default_factory=dict)
     prepared: frozenset[str] = frozenset()
@@ -101,14 +101,14 @@ class _Seen:
 
 
 @dataclass(frozen=True)
-class _Wanted:
+class _DesiredState:
     params: Params
     document: Mapping[str, Any]
     secrets: Mapping[str, str] = field(repr=False)
     hash: str = field(repr=False)
 
 
-class ScheduleBackups(Step[_Seen, _Wanted]):
+class ScheduleBackups(Step[_CurrentState, _DesiredState]):
     """Create the repository and the backup account, start a scheduler beside each member, and wait for a backup."""
 
     name = "scheduled backups"
@@ -116,11 +116,11 @@ class ScheduleBackups(Step[_Seen, _Wanted]):
     def hosts(self, book: Book) -> int:
         return len(book.params.members())
 
-    def observe(self, book: Book) -> _Seen:
+    def observe(self, book: Book) -> _CurrentState:
         params, name = book.params, backup_stack(book.params)
         engine, members = book.engine(require_swarm(book)), book.ready(params.members())
-        found = contents_of(book)
-        owners = {one.owner for kind in (found.snapshots, found.pieces) for one in kind} if found else set()
+        contents = contents_of(book)
+        owners = {each.owner for kind in (contents.snapshots, contents.pieces) for each in kind} if contents else set()
         if others := sorted(owners - {owner_of(book)}):
             raise UsageError(
                 "scheduled backups require a repository for this cluster alone, because its nodes can read all of it",
@@ -129,19 +129,19 @@ class ScheduleBackups(Step[_Seen, _Wanted]):
                 next="set backup_repository to a new address; then: swarmbook run PARAMS --only 11",
                 code=Code.SNAPSHOT_OF_ANOTHER,
             )
-        return _Seen(
+        return _CurrentState(
             place_of_backups(book),
-            found is not None,
+            contents is not None,
             _account(book, members),
             tuple(nodes_without_image(book.engines(members), image_of(book, "backup"))),
             engine.secrets(),
             stack.specs(engine, name),
             nodes_with(engine, name),
             _reports(book),
-            sum(one.complete for one in found.snapshots) if found else 0,
+            sum(each.complete for each in contents.snapshots) if contents else 0,
         )
 
-    def want(self, book: Book, seen: _Seen) -> _Wanted:
+    def want(self, book: Book, seen: _CurrentState) -> _DesiredState:
         params, name, salt = book.params, backup_stack(book.params), stack.salt_of(book.cluster)
         login = book.cluster.secret("backup_node_login", params.backup_node_login) if params.backup_node_login else None
         if login is None or ":" not in login.reveal() or not node_repository(params).startswith(("rest:", "s3:")):
@@ -168,17 +168,17 @@ class ScheduleBackups(Step[_Seen, _Wanted]):
             for target, text in {**shared, "my.cnf": options}.items():
                 full = stack.secret_name(salt, f"{name}-{target if target in shared else f'{node}.cnf'}", text)
                 contents[full], names.setdefault(node, {})[target] = text, full
-        return _Wanted(
+        return _DesiredState(
             params, document(params, image_of(book, "backup"), names), contents, password_hash(NATIVE, password)
         )
 
-    def plan(self, wanted: _Wanted, seen: _Seen) -> list[Change]:
+    def plan(self, wanted: _DesiredState, seen: _CurrentState) -> list[Change]:
         params, name = wanted.params, backup_stack(wanted.params)
         account = seen.account.there.get(_LOGIN) if seen.account else None
         changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (seen.repository,))]
         if account is None or account.locked or account.hashes != {wanted.hash}:
             changes.append(Change("cluster", Action.LOGIN, (_LOGIN, "a password over TLS, to take backups")))
-        changes += [Change(node, Action.IMAGES, ("the backup image",)) for node in seen.lacking]
+        changes += [Change(node, Action.IMAGES, ("the backup image",)) for node in seen.without_image]
         new = [each for each in wanted.secrets if each not in seen.secrets]
         changes += [Change("cluster", Action.SECRET, (stack.secret_base(each),)) for each in new]
         changes += [
@@ -195,16 +195,16 @@ class ScheduleBackups(Step[_Seen, _Wanted]):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
         return changes
 
-    def apply(self, book: Book, wanted: _Wanted, seen: _Seen, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: _DesiredState, seen: _CurrentState, changes: list[Change]) -> None:
         params, manager = wanted.params, require_swarm(book)
         with Todo(changes) as todo:
             if todo.take(Action.MAKE_REPOSITORY):
                 repository_of(book).make()
-            remember(book)
+            record_repository_use(book)
             if todo.take(Action.LOGIN):
                 assert seen.account is not None
-                by = f"IDENTIFIED VIA {NATIVE} USING '{wanted.hash}' REQUIRE SSL"
-                sql = f"CREATE OR REPLACE USER {_LOGIN} {by}; GRANT {_PRIVILEGES} ON *.* TO {_LOGIN};\n"
+                authentication = f"IDENTIFIED VIA {NATIVE} USING '{wanted.hash}' REQUIRE SSL"
+                sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication}; GRANT {_PRIVILEGES} ON *.* TO {_LOGIN};\n"
                 book.fleet[seen.account.node].put(_FILE, sql, mode=0o600)
                 book.fleet[seen.account.node].run(applied(seen.account.container, _FILE))
             ensure_images(book, {change.host: ["backup"] for change in todo.take(Action.IMAGES)})
@@ -224,7 +224,7 @@ class ScheduleBackups(Step[_Seen, _Wanted]):
             for change in todo.take(Action.REMOVE_SECRETS):
                 stack.remove_secrets(book, manager, change.things)
 
-    def verify(self, wanted: _Wanted, seen: _Seen) -> list[Check]:
+    def verify(self, wanted: _DesiredState, seen: _CurrentState) -> list[Check]:
         rows = []
         for node, report in seen.reports.items():
             rows.append(equal(node, "scheduler error", "none", report.error or "none"))
@@ -238,18 +238,18 @@ class ScheduleBackups(Step[_Seen, _Wanted]):
             rows.append(Check("cluster", "latest archive segment", "stored", archive or "none", bool(archive)))
         return rows
 
-    def files(self, book: Book, wanted: _Wanted) -> Mapping[str, str]:
+    def files(self, book: Book, wanted: _DesiredState) -> Mapping[str, str]:
         name, engine = backup_stack(wanted.params), book.engine(wanted.params.members()[0])
-        found = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
-        return found | image_sboms(engine, [image_of(book, "backup")])
+        files = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
+        return files | image_sboms(engine, [image_of(book, "backup")])
 
-    def materials(self, book: Book, wanted: _Wanted, seen: _Seen) -> list[Material]:
+    def materials(self, book: Book, wanted: _DesiredState, seen: _CurrentState) -> list[Material]:
         return image_materials(book.engines(seen.reports), {node: [image_of(book, "backup")] for node in seen.reports})
 
-    def assume(self, ahead: Forecast, params: Params, seen: _Seen | None) -> _Seen:
-        known = seen or _Seen(params.backup_repository)
+    def assume(self, ahead: Forecast, params: Params, seen: _CurrentState | None) -> _CurrentState:
+        known = seen or _CurrentState(params.backup_repository)
         new = [node for node in params.members() if node not in known.reports]
-        return replace(known, lacking=(*known.lacking, *new), prepared=known.prepared - set(new))
+        return replace(known, without_image=(*known.without_image, *new), prepared=known.prepared - set(new))
 
 
 deploy = ScheduleBackups()
@@ -257,8 +257,8 @@ deploy = ScheduleBackups()
 
 def _account(book: Book, members: list[str]) -> Logins:
     for node in members:
-        if found := book.fleet[node].ask(logins_of(service_name(book.params, node), [_LOGIN], _LOGIN), quiet=True):
-            return replace(found, node=node)
+        if logins := book.fleet[node].ask(logins_of(service_name(book.params, node), [_LOGIN], _LOGIN), quiet=True):
+            return replace(logins, node=node)
     raise OutOfOrder("backups cannot be scheduled, because no member is serving", next="swarmbook run PARAMS --from 07")
 
 
@@ -268,7 +268,7 @@ def _reports(book: Book) -> Mapping[str, Report]:
 
 
 def _pending(params: Params, reports: Mapping[str, Report]) -> str:
-    """Return what keeps the schedule from working; empty if nothing does."""
+    """Return why the schedule is not working yet, or an empty string if it works."""
     errors = [f"{node}: {report.error}" for node, report in reports.items() if report.error]
     if not any(report.backup for report in reports.values()):
         errors += [f"{node}: {report.backup_error}" for node, report in reports.items() if report.backup_error]

@@ -1,4 +1,4 @@
-"""Test whether a login can delete backups. The requests name a snapshot that does not exist, so nothing is deleted."""
+"""Test whether a login can delete backups. The requests name a nonexistent snapshot, so nothing is deleted."""
 
 from __future__ import annotations
 
@@ -37,16 +37,16 @@ def protection(repository: str, login: str, timeout_s: float) -> str:
     # curl 7 does not add this header, which S3 requires.
     signing = ["--aws-sigv4", scope, "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"] if kind == "s3" else []
 
-    def request(method: str, address: str, *more: str) -> tuple[int, str]:
+    def request(method: str, address: str, *options: str) -> tuple[int, str]:
         command = ["curl", "--silent", "--config", "-", "--max-time", str(timeout_s), "--write-out", "%{http_code}"]
-        done = subprocess.run(
-            [*command, *signing, "--request", method, *more, address],
+        result = subprocess.run(
+            [*command, *signing, "--request", method, *options, address],
             input=f"user = {json.dumps(login, ensure_ascii=False)}\n".encode(), capture_output=True, check=False,
         )  # fmt: skip
-        return int(done.stdout[-3:] or 0), done.stdout[:-3].decode(errors="replace")
+        return int(result.stdout[-3:] or 0), result.stdout[:-3].decode(errors="replace")
 
     def forbidden(status: int, body: str) -> bool:
-        # S3 also answers a wrong signature with 403, which proves nothing about the login's rights.
+        # S3 also returns 403 for a wrong signature, which proves nothing about the login's rights.
         return status == 403 and (kind != "s3" or "<Code>AccessDenied</Code>" in body)
 
     if kind == "s3":

@@ -21,9 +21,9 @@ from swarmbook.components.backup.logs import (
     Member,
     closed,
     followed_by_any,
-    index_lines,
-    lacked,
-    stream,
+    logs_for_gap,
+    stream_index_command,
+    stream_logs_command,
 )
 from swarmbook.components.backup.restic import LOGS, Restic
 from swarmbook.model.archive import Index, Segment, Span, index_text, lacking, read_index, tags_of
@@ -33,11 +33,11 @@ from swarmbook.ssh.probe import Probe, Refused
 
 T = TypeVar("T")
 
-_LAST_WORDS = 2000
+_MAX_OUTPUT_CHARS = 2000
 #: Seconds by which each index overlaps the previous index, to include samples that were written late.
 _OVERLAP_S = 60
-#: Bytes of one member's index: more than 99 days of commits in every second.
-_MOST_INDEX = 1 << 30
+#: Size limit of one member's index. It allows for more than 99 days with commits in every second.
+_MAX_INDEX_BYTES = 1 << 30
 #: Recent segments are stored again as one merged segment when there are this many, or when ten or more reach this size.
 _MERGE_COUNT, _MERGE_BYTES = 60, 256 << 20
 
@@ -48,19 +48,19 @@ class Source(Protocol):
     def ask(self, node: str, probe: Probe[T]) -> T:
         """Run a probe."""
 
-    def pour(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:
-        """Run a script on the member's files and stream its output. Raises :func:`unreadable` if the script fails."""
+    def stream_output(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:
+        """Run a script on the member's files and stream its output. Raise :func:`unreadable_logs_error` if the script fails."""
 
 
-def base_backups(every: Sequence[Coverage], log: BinlogPosition, days: int) -> list[Coverage]:
-    """Return the backups that the archive builds on, oldest first; none if the current history has no usable backup.
+def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int) -> list[Coverage]:
+    """Return the backups that the archive builds on, oldest first. The list is empty if none is usable.
 
     Args:
-        every: All backups of the cluster, oldest first.
+        coverages: All backups of the cluster, oldest first.
         log: The cluster's position.
         days: The parameter ``archive_days``.
     """
-    own = [each for each in every if (each.base.history, each.source) == (log.history, log.source)]
+    own = [each for each in coverages if (each.base.history, each.source) == (log.history, log.source)]
     highest = max(log.used, log.number)
     if not own or own[-1].end > highest:
         return []
@@ -94,14 +94,14 @@ class ArchiveRun:
         self.oldest: datetime | None = None
 
     def gaps(self) -> list[Span]:
-        """List the numbers that the archive lacks between each backup and the next, and up to the present."""
+        """List the sequence numbers that the archive lacks between consecutive backups, and after the last backup."""
         ends = [*(each.number for each in self.reaches[1:]), self.log.number]
         pairs = zip(self.reaches, ends, strict=True)
         return [gap for each, end in pairs for gap in lacking([*each.pieces, *self.new], each.number, end)]
 
     def archive(self) -> None:
         """Store the logs and the index that the archive lacks."""
-        ends = (piece.until for piece in self.reaches[0].pieces if piece.since and piece.until)
+        ends = (segment.until for segment in self.reaches[0].pieces if segment.since and segment.until)
         self.store(self.gaps(), int(max(ends, default=self.reaches[0].base.time).timestamp()) - _OVERLAP_S)
 
     def store(self, gaps: Sequence[Span], since: int, *, merged: bool = False) -> None:
@@ -113,12 +113,12 @@ class ArchiveRun:
         log = self.log
         index = self._index(since)
         bare = replace(self.about, time=_now(), history=log.history, source=log.source)
-        # The first segment of a run carries the index. It is stored even if nothing was committed, to record exactly
-        # that.
+        # The first segment of a run carries the index. It is stored even without new commits, to prove that there were
+        # none.
         head = replace(
             bare,
-            since=_at(min(first for first, _ in index.values())) if index else None,
-            until=_at(max(last for _, last in index.values()) if index else log.now),
+            since=_to_datetime(min(first for first, _ in index.values())) if index else None,
+            until=_to_datetime(max(last for _, last in index.values()) if index else log.now),
             position=log.number,
             followed=followed_by_any(self.members),
             merged=merged,
@@ -127,11 +127,13 @@ class ArchiveRun:
         for node in self.members:
             try:
                 for gap in gaps:
-                    while left := lacking(stored, gap[0] - 1, gap[1]):
-                        made = (self._take(node, each, *((bare, b"") if stored else (head, text))) for each in left)
-                        if (piece := next(filter(None, made), None)) is None:
+                    while missing := lacking(stored, gap[0] - 1, gap[1]):
+                        attempts = (
+                            self._store_logs(node, each, *((bare, b"") if stored else (head, text))) for each in missing
+                        )
+                        if (segment := next(filter(None, attempts), None)) is None:
                             break
-                        stored.append(piece)
+                        stored.append(segment)
             except (CommandFailed, HostUnreachable, Refused, _Unreadable) as error:
                 errors.append(error)
         if not stored:
@@ -148,51 +150,53 @@ class ArchiveRun:
                 seconds, so a run without it merges only the segments that its own scheduler stored.
         """
 
-        def mergeable(piece: Segment) -> bool:
-            return not piece.merged and (all_members or (piece.scheduled and piece.member == self.about.member))
+        def mergeable(segment: Segment) -> bool:
+            return not segment.merged and (all_members or (segment.scheduled and segment.member == self.about.member))
 
-        pieces = [*self.reaches[0].pieces, *self.new]
-        recent = [piece for piece in takewhile(mergeable, reversed(pieces)) if piece.since]
+        segments = [*self.reaches[0].pieces, *self.new]
+        recent = [segment for segment in takewhile(mergeable, reversed(segments)) if segment.since]
         if len(recent) >= _MERGE_COUNT or (len(recent) >= 10 and sum(each.size for each in recent) >= _MERGE_BYTES):
-            spans = [piece.span for piece in recent if piece.span]
-            whole = [(min(first for first, _ in spans), max(last for _, last in spans))] if spans else []
-            self.store(whole, min(int(piece.since.timestamp()) for piece in recent if piece.since), merged=True)
+            spans = [segment.span for segment in recent if segment.span]
+            merged_span = [(min(first for first, _ in spans), max(last for _, last in spans))] if spans else []
+            self.store(
+                merged_span, min(int(segment.since.timestamp()) for segment in recent if segment.since), merged=True
+            )
 
     def _index(self, since: int) -> Index:
-        """Combine the indexes of all members that answer."""
+        """Combine the indexes of all members that respond."""
 
         def lines(node: str) -> bytes:
             text = bytearray()
 
-            def keep(data: bytes) -> None:
+            def collect(data: bytes) -> None:
                 text.extend(data)
-                if len(text) > _MOST_INDEX:
-                    raise unreadable(node, "its commit index is too large")
+                if len(text) > _MAX_INDEX_BYTES:
+                    raise unreadable_logs_error(node, "its commit index is too large")
 
             with contextlib.suppress(WorldError):
-                # A file's time is that of its last sample, which can be up to a second before the last second it
-                # answers.
-                self.source.pour(node, index_lines(self.log.history, since - 1), keep)
+                # A file's modification time is that of its last sample, up to a second before the last second that it
+                # covers.
+                self.source.stream_output(node, stream_index_command(self.log.history, since - 1), collect)
             return bytes(text[: text.rfind(b"\n") + 1])
 
         return read_index(b"".join(map(lines, self.members)), (since, self.log.now))
 
-    def _take(self, node: str, gap: Span, piece: Segment, index: bytes) -> Segment | None:
+    def _store_logs(self, node: str, gap: Span, segment: Segment, index: bytes) -> Segment | None:
         """Store a member's logs for a gap, and return the new segment; None if the member has none of them."""
         container, log = self.members[node].container, self.members[node].log
-        if log.unlogged:  # its logs are continuous only from the first backup after that
+        if log.unlogged:  # after running without a binary log, its logs are continuous only from the next backup
             later = (each.number for each in self.reaches if each.base.time.timestamp() > log.unlogged)
             gap = max(gap[0], next(later, gap[1]) + 1), gap[1]
         if gap[0] > gap[1] or log.oldest >= gap[1]:
             return None
-        for rotate in (False, True) if piece.merged or gap[1] < self.log.number else (True,):
+        for rotate in (False, True) if segment.merged or gap[1] < self.log.number else (True,):
             listed = self.source.ask(node, closed(container, log.domain, gap[0] - 1, rotate=rotate))
-            logs, span = lacked(listed, gap)
+            logs, span = logs_for_gap(listed, gap)
             if span[1] >= gap[1]:
                 break
         if not logs:
             return None
-        script = stream(log.folder, [each.name for each in logs])
+        script = stream_logs_command(log.folder, [each.name for each in logs])
 
         def copy(write: Callable[[bytes], None]) -> StreamContents:
             reader = Reader(log.source, after=span[0] - 1)
@@ -201,40 +205,40 @@ class ArchiveRun:
                 try:
                     reader.feed(data)
                 except InvalidStream as error:
-                    raise unreadable(node, str(error)) from None
+                    raise unreadable_logs_error(node, str(error)) from None
                 write(data)
 
             sink(index)
-            self.source.pour(node, script, sink)
+            self.source.stream_output(node, script, sink)
             try:
                 return reader.end()
             except InvalidStream as error:
-                raise unreadable(node, str(error)) from None
+                raise unreadable_logs_error(node, str(error)) from None
 
         # The log does not state what preceded it, so it covers nothing before its first transaction.
         if not logs[0].before:
-            held = copy(lambda _: None)
-            if held.span is None or held.span[0] > gap[1]:
+            contents = copy(lambda _: None)
+            if contents.span is None or contents.span[0] > gap[1]:
                 return None
-            span = max(span[0], held.span[0]), span[1]
+            span = max(span[0], contents.span[0]), span[1]
         member, size = f"{self.about.database}-{node}", sum(each.size for each in logs)
-        piece = replace(piece, time=_now(), member=member, span=span, size=size)
-        if first := self.restic.save(piece.cluster, tags_of(piece), LOGS, copy).first:
+        segment = replace(segment, time=_now(), member=member, span=span, size=size)
+        if first := self.restic.save(segment.cluster, tags_of(segment), LOGS, copy).first:
             self.oldest = min(first[1], self.oldest or first[1])
-        return piece
+        return segment
 
 
 class _Unreadable(WorldError):
     """A member's logs could not be read. Another member may have them."""
 
 
-def unreadable(node: str, said: str) -> WorldError:
+def unreadable_logs_error(node: str, output: str) -> WorldError:
     """Build the error for a member whose logs cannot be read."""
     return _Unreadable(
         f"the binary logs of the member on {node} could not be archived",
         where=node,
         wanted="complete binary logs",
-        seen=mask(said.strip()[-_LAST_WORDS:]) or "nothing",
+        seen=mask(output.strip()[-_MAX_OUTPUT_CHARS:]) or "nothing",
         next=f"swarmbook logs PARAMS {node}; then: swarmbook archive PARAMS",
         code=Code.BACKUP_FAILED,
     )
@@ -244,5 +248,5 @@ def _now() -> datetime:
     return datetime.now(timezone.utc)
 
 
-def _at(second: int) -> datetime:
+def _to_datetime(second: int) -> datetime:
     return datetime.fromtimestamp(second, timezone.utc)

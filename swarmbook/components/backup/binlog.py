@@ -1,4 +1,4 @@
-"""Validates a tar stream of MariaDB binary logs as it passes, and reports which transactions it holds.
+"""Validate a tar stream of MariaDB binary logs on the fly, and report which transactions it contains.
 
 Each event has a time, a length and a checksum, and a transaction begins with a GTID event. tar has no checksum of its
 own contents, so this reader is what detects a damaged or truncated segment.
@@ -17,35 +17,36 @@ from datetime import datetime, timezone
 from swarmbook.model.archive import Span
 from swarmbook.model.gtids import followed_in, number_in
 
-#: The first file of a segment: its part of the commit index.
+#: The first file of a segment, which holds its part of the commit index.
 _INDEX = "commit-index"
 _MAGIC = b"\xfebin"
 _BLOCK = 512
-#: Time, kind, server, length, end, flags.
+#: Event header: timestamp, type, server ID, length, end position, flags.
 _HEAD = struct.Struct("<IBIIIH")
-#: Number, domain.
+#: GTID event: sequence number, domain.
 _GTID = struct.Struct("<QI")
-#: Domain, server, number.
-_LISTED = struct.Struct("<IIQ")
-#: Thread, duration, length of the schema's name, error, length of the status variables.
+#: GTID list entry: domain, server ID, sequence number.
+_GTID_LIST_ENTRY = struct.Struct("<IIQ")
+#: Query event: thread, duration, length of the schema name, error code, length of the status variables.
 _QUERY = struct.Struct("<IIBHH")
 _QUERY_KIND, _FORMAT_KIND, _ANNOTATE_KIND, _GTID_KIND, _LIST_KIND, _ENCRYPTED_KIND = 2, 15, 160, 162, 163, 164
 _COMPRESSED_QUERY_KIND = 165
 _STATEMENTS = (_QUERY_KIND, _COMPRESSED_QUERY_KIND, _ANNOTATE_KIND)
 #: Bytes of an event that are interpreted. The rest is only checksummed.
-_MOST_READ = 1 << 20
-_MOST_INDEX = 1 << 29
-_SUM = 4
+_MAX_EVENT_READ = 1 << 20
+_MAX_INDEX_BYTES = 1 << 29
+_CHECKSUM_SIZE = 4
 _NAME = re.compile(r"[A-Za-z0-9_-]{1,64}\.[0-9]{6,10}")
-#: A file's name has six digits at least: this many files are years.
-_MOST_FILES = 1_000_000
+#: Far more logs than a server writes in years.
+_MAX_FILES = 1_000_000
 
-#: How many bytes come next: given as they are, or, where it is negative, passed over; then their checksum goes on.
-_Parse = Generator[int, bytes, None]
+#: A parser yields the number of bytes that it needs next. A negative number skips that many bytes, which are only added
+#: to the checksum.
+_Parser = Generator[int, bytes, None]
 
 
 class InvalidStream(ValueError):
-    """What passes is no whole stream of binary logs."""
+    """The stream of binary logs is damaged or truncated."""
 
 
 @dataclass(frozen=True)
@@ -112,7 +113,7 @@ class Reader:
         reader = Reader("7-7")
         for chunk in chunks:
             reader.feed(chunk)
-        held = reader.end()
+        contents = reader.end()
 
     Args:
         source: Domain and server of the cluster's own transactions.
@@ -146,70 +147,59 @@ class Reader:
         #: The last GTID of each other domain: so far, and up to the end of the selected range.
         self._others: dict[int, str] = {}
         self._followed: dict[int, str] = {}
-        self._held = bytearray()
-        self._sum = 0
+        self._buffer = bytearray()
+        self._checksum = 0
         self._ended = False
-        self._parse = self._tar()
-        self._wanted = next(self._parse)
+        self._parser = self._parse_tar()
+        self._requested = next(self._parser)
 
-    def feed(self, piece: bytes) -> None:
-        """Read the next piece.
-
-        Args:
-            piece: Bytes.
-
-        Raises:
-            Unwhole: They are not what comes next.
-        """
-        self._size += len(piece)
-        view, at = memoryview(piece), 0
-        while at < len(piece):
-            if self._wanted < 0:
-                taken = min(-self._wanted, len(piece) - at)
-                self._sum = zlib.crc32(view[at : at + taken], self._sum)
-                at += taken
-                self._wanted += taken
-                if not self._wanted:
-                    self._next(b"")
+    def feed(self, chunk: bytes) -> None:
+        """Parse the next chunk, or raise InvalidStream if it is malformed."""
+        self._size += len(chunk)
+        view, offset = memoryview(chunk), 0
+        while offset < len(chunk):
+            if self._requested < 0:
+                taken = min(-self._requested, len(chunk) - offset)
+                self._checksum = zlib.crc32(view[offset : offset + taken], self._checksum)
+                offset += taken
+                self._requested += taken
+                if not self._requested:
+                    self._advance(b"")
                 continue
-            taken = min(self._wanted - len(self._held), len(piece) - at)
-            self._held += view[at : at + taken]
-            at += taken
-            if len(self._held) == self._wanted:
-                given = bytes(self._held)
-                self._held.clear()
-                self._next(given)
+            taken = min(self._requested - len(self._buffer), len(chunk) - offset)
+            self._buffer += view[offset : offset + taken]
+            offset += taken
+            if len(self._buffer) == self._requested:
+                data = bytes(self._buffer)
+                self._buffer.clear()
+                self._advance(data)
 
     def end(self) -> StreamContents:
-        """Say what the stream held.
-
-        Raises:
-            Unwhole: It is not whole.
-        """
-        if not self._ended or self._held:
+        """Return the stream's contents, or raise InvalidStream if it is truncated."""
+        if not self._ended or self._buffer:
             raise InvalidStream(f"the stream is truncated after {self._size:,} bytes and {len(self._files)} files")
         return StreamContents(
             self._size,
             tuple(self._files),
             self._span,
             self._index,
-            _timed(self._first),
-            _timed(self._reached),
-            _timed(self._beyond),
-            _when(self._joint) if self._joint is not None else None,
+            _with_datetime(self._first),
+            _with_datetime(self._reached),
+            _with_datetime(self._beyond),
+            _to_datetime(self._joint) if self._joint is not None else None,
             followed_in(",".join(self._followed.values()), self._source),
             tuple(self._others.values()),
         )
 
-    def _next(self, given: bytes) -> None:
-        # A generator that wants nothing is asked on at once.
-        self._wanted = self._parse.send(given)
-        while not self._wanted:
-            self._wanted = self._parse.send(b"")
+    def _advance(self, data: bytes) -> None:
+        # Resume the parser at once while it requests zero bytes.
+        self._requested = self._parser.send(data)
+        while not self._requested:
+            self._requested = self._parser.send(b"")
 
-    # -- what comes next -------------------------------------------------------------------------------------------
+    # -- parsers ---------------------------------------------------------------------------------------------------
 
-    def _tar(self) -> _Parse:
+    def _parse_tar(self) -> _Parser:
         while any(head := (yield _BLOCK)):
             try:
                 info = tarfile.TarInfo.frombuf(head, "utf-8", "strict")
@@ -220,11 +210,11 @@ class Reader:
                 and info.name == _INDEX
                 and not self._index
                 and not self._files
-                and 0 < info.size <= _MOST_INDEX
+                and 0 < info.size <= _MAX_INDEX_BYTES
             ):
                 self._index = yield info.size
-            elif info.isreg() and _NAME.fullmatch(info.name) and len(self._files) < _MOST_FILES:
-                yield from self._file(info.name, info.size)
+            elif info.isreg() and _NAME.fullmatch(info.name) and len(self._files) < _MAX_FILES:
+                yield from self._parse_log(info.name, info.size)
                 self._files.append(info.name)
             else:
                 raise InvalidStream(f"{info.name[:80]!r} is not a binary log")
@@ -234,89 +224,90 @@ class Reader:
             if any((yield _BLOCK)):
                 raise InvalidStream("unexpected data after the end of the stream")
 
-    def _file(self, name: str, size: int) -> _Parse:
+    def _parse_log(self, name: str, size: int) -> _Parser:
         if size < len(_MAGIC) or (yield len(_MAGIC)) != _MAGIC:
             raise InvalidStream(f"{name} has no binary log header; it may be encrypted")
-        left, summed = size - len(_MAGIC), False
-        while left:
-            if left < _HEAD.size:
+        remaining, has_checksum = size - len(_MAGIC), False
+        while remaining:
+            if remaining < _HEAD.size:
                 raise InvalidStream(f"{name} ends in the middle of an event")
             head = yield _HEAD.size
-            when, kind, server, length, _, _ = _HEAD.unpack(head)
-            if not _HEAD.size + _SUM <= length <= left:
-                raise InvalidStream(f"{name} has an event of {length:,} bytes, but only {left:,} bytes remain")
-            left -= length
+            timestamp, kind, server, length, _, _ = _HEAD.unpack(head)
+            if not _HEAD.size + _CHECKSUM_SIZE <= length <= remaining:
+                raise InvalidStream(f"{name} has an event of {length:,} bytes, but only {remaining:,} bytes remain")
+            remaining -= length
             content = length - _HEAD.size
             if kind == _ENCRYPTED_KIND:
                 raise InvalidStream(f"{name} is encrypted")
             if kind == _FORMAT_KIND:
-                # Its last bytes say whether events have a checksum. Its own is another one while the file is written.
-                summed = (yield content)[-_SUM - 1] == 1
+                # This event's last bytes tell whether events have checksums. Its own checksum does not match while the
+                # file is open, so it is not verified.
+                has_checksum = (yield content)[-_CHECKSUM_SIZE - 1] == 1
                 continue
-            tail = _SUM if summed else 0
-            self._sum = zlib.crc32(head)
+            tail = _CHECKSUM_SIZE if has_checksum else 0
+            self._checksum = zlib.crc32(head)
             read = 0
             if kind in (_GTID_KIND, _LIST_KIND) or (self._selected and self._on_statement and kind in _STATEMENTS):
-                read = min(content - tail, _MOST_READ)
-                given = yield read
-                self._sum = zlib.crc32(given, self._sum)
+                read = min(content - tail, _MAX_EVENT_READ)
+                data = yield read
+                self._checksum = zlib.crc32(data, self._checksum)
                 try:
-                    self._event(kind, when, server, given)
+                    self._handle_event(kind, timestamp, server, data)
                 except (struct.error, zlib.error, IndexError):
                     raise InvalidStream(f"{name} has a malformed event of type {kind}") from None
             yield read + tail - content
-            if summed:
-                wanted = self._sum
-                if int.from_bytes((yield _SUM), "little") != wanted:
+            if has_checksum:
+                expected = self._checksum
+                if int.from_bytes((yield _CHECKSUM_SIZE), "little") != expected:
                     raise InvalidStream(f"checksum mismatch in an event in {name}")
 
-    def _event(self, kind: int, when: int, server: int, body: bytes) -> None:
+    def _handle_event(self, kind: int, timestamp: int, server: int, body: bytes) -> None:
         if kind == _GTID_KIND:
-            self._transaction(when, server, *_GTID.unpack_from(body))
+            self._handle_gtid(timestamp, server, *_GTID.unpack_from(body))
         elif kind == _LIST_KIND:
             # Each log begins with the last GTIDs before it, which also reveals transactions in logs that were not
             # archived.
             count = int.from_bytes(body[:4], "little") & 0x0FFFFFFF
-            for domain, origin, number in _LISTED.iter_unpack(body[4 : 4 + count * _LISTED.size]):
-                self._other(domain, origin, number)
+            for domain, origin, number in _GTID_LIST_ENTRY.iter_unpack(body[4 : 4 + count * _GTID_LIST_ENTRY.size]):
+                self._record_other_domain(domain, origin, number)
         elif self._on_statement and self._reached:
             if kind != _ANNOTATE_KIND:
                 _, _, schema, _, status = _QUERY.unpack_from(body)
                 body = body[_QUERY.size + status + schema + 1 :]
             if kind == _COMPRESSED_QUERY_KIND:
-                body = zlib.decompressobj().decompress(body[1 + (body[0] & 7) :], _MOST_READ)
-            self._on_statement(Statement(self._reached[0], _when(when), body.decode(errors="replace")))
+                body = zlib.decompressobj().decompress(body[1 + (body[0] & 7) :], _MAX_EVENT_READ)
+            self._on_statement(Statement(self._reached[0], _to_datetime(timestamp), body.decode(errors="replace")))
 
-    def _other(self, domain: int, server: int, number: int) -> None:
+    def _record_other_domain(self, domain: int, server: int, number: int) -> None:
         if domain != self._domain and number >= number_in(self._others.get(domain, ""), domain):
             self._others[domain] = f"{domain}-{server}-{number}"
 
-    def _transaction(self, when: int, server: int, number: int, domain: int) -> None:
+    def _handle_gtid(self, timestamp: int, server: int, number: int, domain: int) -> None:
         self._selected = False
         if domain != self._domain:
-            self._other(domain, server, number)
+            self._record_other_domain(domain, server, number)
             return
         if self._span and number <= self._span[1]:
             raise InvalidStream(f"transaction {number} follows transaction {self._span[1]}")
         self._span = self._span[0] if self._span else number, number
         if number == self._after:
-            self._joint = when
+            self._joint = timestamp
         if number <= self._after or self._beyond:
             return
         if server != self._server:
             raise InvalidStream(f"transaction {domain}-{server}-{number} does not belong to {self._source}")
         if number <= self._through:
             self._followed.update(self._others)
-        if number > self._through or when >= self._before:
-            self._beyond = number, when
+        if number > self._through or timestamp >= self._before:
+            self._beyond = number, timestamp
         else:
-            self._first = self._first or (number, when)
-            self._reached, self._selected = (number, when), True
+            self._first = self._first or (number, timestamp)
+            self._reached, self._selected = (number, timestamp), True
 
 
-def _timed(seen: tuple[int, int] | None) -> tuple[int, datetime] | None:
-    return (seen[0], _when(seen[1])) if seen is not None else None
+def _with_datetime(transaction: tuple[int, int] | None) -> tuple[int, datetime] | None:
+    return (transaction[0], _to_datetime(transaction[1])) if transaction is not None else None
 
 
-def _when(seconds: int) -> datetime:
+def _to_datetime(seconds: int) -> datetime:
     return datetime.fromtimestamp(seconds, timezone.utc)

@@ -10,8 +10,8 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.text import typed
 from swarmbook.book.book import Book
 from swarmbook.components.backup import binlog
-from swarmbook.components.backup.mbstream import Broken, Reader
-from swarmbook.components.backup.pipes import MYSQL, poured_in
+from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader
+from swarmbook.components.backup.pipes import MYSQL, stream_into_pipe
 from swarmbook.components.backup.repository import FILE, LOGS
 from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import Segment
@@ -21,77 +21,64 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import UNPACK, packed
 
 __all__ = [
-    "AT",
     "BACKUP_SETTINGS",
+    "MOUNT_POINT",
     "MYSQL",
     "SMALL_ADDRESS_SPACE",
-    "container",
-    "damaged",
+    "cleanup_command",
+    "container_command",
+    "damaged_snapshot_error",
     "fetch",
-    "needed",
     "read_segment",
-    "removed",
     "require_room",
     "require_series",
-    "segment",
+    "required_space",
+    "stream_segment",
 ]
 
-#: Where a container has the folder.
-AT = "/restore"
+#: The path at which a temporary container mounts the data.
+MOUNT_POINT = "/restore"
 #: The settings that determine the format of a backup's data.
-BACKUP_SETTINGS = f"{AT}/backup-my.cnf"
-#: Bytes that a server needs beside its data: its log, and temporary files.
-_BESIDE = 256 << 20
-_LAST_WORDS = 2000
+BACKUP_SETTINGS = f"{MOUNT_POINT}/backup-my.cnf"
+#: Space that a server needs in addition to its data, for the redo log and temporary files.
+_OVERHEAD_BYTES = 256 << 20
+_MAX_OUTPUT_CHARS = 2000
 
 
-def needed(snapshot: Snapshot) -> int:
-    """Return the bytes that a node needs for a restored database; what it replaces stays beside it."""
-    return snapshot.size + snapshot.size // 10 + _BESIDE
+def required_space(snapshot: Snapshot) -> int:
+    """Return the free bytes that a node needs to restore a snapshot. The replaced data is kept, and frees no space."""
+    return snapshot.size + snapshot.size // 10 + _OVERHEAD_BYTES
 
 
 def require_room(free: dict[str, int], snapshot: Snapshot, replaced: dict[str, int]) -> None:
-    """Refuse where a disk is too small, before anything is touched.
+    """Raise WorldError if a node has too little free space for the snapshot.
 
     Args:
-        free: Bytes by node.
-        snapshot: What is to be unpacked.
-        replaced: How many earlier restores have left what they replaced, by node.
-
-    Raises:
-        WorldError: One is.
+        free: Free bytes, by node.
+        replaced: The number of ``replaced-N`` directories from earlier restores, by node.
     """
-    need = needed(snapshot)
-    small = {name: size for name, size in free.items() if size < need}
-    if small:
+    required = required_space(snapshot)
+    too_small = {name: size for name, size in free.items() if size < required}
+    if too_small:
         raise WorldError(
             "there is not enough disk space for the restored database; nothing was changed",
-            where=", ".join(small),
-            wanted=f"{need / 1000000.0:,.0f} MB free in addition to the existing data, which is kept",
+            where=", ".join(too_small),
+            wanted=f"{required / 1000000.0:,.0f} MB free in addition to the existing data, which is kept",
             seen="; ".join(
                 f"{name}: {size / 1e6:,.0f} MB"
                 + (f"; earlier restores left replaced-1 to replaced-{replaced[name]}" if replaced.get(name) else "")
-                for name, size in small.items()
+                for name, size in too_small.items()
             ),
             next=(
                 "log in and free some space, for example by deleting the replaced-N directories of earlier restores: "
-                f"swarmbook ssh {next(iter(small))}"
+                f"swarmbook ssh {next(iter(too_small))}"
             ),
             code=Code.RESTORE_NO_ROOM,
         )
 
 
 def require_series(series: str, snapshot: Snapshot, repository: str) -> None:
-    """Refuse a snapshot of another series of MariaDB: mariadb-backup prepares the data of its own alone.
-
-    Args:
-        series: The parameter ``mariadb_version``.
-        snapshot: What is to be unpacked.
-        repository: Where it is.
-
-    Raises:
-        UsageError: It is of another one.
-    """
+    """Raise UsageError if the snapshot is from another MariaDB series, which mariadb-backup cannot prepare."""
     if snapshot.series and snapshot.series != series:
         raise UsageError(
             f"the snapshot {snapshot.short} was taken with MariaDB {snapshot.series} and cannot be restored with "
@@ -108,27 +95,23 @@ def require_series(series: str, snapshot: Snapshot, repository: str) -> None:
 SMALL_ADDRESS_SPACE = "--loose-innodb-buffer-pool-size-max=128M"
 
 
-def container(
-    name: str, folder: str, image: str, program: str, options: Sequence[str], *, stays: bool = False, pipe: str = ""
+def container_command(
+    name: str, folder: str, image: str, program: str, options: Sequence[str], *, detach: bool = False, pipe: str = ""
 ) -> Script:
-    """Build the command that runs a program of the members' image on a folder, and on nothing else.
+    """Build the command that runs a program in an isolated container, with access to one folder of the node.
 
     Args:
-        name: The container's.
-        folder: Of the node.
-        image: The members' image.
-        program: What runs.
-        options: Its options.
-        stays: It goes on in the background.
-        pipe: One of the node that it finds as /pipe.
+        name: The container's name.
+        detach: Whether to run in the background.
+        pipe: A named pipe on the node, to be mounted as /pipe.
     """
     return sh(
         "docker run --rm @{how} --name @{name} --network none --user mysql --cap-drop ALL --read-only --tmpfs /tmp "
         "--volume @{folder}:@{at} @{pipe} --entrypoint @{program} @{image} @{options}",
-        how="--detach" if stays else "--interactive",
+        how="--detach" if detach else "--interactive",
         name=name,
         folder=folder,
-        at=AT,
+        at=MOUNT_POINT,
         pipe=["--volume", f"{pipe}:/pipe"] if pipe else [],
         program=program,
         image=image,
@@ -136,113 +119,104 @@ def container(
     )
 
 
-def removed(name: str, folder: str) -> Script:
-    """Build the command that removes a container, and the folder on which it worked.
-
-    Args:
-        name: The container's.
-        folder: Of the node.
-    """
+def cleanup_command(name: str, folder: str) -> Script:
+    """Build the command that removes a temporary container and its folder on the node."""
     return sh("docker rm -f @{name} >/dev/null 2>&1; rm -rf @{folder}", name=name, folder=folder)
 
 
 def fetch(book: Book, restic: Restic, node: str, snapshot: Snapshot, image: str, name: str, folder: str) -> None:
-    """Unpack a snapshot into a folder of a node, and prepare it.
+    """Unpack a snapshot into a folder of a node, and run ``mariadb-backup --prepare``.
 
     Args:
-        book: The open book.
-        restic: The repository.
-        node: The node.
-        snapshot: What is fetched.
-        image: The members' image, which the node has.
-        name: Of the container that does so.
-        folder: Where to; what is there is removed.
+        image: The members' image, which must exist on the node.
+        name: The name of the temporary container.
+        folder: The target folder. Any existing contents are removed.
 
     Raises:
-        WorldError: It is damaged, or cannot be prepared; nothing of it stays on the node.
+        WorldError: The snapshot is damaged or cannot be prepared. The folder is then removed.
     """
-    host, limit_s = book.fleet[node], book.params.backup_timeout
-    cleared = removed(name, folder)
-    made = sh("install -d -o @{user} -g @{user} -m 0750 @{folder}", user=MYSQL, folder=folder)
-    host.run(sh("@!{cleared}; @!{made}", cleared=cleared, made=made))
+    host, timeout_s = book.fleet[node], book.params.backup_timeout
+    cleanup = cleanup_command(name, folder)
+    make_dir = sh("install -d -o @{user} -g @{user} -m 0750 @{folder}", user=MYSQL, folder=folder)
+    host.run(sh("@!{cleared}; @!{made}", cleared=cleanup, made=make_dir))
     try:
-        # Beside the folder, not in it: the folder is the server's, and root would follow a link that lies there.
+        # Keep the pipe outside the folder. The mysql user owns the folder, and root would follow a symlink in it.
         pipe = f"{folder}.stream"
-        extract = sh("@!{unpack} < /pipe | mbstream -x -C @{to}", unpack=UNPACK, to=AT)
-        unpack = container(name, folder, image, "bash", ["-o", "pipefail", "-c", extract], pipe=pipe)
-        done = host.run(
-            poured_in(unpack, pipe),
+        extract = sh("@!{unpack} < /pipe | mbstream -x -C @{to}", unpack=UNPACK, to=MOUNT_POINT)
+        unpack = container_command(name, folder, image, "bash", ["-o", "pipefail", "-c", extract], pipe=pipe)
+        result = host.run(
+            stream_into_pipe(unpack, pipe),
             check=False,
-            timeout_s=limit_s,
-            flow=Flow(sent=packed(_checked(restic, snapshot))),
+            timeout_s=timeout_s,
+            flow=Flow(sent=packed(_validated_stream(restic, snapshot))),
         )
-        if not done.ok:
-            raise _unprepared(node, snapshot, done.stderr)
-        prepare = container(name, folder, image, "mariadb-backup", ["--prepare", f"--target-dir={AT}"])
-        done = host.run(prepare, check=False, timeout_s=limit_s)
-        if not done.ok or "completed OK!" not in done.stderr:
-            raise _unprepared(node, snapshot, done.stderr)
+        if not result.ok:
+            raise _prepare_error(node, snapshot, result.stderr)
+        prepare = container_command(name, folder, image, "mariadb-backup", ["--prepare", f"--target-dir={MOUNT_POINT}"])
+        result = host.run(prepare, check=False, timeout_s=timeout_s)
+        if not result.ok or "completed OK!" not in result.stderr:
+            raise _prepare_error(node, snapshot, result.stderr)
     except CommandFailed as error:
-        host.run(cleared, check=False)
-        raise _unprepared(node, snapshot, error.seen or error.what) from None
+        host.run(cleanup, check=False)
+        raise _prepare_error(node, snapshot, error.seen or error.what) from None
     except SwarmbookError:
-        host.run(cleared, check=False)
+        host.run(cleanup, check=False)
         raise
 
 
-def _checked(restic: Restic, snapshot: Snapshot) -> Iterator[bytes]:
-    """Give the stream of a snapshot; it has to be whole."""
+def _validated_stream(restic: Restic, snapshot: Snapshot) -> Iterator[bytes]:
+    """Stream a snapshot, and raise WorldError if it is damaged or truncated."""
     reader = Reader()
     try:
-        for piece in restic.stream(snapshot.id, FILE):
-            reader.feed(piece)
-            yield piece
+        for chunk in restic.stream(snapshot.id, FILE):
+            reader.feed(chunk)
+            yield chunk
         reader.end()
-    except Broken as error:
-        raise damaged(snapshot, str(error)) from None
+    except InvalidBackupStream as error:
+        raise damaged_snapshot_error(snapshot, str(error)) from None
 
 
-def segment(restic: Restic, piece: Segment, reader: binlog.Reader) -> Iterator[bytes]:
+def stream_segment(restic: Restic, segment: Segment, reader: binlog.Reader) -> Iterator[bytes]:
     """Stream a segment of the archive through a reader.
 
     Raises:
         WorldError: The segment is damaged or truncated.
     """
     try:
-        for data in restic.stream(piece.id, LOGS):
+        for data in restic.stream(segment.id, LOGS):
             reader.feed(data)
             yield data
         reader.end()
     except binlog.InvalidStream as error:
         raise WorldError(
-            f"the archive segment {piece.short} is damaged; the database was not changed",
-            where=f"snapshot {piece.short}",
+            f"the archive segment {segment.short} is damaged; the database was not changed",
+            where=f"snapshot {segment.short}",
             wanted="complete binary logs",
             seen=str(error),
-            next=f"remove it with: restic -r {typed(restic.repository)} forget {piece.short}; "
+            next=f"remove it with: restic -r {typed(restic.repository)} forget {segment.short}; "
             "then fetch the logs again from the members: swarmbook archive PARAMS",
             code=Code.SNAPSHOT_DAMAGED,
         ) from None
 
 
-def read_segment(restic: Restic, piece: Segment, reader: binlog.Reader) -> binlog.StreamContents:
-    """Read a whole segment, and return its contents. See :func:`segment`."""
-    for _ in segment(restic, piece, reader):
+def read_segment(restic: Restic, segment: Segment, reader: binlog.Reader) -> binlog.StreamContents:
+    """Read a whole segment, and return its contents. See :func:`stream_segment`."""
+    for _ in stream_segment(restic, segment, reader):
         pass
     return reader.end()
 
 
-def damaged(snapshot: Snapshot, seen: str) -> WorldError:
-    """Build the error for a snapshot that is not whole."""
+def damaged_snapshot_error(snapshot: Snapshot, detail: str) -> WorldError:
+    """Build the error for a damaged or truncated snapshot."""
     return WorldError(
         f"the snapshot {snapshot.short} is damaged; the database was not changed",
         where=f"snapshot {snapshot.short}",
         wanted="a complete mariadb-backup stream",
-        seen=seen,
+        seen=detail,
         next="restore another snapshot: swarmbook restore PARAMS --snapshot ID; use restic check to find other damage",
         code=Code.SNAPSHOT_DAMAGED,
     )
 
 
-def _unprepared(node: str, snapshot: Snapshot, said: str) -> WorldError:
-    return damaged(snapshot, f"on {node}: {mask(said.strip()[-_LAST_WORDS:]) or 'no output'}")
+def _prepare_error(node: str, snapshot: Snapshot, output: str) -> WorldError:
+    return damaged_snapshot_error(snapshot, f"on {node}: {mask(output.strip()[-_MAX_OUTPUT_CHARS:]) or 'no output'}")

@@ -18,11 +18,11 @@ _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _PATH = re.compile(r"(?:/[A-Za-z0-9_][A-Za-z0-9_.-]*)+")
 _LOG = re.compile(r"[A-Za-z0-9_-]{1,64}\.[0-9]{6,10}")
 #: Logs per segment. A longer backlog takes several segments.
-_MOST_LOGS = 2000
+_MAX_LOGS = 2000
 #: The option file with which the scheduler logs in.
 SCHEDULER_LOGIN = "/run/secrets/my.cnf"
-#: Turns names of logs into lines of name and GTID list: the last transactions before each log.
-_BEFORE = sh(
+#: Converts log names into lines of name and GTID list. The list holds the last transactions before that log.
+_PRECEDING_GTIDS = sh(
     """sed "s/.*/SHOW BINLOG EVENTS IN '&' LIMIT 3;/" | q | awk -F '\\t' '$3 == "Gtid_list" { print $1 "\\t" $6 }'"""
 )
 
@@ -82,18 +82,20 @@ def followed_by_any(members: Mapping[str, Member]) -> str:
     return followed_in(",".join(log.followed for log in logs), logs[0].source) if logs else ""
 
 
-def _inside(container: str) -> list[str]:
+def _exec_prefix(container: str) -> list[str]:
     return ["docker", "exec", "--interactive", container] if container else []
 
 
 def _client(container: str) -> Script:
     login = "--user=root" if container else f"--defaults-file={SCHEDULER_LOGIN}"
     return sh(
-        'q() { @{inside} mariadb @{login} --batch --skip-column-names "$@"; }', inside=_inside(container), login=login
+        'q() { @{inside} mariadb @{login} --batch --skip-column-names "$@"; }',
+        inside=_exec_prefix(container),
+        login=login,
     )
 
 
-_WRITTEN = (
+_POSITION_SQL = (
     "SET SESSION wsrep_sync_wait = 0, wsrep_dirty_reads = OFF; SELECT 'now', UNIX_TIMESTAMP(); "
     "SET SESSION wsrep_sync_wait = {wait}; SELECT 'written', @@gtid_binlog_pos; SET SESSION wsrep_sync_wait = 0; "
     "SELECT 'log', IFNULL(@@log_bin_basename, ''); SELECT 'seen', WSREP_LAST_SEEN_GTID(); "
@@ -102,11 +104,9 @@ _WRITTEN = (
 
 
 def written(container: str, *, wait: bool = False) -> Probe[BinlogPosition | None]:
-    """Ask a member for its position. The answer is None if the member is not ready for queries.
+    """Build a probe for a member's position. It gives None if the member is not ready for queries.
 
-    Args:
-        container: The member's container.
-        wait: First wait until the member has applied everything that the cluster has committed.
+    With ``wait``, the member first applies everything that the cluster has committed.
     """
     script = sh(
         """@!{client}
@@ -114,63 +114,53 @@ q -e @{sql} </dev/null | as said
 q -e 'SHOW BINARY LOGS' </dev/null 2>/dev/null | sed -n '1s/\\t.*//p' | @!{before} | as oldest
 @{inside} stat -c %Y @{unlogged} 2>/dev/null | as unlogged""",
         client=_client(container),
-        sql=_WRITTEN.format(wait=int(wait)),
-        before=_BEFORE,
-        inside=_inside(container),
+        sql=_POSITION_SQL.format(wait=int(wait)),
+        before=_PRECEDING_GTIDS,
+        inside=_exec_prefix(container),
         unlogged=str(FOLDER / UNLOGGED),
     )
-    return Probe(script, read_written)
+    return Probe(script, parse_position)
 
 
-def read_written(facts: Facts) -> BinlogPosition | None:
-    """Read the facts of :func:`written`.
-
-    Raises:
-        ValueError: A fact is malformed.
-    """
-    said = {key: value for key, _, value in (each.partition("\t") for each in facts["said"] if each)}
-    if said.get("on") != "1":
-        return BinlogPosition(False) if "on" in said else None
-    if not said["wsrep_cluster_state_uuid"]:  # it has not joined yet
+def parse_position(facts: Facts) -> BinlogPosition | None:
+    """Parse the output of :func:`written`, or raise ValueError if it is malformed."""
+    values = {key: value for key, _, value in (each.partition("\t") for each in facts["said"] if each)}
+    if values.get("on") != "1":
+        return BinlogPosition(False) if "on" in values else None
+    if not values["wsrep_cluster_state_uuid"]:  # it has not joined yet
         return None
-    history, (folder, _, _) = said["wsrep_cluster_state_uuid"], said["log"].rpartition("/")
+    history, (folder, _, _) = values["wsrep_cluster_state_uuid"], values["log"].rpartition("/")
     if not _UUID.fullmatch(history) or not _PATH.fullmatch(folder):
         raise ValueError(f"invalid cluster UUID or log folder: {line(history)!r}, {line(folder)!r}")
-    seen = read_moment(said["seen"])
-    domain = int(seen.source.partition("-")[0])
+    last_seen = read_moment(values["seen"])
+    domain = int(last_seen.source.partition("-")[0])
     return BinlogPosition(
         True,
         history,
-        seen.source,
-        number_in(said["written"], domain),
+        last_seen.source,
+        number_in(values["written"], domain),
         folder,
-        number(said["now"], 1 << 33),
-        seen.number,
+        number(values["now"], 1 << 33),
+        last_seen.number,
         number_in("".join(facts["oldest"]), domain),
-        followed_in(said["written"], seen.source),
+        followed_in(values["written"], last_seen.source),
         number("".join(facts["unlogged"]) or "0", 1 << 33),
     )
 
 
 @dataclass(frozen=True)
 class Log:
-    """One binary log of a member.
-
-    Args:
-        name: The file's name.
-        before: The number of the last transaction before it; 0 if unknown.
-        size: Its bytes.
-    """
+    """One binary log. ``before`` is the sequence number of the last transaction before it, or 0 if unknown."""
 
     name: str
     before: int
     size: int = 0
 
 
-#: LOCAL, because Galera would otherwise rotate the logs of all members. A member can have more logs than fit into an
-#: answer, so they are read from the newest back to the first log that is needed, and only the oldest of those are
-#: printed.
-_CLOSED = """@!{client}
+#: The flush is LOCAL, because Galera would otherwise rotate the logs of all members. A member can have more logs than
+#: fit in a probe's output, so the script searches backwards for the first needed log and prints a limited number from
+#: there.
+_LIST_LOGS = """@!{client}
 [ @{rotate} = 0 ] || q -e 'FLUSH LOCAL BINARY LOGS' </dev/null || exit 1
 all=$(q -e 'SHOW BINARY LOGS' </dev/null) || exit 1
 needed=$(echo "$all" | cut -f 1 | tac | @!{before} 2>/dev/null | awk -F '\\t' -v domain=@{domain} -v after=@{after} '
@@ -183,25 +173,25 @@ echo "$all" | grep -F -A @{most} "$(echo "$needed" | head -n 1 | cut -f 1)" | he
 
 
 def closed(container: str, domain: int, after: int, *, rotate: bool = True) -> Probe[tuple[Log, ...]]:
-    """List a member's binary logs, in order, from the log that holds the transaction after a number.
+    """Build a probe that lists a member's binary logs, starting with the one that holds transaction ``after + 1``.
 
-    Args:
-        container: The member's container.
-        domain: The domain of the cluster's transactions.
-        after: The number.
-        rotate: First close the current log, so that it can be archived.
+    With ``rotate``, the current log is closed first, so that it can be archived.
     """
     client = _client(container)
-    script = sh(_CLOSED, client=client, rotate=int(rotate), before=_BEFORE, domain=domain, after=after, most=_MOST_LOGS)
-    return Probe(script, read_closed)
+    script = sh(
+        _LIST_LOGS,
+        client=client,
+        rotate=int(rotate),
+        before=_PRECEDING_GTIDS,
+        domain=domain,
+        after=after,
+        most=_MAX_LOGS,
+    )
+    return Probe(script, parse_binlogs)
 
 
-def read_closed(facts: Facts) -> tuple[Log, ...]:
-    """Read the facts of :func:`closed`.
-
-    Raises:
-        ValueError: A fact is malformed.
-    """
+def parse_binlogs(facts: Facts) -> tuple[Log, ...]:
+    """Parse the output of :func:`closed`, or raise ValueError if it is malformed."""
     sizes = dict(each.split("\t")[:2] for each in facts["sizes"] if each)
     before = dict(each.split("\t") for each in facts["before"] if each)
     if not sizes or list(sizes) != list(before) or not all(map(_LOG.fullmatch, sizes)):
@@ -209,36 +199,31 @@ def read_closed(facts: Facts) -> tuple[Log, ...]:
     return tuple(Log(name, number(before[name], (1 << 63) - 1), number(size)) for name, size in sizes.items())
 
 
-def lacked(logs: Sequence[Log], gap: Span) -> tuple[list[Log], Span]:
+def logs_for_gap(logs: Sequence[Log], gap: Span) -> tuple[list[Log], Span]:
     """Choose the closed logs that cover a part of a gap, and return them with the numbers that they cover.
 
     Example:
-        >>> lacked([Log("b.000002", 5), Log("b.000003", 9), Log("b.000004", 12), Log("b.000005", 20)], (10, 11))
+        >>> logs_for_gap([Log("b.000002", 5), Log("b.000003", 9), Log("b.000004", 12), Log("b.000005", 20)], (10, 11))
         ([Log(name='b.000003', before=9, size=0)], (10, 12))
-        >>> lacked([Log("b.000001", 5), Log("b.000002", 5)], (4, 8))
+        >>> logs_for_gap([Log("b.000001", 5), Log("b.000002", 5)], (4, 8))
         ([], (0, 0))
 
     Args:
         logs: Consecutive logs. The last log only marks the end of the others.
         gap: The missing numbers.
     """
-    found = [(log, after.before) for log, after in pairwise(logs) if after.before >= gap[0] and log.before < gap[1]]
-    if not found or found[0][0].before >= found[-1][1]:
+    covering = [(log, after.before) for log, after in pairwise(logs) if after.before >= gap[0] and log.before < gap[1]]
+    if not covering or covering[0][0].before >= covering[-1][1]:
         return [], (0, 0)
-    return [log for log, _ in found], (max(found[0][0].before + 1, gap[0]), found[-1][1])
+    return [log for log, _ in covering], (max(covering[0][0].before + 1, gap[0]), covering[-1][1])
 
 
-def stream(folder: str, names: Sequence[str]) -> Script:
-    """Build the command that streams a member's logs as a tar archive.
-
-    Args:
-        folder: Where the logs are in the container.
-        names: The logs.
-    """
+def stream_logs_command(folder: str, names: Sequence[str]) -> Script:
+    """Build the command that streams a member's logs as a tar archive."""
     return sh("tar --create --file=- --directory @{folder} @{names}", folder=folder, names=names)
 
 
-def index_lines(history: str, since: int) -> Script:
+def stream_index_command(history: str, since: int) -> Script:
     """Build the command that streams a member's commit index. A member without an index prints nothing.
 
     Args:

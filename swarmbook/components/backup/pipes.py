@@ -1,44 +1,40 @@
 """Stream data between a container and its node through a named pipe.
 
-The engine hands what a program reads or writes from process to process: 5 s of CPU for a GB, on a node that serves a
-database (measured).
+Docker relays a container's standard streams through several processes, which cost a measured 5 s of CPU time per GB on
+a database node.
 """
 
 from __future__ import annotations
 
 from swarmbook.ssh.commands import Script, sh
 
-#: The server's user in the image.
+#: The UID of the mysql user in the image.
 MYSQL = "999"
 
 
-def poured_out(run: Script, pipe: str) -> Script:
-    """Build the command that runs a container, or a program in one, and gives what it writes into a pipe.
+def stream_from_pipe(run: Script, pipe: str) -> Script:
+    """Build the command that runs ``run`` and copies what it writes to the named pipe to standard output.
 
-    Args:
-        run: Runs it, and ends with it.
-        pipe: Path on the node. The folder belongs to root, so that nothing else can be put in the pipe's place.
+    The pipe's directory on the node must belong to root, so that no other user can replace the pipe.
     """
-    return _piped(
+    return _with_pipe(
         sh("cat <&5 3>&- &\nexec 5<&-\n{ @!{run}; } 3>&-\ncode=$?\nexec 3>&-\nwait $! && exit $code", run=run), pipe
     )
 
 
-def poured_in(run: Script, pipe: str) -> Script:
-    """Build the command that runs a container, which finds what comes on the standard input in a pipe.
+def stream_into_pipe(run: Script, pipe: str) -> Script:
+    """Build the command that runs ``run`` and copies standard input to the named pipe.
 
-    Args:
-        run: Runs it, and ends with it.
-        pipe: Path on the node; its folder belongs to root, too.
+    The pipe's directory on the node must belong to root, so that no other user can replace the pipe.
     """
-    return _piped(sh("{ @!{run}; } 3>&- &\nexec 5<&-\ncat >&3\nexec 3>&-\nwait $!", run=run), pipe)
+    return _with_pipe(sh("{ @!{run}; } 3>&- &\nexec 5<&-\ncat >&3\nexec 3>&-\nwait $!", run=run), pipe)
 
 
-def _piped(work: Script, pipe: str) -> Script:
-    """Make the pipe, and remove it in the end.
+def _with_pipe(work: Script, pipe: str) -> Script:
+    """Wrap a script so that the named pipe is created before it and removed afterwards.
 
-    The shell opens both ends before anything starts, 3 to write and 5 to read. So neither side waits for a container
-    that never opens its own, and a side that loses the other one ends.
+    The shell opens both ends first: descriptor 3 for writing and 5 for reading. So neither side blocks on a container
+    that never opens the pipe, and each side exits when the other does.
     """
     return sh(
         """rm -f @{pipe}

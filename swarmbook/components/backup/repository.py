@@ -23,42 +23,33 @@ __all__ = [
     "FILE",
     "LOGS",
     "PASSWORD",
-    "alone_at",
+    "archive_lock",
     "contents_of",
-    "in_words",
+    "describe_snapshot",
     "owner_of",
     "place_of_backups",
-    "remember",
+    "record_repository_use",
     "repository_of",
     "snapshots_table",
     "used_by",
 ]
 
-#: What the password is called among the cluster's secrets.
-PASSWORD = "backup-password"  # noqa: S105 - a name
-#: In the cluster's folder: the repositories that hold its backups, one per line.
-_USED = "repositories"
+#: The name of the repository password among the cluster's secrets.
+PASSWORD = "backup-password"  # noqa: S105  # not a password
+#: A file in the cluster's folder that lists the repositories with its backups, one per line.
+_USED_FILE = "repositories"
 
 
 def place_of_backups(book: Book) -> str:
-    """Return the repository as restic names it; a folder of this computer with its whole path.
-
-    Args:
-        book: The open book.
-    """
-    where = book.params.backup_repository
-    if not where:
+    """Return the repository's address for restic. A local directory is returned as an absolute path."""
+    setting = book.params.backup_repository
+    if not setting:
         return str(book.cluster.root / "backups" / book.cluster.name)
-    return where if ":" in where else str(book.cluster.root / Path(where).expanduser())
+    return setting if ":" in setting else str(book.cluster.root / Path(setting).expanduser())
 
 
 def repository_of(book: Book, lock_s: float | None = None) -> Restic:
-    """Return the repository of the cluster's backups.
-
-    Args:
-        book: The open book.
-        lock_s: Seconds to wait for another restic process; ``backup_timeout`` by default.
-    """
+    """Return the cluster's backup repository. The lock timeout ``lock_s`` defaults to ``backup_timeout``."""
     params = book.params
     password = book.cluster.secret(PASSWORD, params.backup_password)
     return Restic(place_of_backups(book), password, params.backup_timeout, lock_s or params.backup_timeout)
@@ -66,69 +57,57 @@ def repository_of(book: Book, lock_s: float | None = None) -> Restic:
 
 def used_by(cluster: Cluster) -> list[str]:
     """List the repositories that a cluster has been backed up to."""
-    file = cluster.folder / _USED
+    file = cluster.folder / _USED_FILE
     return file.read_text("utf-8").splitlines() if file.exists() else []
 
 
-def remember(book: Book) -> None:
+def record_repository_use(book: Book) -> None:
     """Record that the repository holds backups, so that it is not silently created again if it disappears."""
-    used, place = used_by(book.cluster), place_of_backups(book)
-    if place not in used:
-        write_atomic(book.cluster.folder / _USED, "".join(f"{each}\n" for each in (*used, place)))
+    used, address = used_by(book.cluster), place_of_backups(book)
+    if address not in used:
+        write_atomic(book.cluster.folder / _USED_FILE, "".join(f"{each}\n" for each in (*used, address)))
 
 
 def contents_of(book: Book, *, required: bool = False) -> Contents | None:
     """List the repository's backups and segments, without generating a password.
 
-    Args:
-        book: The open book.
-        required: Refuse a missing repository even if it has never been used.
-
-    Returns:
-        None if the repository has not been created yet.
+    Return None if the repository has not been created yet, unless it is ``required``.
 
     Raises:
         WorldError: The repository cannot be opened, or has disappeared.
     """
     with book.cluster.untouched():
-        found = repository_of(book).contents()
+        contents = repository_of(book).contents()
     used = place_of_backups(book) in used_by(book.cluster)
-    if found is None and (used or required):
-        anew = f"to start an empty repository there, run: rm {typed(book.cluster.folder / _USED)}"
+    if contents is None and (used or required):
+        start_over = f"to start an empty repository there, run: rm {typed(book.cluster.folder / _USED_FILE)}"
         raise WorldError(
             "the repository was not found" + (", although this cluster has been backed up to it" if used else ""),
             where=place_of_backups(book),
             wanted="a restic repository with backups",
             seen="none",
             next="mount its storage or correct backup_repository; "
-            + (anew if used else "if there is no backup yet, run: swarmbook backup PARAMS"),
+            + (start_over if used else "if there is no backup yet, run: swarmbook backup PARAMS"),
             code=Code.REPOSITORY_NOT_THERE,
         )
-    return found
+    return contents
 
 
 @contextlib.contextmanager
-def alone_at(book: Book, limit_s: float) -> Iterator[None]:
-    """Allow only one archive run at a time.
+def archive_lock(book: Book, timeout_s: float) -> Iterator[None]:
+    """Allow only one archive run at a time, and raise WorldError if the lock is not free within the timeout.
 
     This lock is separate from the cluster lock, because archiving continues during a backup.
-
-    Args:
-        book: The open book.
-        limit_s: Seconds to wait for another run.
-
-    Raises:
-        WorldError: Another run takes longer than that.
     """
     file = book.cluster.folder / "repository.lock"
     lock = filelock.FileLock(file, mode=0o600)
     try:
-        lock.acquire(timeout=limit_s)
+        lock.acquire(timeout=timeout_s)
     except filelock.Timeout:
         raise WorldError(
             "the repository is locked: another archive run is in progress",
             where=str(file),
-            wanted=f"the other run finishes within {limit_s:g} s",
+            wanted=f"the other run finishes within {timeout_s:g} s",
             seen="it is still running",
             next="run again when the other run has finished",
             code=Code.REPOSITORY_LOCKED,
@@ -140,36 +119,32 @@ def alone_at(book: Book, limit_s: float) -> Iterator[None]:
 
 
 def owner_of(book: Book) -> str:
-    """Return whose the cluster's own snapshots are; see :attr:`Snapshot.owner`."""
+    """Return the owner tag of the cluster's snapshots. See :attr:`Snapshot.owner`."""
     return f"{book.cluster.name}/{book.params.mariadb_cluster_name}"
 
 
-def in_words(snapshot: Snapshot) -> str:
-    """Say when a snapshot was taken, and where the cluster was then."""
+def describe_snapshot(snapshot: Snapshot) -> str:
+    """Describe a snapshot by its ID, owner, time and position."""
     gtid = f", GTID {snapshot.gtid}" if snapshot.gtid else ""
     when = snapshot.time.astimezone(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
     return f"{snapshot.short} of {snapshot.owner}, {when}, at {snapshot.position or 'an unknown position'}{gtid}"
 
 
 def snapshots_table(snapshots: list[Snapshot]) -> Table:
-    """Make a table of snapshots, the latest first.
-
-    Args:
-        snapshots: Of the repository.
-    """
+    """Return a table of snapshots, newest first."""
     rows = [
         [
-            one.short,
-            one.time.strftime("%Y-%m-%d %H:%M:%S"),
-            one.owner,
-            one.member,
-            f"{one.size / 1e6:,.1f}" if one.complete else "",
-            f"{one.seconds:.1f}" if one.complete else "",
-            one.position if one.complete else "incomplete; the next backup removes it",
-            one.gtid or "none",
-            one.server,
+            snapshot.short,
+            snapshot.time.strftime("%Y-%m-%d %H:%M:%S"),
+            snapshot.owner,
+            snapshot.member,
+            f"{snapshot.size / 1e6:,.1f}" if snapshot.complete else "",
+            f"{snapshot.seconds:.1f}" if snapshot.complete else "",
+            snapshot.position if snapshot.complete else "incomplete; the next backup removes it",
+            snapshot.gtid or "none",
+            snapshot.server,
         ]
-        for one in reversed(snapshots)
+        for snapshot in reversed(snapshots)
     ]
     columns = ["snapshot", "taken, UTC", "of", "from", "MB", "seconds", "position", "GTID", "MariaDB"]
     return Table(columns, rows or [["none", *[""] * (len(columns) - 1)]])

@@ -1,7 +1,7 @@
-"""The adapter for restic on the control host.
+"""Adapter for restic on the control host.
 
-The password comes by a pipe that restic reads, so it stands on no command line, in no environment and in no file of
-ours that was not there before. How restic fails is known by its exit code, and in versions before 0.17 by its words.
+The password is passed through a pipe, so it never appears in a command line, an environment variable or a new file.
+Failures are classified by exit code, or by the error message for versions before 0.17.
 """
 
 from __future__ import annotations
@@ -37,12 +37,12 @@ T = TypeVar("T")
 
 #: The only file of a backup, and of an archive segment.
 FILE, LOGS = "galera.mbstream", "binlogs.tar"
-#: What would lead restic elsewhere than the parameters say.
-_NOT_OURS = (
+#: Environment variables that would override the configured repository or password.
+_IGNORED_VARIABLES = (
     "RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE", "RESTIC_REPOSITORY", "RESTIC_REPOSITORY_FILE"
 )  # fmt: skip
 _LOCKED = (11, r"already locked")
-#: Exit code (from 0.17 on), words, code of ours, what that is, what to do.
+#: Each entry: exit code (0.17 and later), message pattern, error code, description, next action.
 _FAILURES = (
     (12, r"wrong password|no key found", Code.REPOSITORY_PASSWORD, "the repository password is wrong",
      "supply the password that the repository was created with: backup_password: file:PATH"),
@@ -59,33 +59,28 @@ _FAILURES = (
      Code.REPOSITORY_NOT_THERE, "the repository was not found",
      "correct backup_repository, or mount or start the repository's storage"),
 )  # fmt: skip
-#: Nothing but the word that the file is not there: a number in an id, say, is no such word.
+#: Matches only explicit "not found" messages, and not a 404 that is part of an ID, for example.
 _NO_CONFIG = re.compile(
     r"unable to open config file:.*(no such file or directory|does not exist|\b404 Not Found)|repository does not exist",
     re.S,
 )
 #: A frame of a Go stack trace, which restic 0.14 prints after some errors.
 _STACK = re.compile(r"^\S+\n\t\S+\.(go|s):[0-9]+\n", re.M)
-#: Bytes that are read at once.
-_PIECE = 1 << 20
-#: Seconds in which restic may clean up before it is killed.
+#: The size of each read.
+_CHUNK_BYTES = 1 << 20
+#: Seconds that restic gets to clean up before it is killed.
 _GRACE_S = 10
-_SAID = 2000
+_MAX_OUTPUT_CHARS = 2000
 #: Snapshot IDs per command line.
 _BATCH = 1000
 #: restic saves whatever it has read when its input closes, which also happens when swarmbook is killed. This script
-#: holds the input open too. Its own input closes only when swarmbook dies, and it then stops restic before it lets go.
+#: therefore keeps restic's input open too. When swarmbook dies, the script stops restic before it exits.
 _GUARD = 'read -r _; kill -INT "$1" && sleep 5 && kill -KILL "$1"'
 
 
 @dataclass(frozen=True)
 class Contents:
-    """What is ours in a repository, the oldest first; what is not complete, too.
-
-    Args:
-        snapshots: Of databases.
-        pieces: Of the archive of binary logs.
-    """
+    """swarmbook's backups and archive segments in a repository, oldest first, including incomplete backups."""
 
     snapshots: list[Snapshot] = field(default_factory=list)
     pieces: list[Segment] = field(default_factory=list)
@@ -93,17 +88,15 @@ class Contents:
     def until(self, now: datetime) -> Contents:
         """Leave out entries that are dated in the future, which would otherwise count as the latest until then."""
         return Contents(
-            [one for one in self.snapshots if one.time <= now], [one for one in self.pieces if one.time <= now]
+            [each for each in self.snapshots if each.time <= now], [each for each in self.pieces if each.time <= now]
         )
 
 
 class Restic:
-    """One repository.
+    """A restic repository.
 
     Args:
-        repository: As restic names it.
-        password: Its password.
-        timeout_s: Seconds that one call may take.
+        timeout_s: Timeout for one restic call, in seconds.
         lock_s: Seconds to wait for another restic process to release the repository.
     """
 
@@ -112,7 +105,7 @@ class Restic:
         self._password = password
         self._timeout_s, self._lock_s = timeout_s, lock_s
 
-    # -- what is there -------------------------------------------------------------------------------------------
+    # -- reading -------------------------------------------------------------------------------------------------
 
     def contents(self) -> Contents | None:
         """List swarmbook's snapshots and archive segments, or return None if the repository does not exist.
@@ -120,52 +113,51 @@ class Restic:
         Uses a single restic call, because each call spends half a second on the password.
 
         Raises:
-            WorldError: Its place cannot be reached, the password is another one's, or its list is not understood.
+            WorldError: The repository is unreachable, the password is wrong, or the output cannot be parsed.
         """
-        marks = [word for mark in (MARK, OLD_MARK, archive.MARK) for word in ("--tag", mark)]
-        code, out, said = self._call("snapshots", "--no-lock", "--json", *marks)
-        if code == 10 or (code == 1 and _NO_CONFIG.search(said)):
+        marks = [argument for mark in (MARK, OLD_MARK, archive.MARK) for argument in ("--tag", mark)]
+        code, out, stderr = self._call("snapshots", "--no-lock", "--json", *marks)
+        if code == 10 or (code == 1 and _NO_CONFIG.search(stderr)):
             return None
         if code != 0:
-            raise self._failed("the repository cannot be opened", code, said)
+            raise self._error("the repository cannot be opened", code, stderr)
         try:
             rows = json.loads(out)
             return Contents(read_snapshots(rows), read_pieces(rows))
         except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
-            raise self._failed("the repository's snapshot list cannot be parsed", 0, str(error)) from None
+            raise self._error("the repository's snapshot list cannot be parsed", 0, str(error)) from None
 
-    # -- what is done --------------------------------------------------------------------------------------------
+    # -- writing -------------------------------------------------------------------------------------------------
 
     def make(self) -> None:
-        """Make the repository."""
+        """Initialize the repository."""
         if ":" not in self.repository:
             with border("the repository directory cannot be created", where=self.repository):
                 Path(self.repository).mkdir(mode=0o700, parents=True, exist_ok=True)
-        code, _, said = self._call("init")
+        code, _, stderr = self._call("init")
         # Another cluster may have created it in the meantime.
         if code != 0 and self.contents() is None:
-            raise self._failed("restic init failed", code, said)
+            raise self._error("restic init failed", code, stderr)
 
     def forget(self, ids: Sequence[str]) -> None:
         """Remove snapshots, and the data that only they use."""
         if not ids:
             return
-        # restic retries each refused deletion for a long time, so a single snapshot shows first whether deleting is
-        # allowed.
+        # restic retries each refused deletion for a long time, so delete one snapshot first to test for permission.
         for batch in (ids[:1], *(ids[at : at + _BATCH] for at in range(1, len(ids), _BATCH))):
-            self._done("forget", *batch)
-        self._done("prune")
+            self._call_checked("forget", *batch)
+        self._call_checked("prune")
 
     def check(self) -> str:
         """Run restic's check of the repository, and return the errors that it found."""
 
-        def once() -> str:
-            code, _, said = self._call("check", "--with-cache")
-            if any(code == known for known, *_ in _FAILURES) or re.search(f"{_FAILURES[0][1]}|{_LOCKED[1]}", said):
-                raise self._failed("the repository could not be checked", code, said)
-            return (said[-_SAID:] or f"exit code {code}") if code else ""
+        def attempt_once() -> str:
+            code, _, stderr = self._call("check", "--with-cache")
+            if any(code == known for known, *_ in _FAILURES) or re.search(f"{_FAILURES[0][1]}|{_LOCKED[1]}", stderr):
+                raise self._error("the repository could not be checked", code, stderr)
+            return (stderr[-_MAX_OUTPUT_CHARS:] or f"exit code {code}") if code else ""
 
-        return self.retrying(once)
+        return self.retrying(attempt_once)
 
     def retrying(self, work: Callable[[], T]) -> T:
         """Repeat work that fails because another restic process has locked the repository.
@@ -179,12 +171,11 @@ class Restic:
         def attempt() -> tuple[bool, str]:
             try:
                 if errors:
-                    # Removes the locks of processes that no longer exist. Then a cheap command shows whether to try
-                    # again.
+                    # Remove stale locks, then test with a cheap command whether the repository is still locked.
                     self._call("unlock")
-                    code, _, said = self._call("cat", "config")
+                    code, _, stderr = self._call("cat", "config")
                     if code != 0:
-                        raise self._failed("the repository cannot be opened", code, said)
+                        raise self._error("the repository cannot be opened", code, stderr)
                 results.append(work())
             except WorldError as error:
                 if error.code is not Code.REPOSITORY_LOCKED:
@@ -202,90 +193,70 @@ class Restic:
     def save(self, cluster: str, tags: Sequence[str], file: str, produce: Callable[[Callable[[bytes], None]], T]) -> T:
         """Store a stream as a new snapshot. No snapshot is created unless ``produce`` returns.
 
-        Args:
-            cluster: The cluster's name.
-            tags: The snapshot's tags.
-            file: The name of its only file.
-            produce: Writes the stream by the function that it is given. It is called again if the repository was
-                locked.
+        ``produce`` writes the stream through the function that it receives. It is called again if the repository was
+        locked. ``file`` is the name of the snapshot's only file.
         """
 
-        def once() -> T:
+        def attempt_once() -> T:
             with self.intake(cluster, tags, file) as intake:
                 result = produce(intake.write)
                 intake.commit(self._timeout_s)
             return result
 
-        return self.retrying(once)
+        return self.retrying(attempt_once)
 
     @contextlib.contextmanager
     def intake(self, cluster: str, tags: Sequence[str], file: str) -> Iterator[BackupStream]:
-        """Take in a stream as a new snapshot.
+        """Yield a stream that becomes a new snapshot once :meth:`BackupStream.commit` is called.
 
-        It becomes one by :meth:`Intake.commit` alone: left without that, by an error, restic is ended before it sees
-        the end of the stream, and there is no snapshot.
-
-        Args:
-            cluster: Whose it is.
-            tags: The snapshot's tags.
-            file: The name of its one file.
+        Without that call, restic is stopped before it sees the end of its input, so it saves nothing.
         """
-        words = ["backup", "--stdin", "--stdin-filename", file, "--host", cluster, "--json", "--quiet"]
-        tagged = [word for tag in tags for word in ("--tag", tag)]
-        with self._started([*words, *tagged], stdin=subprocess.PIPE) as (process, out, err), _guarded(process) as guard:
-            taking = BackupStream(
+        arguments = ["backup", "--stdin", "--stdin-filename", file, "--host", cluster, "--json", "--quiet"]
+        tagged = [argument for tag in tags for argument in ("--tag", tag)]
+        with self._run([*arguments, *tagged], stdin=subprocess.PIPE) as (process, out, err), _guarded(process) as guard:
+            backup_stream = BackupStream(
                 process, guard,
-                lambda: self._failed("restic stopped accepting the backup data", process.poll() or 1, _read(err)),
+                lambda: self._error("restic stopped accepting the backup data", process.poll() or 1, _read(err)),
             )  # fmt: skip
-            yield taking
-            if taking.committed:
+            yield backup_stream
+            if backup_stream.committed:
                 if process.returncode != 0:
-                    raise self._failed("restic failed to store the backup", process.returncode, _read(err))
-                taking.id = _snapshot_id(_read(out))
+                    raise self._error("restic failed to store the backup", process.returncode, _read(err))
+                backup_stream.id = _snapshot_id(_read(out))
 
     def stream(self, name: str, file: str) -> Iterator[bytes]:
-        """Give the content of a snapshot's file, in pieces.
-
-        Args:
-            name: The snapshot's id.
-            file: The file's name.
-
-        Raises:
-            WorldError: It is not whole.
-        """
+        """Yield the contents of a file in the snapshot ``name``, or raise WorldError if it cannot be read completely."""
 
         def chunks() -> Iterator[bytes]:
-            with self._started(["dump", "--quiet", name, f"/{file}"], stdout=subprocess.PIPE) as (process, _, err):
+            with self._run(["dump", "--quiet", name, f"/{file}"], stdout=subprocess.PIPE) as (process, _, err):
                 assert process.stdout is not None
-                while piece := process.stdout.read(_PIECE):
-                    yield piece
-                if (code := self._ended(process, err)) != 0:
-                    raise self._failed(
-                        "the snapshot cannot be read completely", code, _read(err), Code.SNAPSHOT_DAMAGED
-                    )
+                while chunk := process.stdout.read(_CHUNK_BYTES):
+                    yield chunk
+                if (code := self._wait(process, err)) != 0:
+                    raise self._error("the snapshot cannot be read completely", code, _read(err), Code.SNAPSHOT_DAMAGED)
 
         # restic takes its lock before it writes anything. Without --quiet, 0.18 reports a lock on standard output.
-        first, rest = self.retrying(lambda: (next(begun := chunks(), b""), begun))
+        first, rest = self.retrying(lambda: (next(remaining := chunks(), b""), remaining))
         yield first
         yield from rest
 
-    def back_up(self, about: Snapshot, produce: Callable[[Callable[[bytes], None]], Snapshot]) -> Snapshot:
+    def back_up(self, template: Snapshot, produce: Callable[[Callable[[bytes], None]], Snapshot]) -> Snapshot:
         """Store a backup's stream, and then its completion marker.
 
         Args:
-            about: What is known before the backup.
-            produce: Writes the stream as in :meth:`save`, and returns the complete backup's description.
+            template: The metadata that is known before the backup.
+            produce: Writes the stream as in :meth:`save`, and returns the complete backup's metadata.
         """
-        done = self.save(about.cluster, tags_of(about), FILE, produce)
-        tags = tags_of(done)
-        self.save(done.cluster, tags, "complete.txt", lambda write: write("\n".join(tags).encode()))
-        return done
+        complete = self.save(template.cluster, tags_of(template), FILE, produce)
+        tags = tags_of(complete)
+        self.save(complete.cluster, tags, "complete.txt", lambda write: write("\n".join(tags).encode()))
+        return complete
 
-    # -- within --------------------------------------------------------------------------------------------------
+    # -- helpers -------------------------------------------------------------------------------------------------
 
     @contextlib.contextmanager
-    def _started(
-        self, words: Sequence[str], stdin: int = subprocess.DEVNULL, stdout: int | None = None
+    def _run(
+        self, arguments: Sequence[str], stdin: int = subprocess.DEVNULL, stdout: int | None = None
     ) -> Iterator[tuple[subprocess.Popen[bytes], IO[bytes], IO[bytes]]]:
         with contextlib.ExitStack() as stack:
             with border("restic could not be started", where="here"):
@@ -297,24 +268,24 @@ class Restic:
                     os.close(write)
                 try:
                     process = subprocess.Popen(
-                        ["restic", "--password-file", f"/dev/fd/{read}", *words],
+                        ["restic", "--password-file", f"/dev/fd/{read}", *arguments],
                         stdin=stdin, stdout=stdout or out, stderr=err, pass_fds=[read], env=_environment(self.repository),
                     )  # fmt: skip
                 except FileNotFoundError:
-                    raise _not_here() from None
+                    raise _not_installed_error() from None
                 finally:
                     os.close(read)
-            stack.callback(_end, process)
-            _widen(process.stdin or process.stdout)
-            # Reading from it and writing to it wait without a limit: a place that hangs must not keep them for ever.
-            watch = threading.Timer(self._timeout_s + _GRACE_S, process.kill)
-            stack.callback(watch.cancel)
-            watch.daemon = True
-            watch.start()
-            stack.enter_context(doing("here", f"restic {words[0]}"))
+            stack.callback(_stop_process, process)
+            _enlarge_pipe(process.stdin or process.stdout)
+            # Pipe reads and writes have no timeout, so kill restic if the repository hangs.
+            watchdog = threading.Timer(self._timeout_s + _GRACE_S, process.kill)
+            stack.callback(watchdog.cancel)
+            watchdog.daemon = True
+            watchdog.start()
+            stack.enter_context(doing("here", f"restic {arguments[0]}"))
             yield process, out, err
 
-    def _ended(self, process: subprocess.Popen[bytes], err: IO[bytes]) -> int:
+    def _wait(self, process: subprocess.Popen[bytes], err: IO[bytes]) -> int:
         try:
             return process.wait(self._timeout_s)
         except subprocess.TimeoutExpired:
@@ -325,80 +296,73 @@ class Restic:
                 "restic timed out and was stopped",
                 where=self.repository,
                 wanted=f"a response within {self._timeout_s:g} s",
-                seen=mask(last[-_SAID:]) or "no response",
+                seen=mask(last[-_MAX_OUTPUT_CHARS:]) or "no response",
                 next="check that the repository is reachable; if restic needs more time, increase backup_timeout",
                 code=Code.REPOSITORY_FAILED,
             ) from None
 
-    def _call(self, *words: str) -> tuple[int, str, str]:
-        with self._started(words) as (process, out, err):
-            code = self._ended(process, err)
+    def _call(self, *arguments: str) -> tuple[int, str, str]:
+        with self._run(arguments) as (process, out, err):
+            code = self._wait(process, err)
             return code, _read(out, -1), _read(err)
 
-    def _done(self, *words: str) -> None:
-        def once() -> None:
-            code, _, said = self._call(*words)
+    def _call_checked(self, *arguments: str) -> None:
+        def attempt_once() -> None:
+            code, _, stderr = self._call(*arguments)
             # restic 0.14 exits with 0 although it could not delete a snapshot.
-            if code != 0 or (words[0] == "forget" and "unable to remove" in said):
-                raise self._failed(f"restic {words[0]} failed", code, said)
+            if code != 0 or (arguments[0] == "forget" and "unable to remove" in stderr):
+                raise self._error(f"restic {arguments[0]} failed", code, stderr)
 
-        self.retrying(once)
+        self.retrying(attempt_once)
 
-    def _failed(self, what: str, exit_code: int, said: str, code: Code = Code.REPOSITORY_FAILED) -> WorldError:
-        said = _STACK.sub("", said)
+    def _error(self, what: str, exit_code: int, stderr: str, code: Code = Code.REPOSITORY_FAILED) -> WorldError:
+        stderr = _STACK.sub("", stderr)
         next_ = "see the restic output above; to check the repository: restic -r REPOSITORY check"
-        for number, words, known, meant, then in _FAILURES:
+        for number, pattern, error_code, message, advice in _FAILURES:
             if exit_code == number or (
-                exit_code == 1 and (code is Code.REPOSITORY_FAILED or number == _LOCKED[0]) and re.search(words, said)
+                exit_code == 1
+                and (code is Code.REPOSITORY_FAILED or number == _LOCKED[0])
+                and re.search(pattern, stderr)
             ):
-                code, what, next_ = known, meant, then
+                code, what, next_ = error_code, message, advice
                 break
         return WorldError(
             f"{what}; it was not used" if code is Code.SNAPSHOT_DAMAGED else what,
             where=f"the repository {self.repository}",
             wanted="restic succeeds",
-            seen=mask(said.strip()[-_SAID:]) or f"exit code {exit_code}",
+            seen=mask(stderr.strip()[-_MAX_OUTPUT_CHARS:]) or f"exit code {exit_code}",
             next=next_.replace("REPOSITORY", typed(self.repository)),
             code=code,
         )
 
 
 class BackupStream:
-    """A stream on its way into a repository.
+    """The input of a running ``restic backup --stdin``.
 
     Args:
-        process: restic.
         guard: The process that keeps restic's input open.
-        failed: Makes the error where it has ended before the stream has.
+        make_error: Builds the error to raise if restic exits early.
     """
 
     def __init__(
-        self, process: subprocess.Popen[bytes], guard: subprocess.Popen[bytes], failed: Callable[[], WorldError]
+        self, process: subprocess.Popen[bytes], guard: subprocess.Popen[bytes], make_error: Callable[[], WorldError]
     ) -> None:
-        self._process, self._guard, self._failed = process, guard, failed
+        self._process, self._guard, self._error = process, guard, make_error
         self.committed = False
-        #: Of the snapshot, once it is there.
+        #: The snapshot's ID, once it is saved.
         self.id = ""
 
-    def write(self, piece: bytes) -> None:
-        """Take the next piece.
-
-        Raises:
-            WorldError: restic has ended.
-        """
+    def write(self, chunk: bytes) -> None:
+        """Write the next chunk, or raise WorldError if restic has exited."""
         assert self._process.stdin is not None
         try:
-            self._process.stdin.write(piece)
+            self._process.stdin.write(chunk)
         except OSError:
             self._process.wait(_GRACE_S)
-            raise self._failed() from None
+            raise self._error() from None
 
     def commit(self, timeout_s: float) -> None:
-        """Say that the stream was whole, and wait until the snapshot is there.
-
-        Args:
-            timeout_s: Seconds that it may take.
-        """
+        """End the stream, and wait until restic has saved the snapshot."""
         assert self._process.stdin is not None
         try:
             with contextlib.suppress(BrokenPipeError):  # restic has already failed, and its exit code tells why
@@ -406,7 +370,7 @@ class BackupStream:
             self._guard.kill()
             self._process.wait(timeout_s)
         except (OSError, subprocess.TimeoutExpired):
-            raise self._failed() from None
+            raise self._error() from None
         self.committed = True
 
 
@@ -421,19 +385,19 @@ def _guarded(process: subprocess.Popen[bytes]) -> Iterator[subprocess.Popen[byte
     try:
         yield guard
     finally:
-        _end(process)
+        _stop_process(process)
         guard.kill()
         guard.communicate()
 
 
-def _widen(pipe: IO[bytes] | None) -> None:
-    """Have a pipe hold a whole piece, where the system lets us: else restic and who is at the other end take turns."""
-    if pipe is not None and hasattr(fcntl, "F_SETPIPE_SZ"):  # Linux has it
+def _enlarge_pipe(pipe: IO[bytes] | None) -> None:
+    """Enlarge a pipe to hold a whole chunk if possible, so that its reader and writer can work in parallel."""
+    if pipe is not None and hasattr(fcntl, "F_SETPIPE_SZ"):  # Linux only
         with contextlib.suppress(OSError):
-            fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, _PIECE)
+            fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, _CHUNK_BYTES)
 
 
-def _not_here() -> WorldError:
+def _not_installed_error() -> WorldError:
     return WorldError(
         "restic is not installed on this computer",
         where="here",
@@ -444,13 +408,13 @@ def _not_here() -> WorldError:
     )
 
 
-def _end(process: subprocess.Popen[bytes]) -> None:
+def _stop_process(process: subprocess.Popen[bytes]) -> None:
     """Stop restic if it is still running.
 
     Call this before closing its standard input, which restic would treat as the end of the stream.
     """
     if process.poll() is None:
-        process.send_signal(signal.SIGINT)  # it takes its lock away
+        process.send_signal(signal.SIGINT)  # lets restic remove its lock
         try:
             process.wait(_GRACE_S)
         except subprocess.TimeoutExpired:
@@ -464,21 +428,21 @@ def _end(process: subprocess.Popen[bytes]) -> None:
 
 def _environment(repository: str) -> dict[str, str]:
     """Return restic's environment: the caller's credentials for the storage, and the repository."""
-    kept = {name: value for name, value in os.environ.items() if name not in _NOT_OURS}
+    variables = {name: value for name, value in os.environ.items() if name not in _IGNORED_VARIABLES}
     # restic ignores these two variables before version 0.16.1, but accepts the login in the URL.
-    if repository.startswith("rest:") and (user := kept.get("RESTIC_REST_USERNAME")):
-        password = Secret("RESTIC_REST_PASSWORD", kept.get("RESTIC_REST_PASSWORD", "")).reveal()
+    if repository.startswith("rest:") and (user := variables.get("RESTIC_REST_USERNAME")):
+        password = Secret("RESTIC_REST_PASSWORD", variables.get("RESTIC_REST_PASSWORD", "")).reveal()
         repository = repository.replace("://", f"://{quote(user, safe='')}:{quote(password, safe='')}@", 1)
-    return {**kept, "RESTIC_REPOSITORY": repository, "RESTIC_PROGRESS_FPS": "0.01", "LC_ALL": "C"}
+    return {**variables, "RESTIC_REPOSITORY": repository, "RESTIC_PROGRESS_FPS": "0.01", "LC_ALL": "C"}
 
 
-def _read(file: IO[bytes], most: int = 1 << 20) -> str:
+def _read(file: IO[bytes], limit: int = 1 << 20) -> str:
     file.seek(0)
-    return file.read(most).decode(errors="replace")
+    return file.read(limit).decode(errors="replace")
 
 
-def _snapshot_id(said: str) -> str:
-    for line in reversed(said.splitlines()):
+def _snapshot_id(output: str) -> str:
+    for line in reversed(output.splitlines()):
         with contextlib.suppress(ValueError):
             row: Any = json.loads(line)
             if isinstance(row, dict) and re.fullmatch("[0-9a-f]{8,64}", str(row.get("snapshot_id", ""))):

@@ -27,9 +27,9 @@ from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.sanitize import plain
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.components.backup.append_only import APPEND_ONLY, environment, protection
-from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable
+from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
 from swarmbook.components.backup.logs import SCHEDULER_LOGIN, BinlogPosition, Member, followed_by_any, written
-from swarmbook.components.backup.mbstream import Broken, Reader
+from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader
 from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import Segment
 from swarmbook.model.pitr import reaches_of
@@ -97,7 +97,7 @@ class Schedule:
 def archive_due(schedule: Schedule, last: Segment | Snapshot, now: datetime) -> bool:
     """Tell whether this scheduler archives now.
 
-    The scheduler that stored the last segment or backup continues. The others take over one after the other.
+    The scheduler that stored the last segment or backup continues. If it stops, the others take over in order of rank.
     """
     if last.member == schedule.member:
         return True
@@ -126,11 +126,11 @@ class _Scheduler:
 
     def run(self) -> None:
         while True:
-            began = time.monotonic()
-            self._attempt("error", self._round)
+            started = time.monotonic()
+            self._attempt("error", self._run_round)
             # Until the first backup exists, a deployment is waiting for it.
             hurry = not self._status["backup"] and not self._status["backup_error"]
-            time.sleep(max((5 if hurry else self.schedule.archive_s) - (time.monotonic() - began), 1))
+            time.sleep(max((5 if hurry else self.schedule.archive_s) - (time.monotonic() - started), 1))
 
     def _attempt(self, key: str, work: Callable[[], None]) -> None:
         try:
@@ -138,16 +138,16 @@ class _Scheduler:
             self._status[key] = ""
         except Exception as error:  # whatever failed, the report must show it and the schedule must continue
             # Printing a SwarmbookError requires the error catalogue, which the image lacks.
-            said = f"{error.what}: {error.seen}" if isinstance(error, SwarmbookError) else str(error)
-            self._status[key] = mask(said)
+            message = f"{error.what}: {error.seen}" if isinstance(error, SwarmbookError) else str(error)
+            self._status[key] = mask(message)
             logging.error("%s", plain(self._status[key]))
-        _replace(Path(STATUS), json.dumps(self._status))
+        _write_report(Path(STATUS), json.dumps(self._status))
 
-    def _round(self) -> None:
+    def _run_round(self) -> None:
         schedule, now = self.schedule, datetime.now(timezone.utc)
         busy = self._backup.is_alive()  # a backup that ends during the listing may be missing from it
-        found = self._listing.contents()
-        if found is None:
+        contents = self._listing.contents()
+        if contents is None:
             raise WorldError(
                 "the repository was not found", seen=schedule.repository, next="swarmbook run PARAMS --only 11"
             )
@@ -161,14 +161,16 @@ class _Scheduler:
                     "the member is not ready", seen=" ".join(map(" ".join, state)), next="swarmbook status PARAMS"
                 )
         owner = f"{schedule.cluster}/{schedule.database}"
-        found = found.until(now)
-        every = reaches_of(found.snapshots, found.pieces, owner)
-        reaches = base_backups(every, log, schedule.archive_days) if log.on else []
-        backups = [one for one in found.snapshots if one.complete and (one.owner, one.history) == (owner, history)]
+        contents = contents.until(now)
+        coverages = reaches_of(contents.snapshots, contents.pieces, owner)
+        reaches = base_backups(coverages, log, schedule.archive_days) if log.on else []
+        backups = [
+            each for each in contents.snapshots if each.complete and (each.owner, each.history) == (owner, history)
+        ]
         last = backups[-1] if backups and (reaches or not log.on) else None
-        pieces = reaches[-1].pieces if reaches else ()
-        self._publish(last, pieces[-1] if pieces else None)
-        stored = pieces[-1] if pieces else last
+        segments = reaches[-1].pieces if reaches else ()
+        self._publish(last, segments[-1] if segments else None)
+        stored = segments[-1] if segments else last
         gap = reaches[-1].gap if reaches else None
         needed = last is None or gap is not None or (now - last.time).total_seconds() >= schedule.backup_s
         self._overdue = self._overdue + 1 if needed and not busy and not self._anyone_busy() else 0
@@ -177,8 +179,8 @@ class _Scheduler:
             self._backup = threading.Thread(target=self._attempt, args=("backup_error", self._back_up), daemon=True)
             self._backup.start()
         if reaches and (archive_due(schedule, stored or reaches[-1].base, now) or (gap and log.oldest < gap[0])):
-            about = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
-            run = ArchiveRun(self, self._restic, about, {schedule.node: Member("", log)}, reaches, log)
+            template = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
+            run = ArchiveRun(self, self._restic, template, {schedule.node: Member("", log)}, reaches, log)
             run.archive()
             self._publish(last, run.new[-1])
             run.merge(all_members=False)
@@ -195,50 +197,50 @@ class _Scheduler:
     def _back_up(self) -> None:
         schedule = self.schedule
         now, token = datetime.now(timezone.utc), secrets.token_hex(8)
-        about = Snapshot("", now, schedule.cluster, schedule.database, schedule.member, token=token)
+        template = Snapshot("", now, schedule.cluster, schedule.database, schedule.member, token=token)
 
         def copy(write: Callable[[bytes], None]) -> Snapshot:
-            began, reader = time.monotonic(), Reader()
+            started, reader = time.monotonic(), Reader()
             if (log := self._position()) is None:
-                raise Broken("the member is not ready")
+                raise InvalidBackupStream("the member is not ready")
 
             def sink(data: bytes) -> None:
                 reader.feed(data)
                 write(data)
 
-            ok, said = self._stream(_BACKUP, sink)
-            if not ok or "completed OK!" not in said:
-                raise Broken(f"mariadb-backup failed: {said[-600:]}")
+            ok, message = self._stream(_BACKUP, sink)
+            if not ok or "completed OK!" not in message:
+                raise InvalidBackupStream(f"mariadb-backup failed: {message[-600:]}")
             followed = followed_by_any({"": Member("", log)})
-            return reader.end().completing(about, time.monotonic() - began, log.source, followed)
+            return reader.end().completing(template, time.monotonic() - started, log.source, followed)
 
         # Connections are never accepted, so the backlog must hold every test of the port during one backup.
         with socket.create_server(("", _BUSY_PORT), backlog=4096):
-            done = self._restic.back_up(about, copy)
-        logging.info("backup complete at %s: %d bytes", done.position, done.size)
+            result = self._restic.back_up(template, copy)
+        logging.info("backup complete at %s: %d bytes", result.position, result.size)
 
     def _publish(self, backup: Snapshot | None, segment: Segment | None) -> None:
-        """Report the latest backup and segment. Every scheduler does so, whichever one stored them."""
+        """Report the latest backup and segment, regardless of which scheduler stored them."""
         text = ""
-        for key, metric, one in (("backup", "backup_last_scheduled", backup), ("archive", "archive_last", segment)):
-            self._status[key] = f"{one.time:%F %T} UTC from {one.member}" if one else ""
-            if one:
+        for key, metric, each in (("backup", "backup_last_scheduled", backup), ("archive", "archive_last", segment)):
+            self._status[key] = f"{each.time:%F %T} UTC from {each.member}" if each else ""
+            if each:
                 labels = f'database="{self.schedule.database}",source="schedule"'
-                text += f"swarmbook_{metric}_seconds{{{labels}}} {one.time.timestamp():.0f}\n"
+                text += f"swarmbook_{metric}_seconds{{{labels}}} {each.time.timestamp():.0f}\n"
         if text:  # after a restore, the previous times remain until a new backup succeeds
-            _replace(Path(METRICS, "schedule.prom"), text)
+            _write_report(Path(METRICS, "schedule.prom"), text)
 
     def ask(self, node: str, probe: Probe[T]) -> T:
-        done = subprocess.run(
+        result = subprocess.run(
             ["sh", "-c", probe.command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
             timeout=self.schedule.wait_s, check=False,
         )  # fmt: skip
-        return probe.answer(done.stdout.decode(errors="replace"), node)
+        return probe.answer(result.stdout.decode(errors="replace"), node)
 
-    def pour(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:
-        ok, said = self._stream(script, sink)
+    def stream_output(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:
+        ok, message = self._stream(script, sink)
         if not ok:
-            raise unreadable(node, said)
+            raise unreadable_logs_error(node, message)
 
     def _stream(self, script: Script, sink: Callable[[bytes], None]) -> tuple[bool, str]:
         """Run a script and stream its output. Return whether it succeeded, and its error output."""
@@ -256,7 +258,7 @@ class _Scheduler:
             return process.returncode == 0, errors.read().decode(errors="replace").strip()
 
 
-def _replace(path: Path, text: str) -> None:
+def _write_report(path: Path, text: str) -> None:
     """Replace a report. A full disk must not stop the backups."""
     new = path.with_suffix(f".{threading.get_ident()}")
     with contextlib.suppress(OSError):

@@ -33,13 +33,7 @@ def node_repository(params: Params) -> str:
 
 
 def document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]]) -> dict[str, Any]:
-    """Build the stack file.
-
-    Args:
-        params: The parameters.
-        image: The tag of the backup image.
-        secrets: For each member's node, the names of its swarm secrets by file name.
-    """
+    """Build the stack file. ``secrets`` maps each member's node to its Swarm secret names, by file name."""
     name, services = backup_stack(params), {}
     # Applications tend to use the first members, so the last member has the first rank.
     ranks = [f"{name}_{node}" for node in reversed(params.members())]

@@ -1,4 +1,4 @@
-"""Chooses the members that supply a backup and the binary logs."""
+"""Choose the members that supply a backup and the binary logs."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from swarmbook.components.galera.agents import AgentStatus, agents_of, ask_agent
 from swarmbook.ssh.hosts import Host
 
 
-def survey(book: Book) -> dict[str, Member]:
+def responding_members(book: Book) -> dict[str, Member]:
     """Return the members that answer queries, by node: Synced readers first, then the writer and any others.
 
     Raises:
@@ -22,22 +22,26 @@ def survey(book: Book) -> dict[str, Member]:
 
     def ask(host: Host) -> tuple[AgentStatus, BinlogPosition] | None:
         try:
-            says = host.ask(agents_of(book.params, host.name), quiet=True)
-            log = host.ask(written(says.container), quiet=True) if says else None
+            agent = host.ask(agents_of(book.params, host.name), quiet=True)
+            log = host.ask(written(agent.container), quiet=True) if agent else None
         except (CommandFailed, HostUnreachable):
             return None
-        return (says, log) if says and log else None
+        return (agent, log) if agent and log else None
 
-    found = {node: one for node, one in book.fleet.each(ask, book.ready(book.params.members())).items() if one}
-    if not found:
+    responses = {
+        node: response for node, response in book.fleet.each(ask, book.ready(book.params.members())).items() if response
+    }
+    if not responses:
         ask_agents(book, all_of_them=False)  # raises the more specific error if no member runs
-        raise _none_ready(", ".join(book.params.members()))
-    writer = writer_among(book.params, {node: says for node, (says, _) in found.items()})
-    order = sorted(found, key=lambda node: (found[node][0].reader, node != writer))[::-1]
-    return {node: Member(found[node][0].container, found[node][1], found[node][0].follows) for node in order}
+        raise _no_member_ready_error(", ".join(book.params.members()))
+    writer = writer_among(book.params, {node: agent for node, (agent, _) in responses.items()})
+    order = sorted(responses, key=lambda node: (responses[node][0].reader, node != writer))[::-1]
+    return {
+        node: Member(responses[node][0].container, responses[node][1], responses[node][0].follows) for node in order
+    }
 
 
-def caught_up(book: Book, members: Mapping[str, Member]) -> tuple[str, BinlogPosition]:
+def first_caught_up(book: Book, members: Mapping[str, Member]) -> tuple[str, BinlogPosition]:
     """Return the first node whose member has applied everything that the cluster has committed, and its position.
 
     Raises:
@@ -46,10 +50,10 @@ def caught_up(book: Book, members: Mapping[str, Member]) -> tuple[str, BinlogPos
     for node, member in members.items():
         if log := book.fleet[node].ask(written(member.container, wait=True)):
             return node, log
-    raise _none_ready(", ".join(members))
+    raise _no_member_ready_error(", ".join(members))
 
 
-def _none_ready(nodes: str) -> WorldError:
+def _no_member_ready_error(nodes: str) -> WorldError:
     return WorldError(
         "no member is ready to supply the cluster's latest commits",
         where=nodes,
@@ -60,31 +64,31 @@ def _none_ready(nodes: str) -> WorldError:
     )
 
 
-def source_among(says: Mapping[str, AgentStatus], members: int, writer: str) -> str:
-    """Choose the node from whose member the backup is taken.
+def choose_backup_source(agents: Mapping[str, AgentStatus], members: int, writer: str) -> str:
+    """Choose the node whose member supplies the backup.
 
-    A backup keeps a member busy, and stops its commits for a moment: so it is not the writer's affair. Where no writer
-    is elected, the first members are those that people connect to, so the last one is taken.
+    A backup adds load and briefly blocks commits, so the writer is used only if it is the only member. The last
+    eligible node is chosen, because without an election, clients tend to connect to the first members.
 
     Args:
-        says: What the members' agents say, by node, in the order of the parameters.
-        members: How many members the database has.
-        writer: The node of the writer; nothing where none is elected.
+        agents: The agents' statuses by node, in the order of the parameters.
+        members: The number of members.
+        writer: The writer's node, or empty if none is elected.
 
     Raises:
-        WorldError: No member may be taken.
+        WorldError: No member is eligible.
     """
-    able = [node for node, one in says.items() if one.reader and (node != writer or members == 1)]
-    if not able:
+    candidates = [node for node, agent in agents.items() if agent.reader and (node != writer or members == 1)]
+    if not candidates:
         raise WorldError(
             "no Synced member is available to take the backup from",
-            where=", ".join(says),
+            where=", ".join(agents),
             wanted="a member that is Synced" + ("" if members == 1 else " and not the writer"),
             seen="; ".join(
-                f"{node}: {one.state or 'no state'}{', the writer' if node == writer else ''}"
-                for node, one in says.items()
+                f"{node}: {agent.state or 'no state'}{', the writer' if node == writer else ''}"
+                for node, agent in agents.items()
             ),
             next="swarmbook status PARAMS; then: swarmbook backup PARAMS",
             code=Code.MEMBERS_NOT_SYNCED,
         )
-    return able[-1]
+    return candidates[-1]

@@ -7,23 +7,19 @@ from collections.abc import Sequence
 from swarmbook.base.codes import Code
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.backup.fetch import AT, BACKUP_SETTINGS, SMALL_ADDRESS_SPACE, container
+from swarmbook.components.backup.fetch import BACKUP_SETTINGS, MOUNT_POINT, SMALL_ADDRESS_SPACE, container_command
 from swarmbook.components.galera.option_files import server
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, line
 
-_SOCKET = "/tmp/trial.sock"  # noqa: S108 - in a container of its own
-#: Options by which its client logs in.
+_SOCKET = "/tmp/trial.sock"  # noqa: S108  # private to the container
+#: The client options for logging in to the temporary server.
 LOGIN = ("--user=mysql", f"--socket={_SOCKET}")
 
 
 def starts(name: str) -> Probe[tuple[bool, str]]:
-    """Ask whether the server answers, and what it said last.
-
-    Args:
-        name: Its container.
-    """
+    """Build a probe that tells whether the server in a container responds, and gives its last log lines."""
     script = sh(
         "docker exec @{name} mariadb @{login} -e 'SELECT 1' >/dev/null 2>&1 && echo yes | as alive\ndocker logs --tail 3 @{name} 2>&1 | as log",
         name=name,
@@ -32,27 +28,21 @@ def starts(name: str) -> Probe[tuple[bool, str]]:
     return Probe(script, lambda facts: (bool(facts.get("alive")), line(" ".join(facts["log"]))))
 
 
-def started(book: Book, host: Host, name: str, image: str, folder: str, options: Sequence[str], next: str) -> None:
-    """Start a server on what was restored, and wait until it answers.
+def start_server(book: Book, host: Host, name: str, image: str, folder: str, options: Sequence[str], next: str) -> None:
+    """Start a server on restored data, and wait until it responds.
 
     Args:
-        book: The open book.
-        host: The node.
-        name: Of its container.
-        image: The members' image.
-        folder: The data, on the node.
-        options: What it is given beside the options that any such server has.
-        next: What to do where it does not start.
-
-    Raises:
-        WaitTimeout: It does not.
+        name: The container's name.
+        folder: The datadir on the node.
+        options: Additional server options.
+        next: The suggested next action if the server does not start.
     """
     common = [
-        f"--datadir={AT}", f"--socket={_SOCKET}", "--pid-file=/tmp/trial.pid", "--skip-networking", "--wsrep-on=OFF",
+        f"--datadir={MOUNT_POINT}", f"--socket={_SOCKET}", "--pid-file=/tmp/trial.pid", "--skip-networking", "--wsrep-on=OFF",
         "--innodb-buffer-pool-size=128M", "--event-scheduler=OFF", "--max-statement-time=0", SMALL_ADDRESS_SPACE,
     ]  # fmt: skip
-    run = container(
-        name, folder, image, "sh", ["-c", server(book.params, [*common, *options], BACKUP_SETTINGS)], stays=True
+    run = container_command(
+        name, folder, image, "sh", ["-c", server(book.params, [*common, *options], BACKUP_SETTINGS)], detach=True
     )
     host.run(sh("@!{run} >/dev/null", run=run))
     wait_for(

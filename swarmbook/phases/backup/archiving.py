@@ -11,19 +11,19 @@ from typing import TypeVar
 from swarmbook.base.errors import CommandFailed, OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable
+from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
 from swarmbook.components.backup.logs import BinlogPosition, Member, followed_by_any
-from swarmbook.components.backup.metrics import BackupMetric, tell
+from swarmbook.components.backup.metrics import BackupMetric, publish_metric
 from swarmbook.components.backup.repository import (
-    alone_at,
+    archive_lock,
     contents_of,
     owner_of,
     place_of_backups,
-    remember,
+    record_repository_use,
     repository_of,
 )
 from swarmbook.components.backup.restic import Contents
-from swarmbook.components.backup.source import caught_up, survey
+from swarmbook.components.backup.source import first_caught_up, responding_members
 from swarmbook.model.archive import Segment, Span, span_in_words
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import Coverage, reaches_of
@@ -50,38 +50,38 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         patience_s: Seconds to wait while the repository is locked.
 
     Returns:
-        The state of the archive; empty if binary logging is off.
+        The state of the archive, or an empty list if binary logging is off.
 
     Raises:
         OutOfOrder: The cluster's current history has no backup.
-        WorldError: No member answers, the repository cannot be opened, or the new logs cannot be read from any member.
+        WorldError: No member responds, the repository cannot be opened, or no member can supply the new logs.
     """
-    members = {node: member for node, member in survey(book).items() if member.log.on}
+    members = {node: member for node, member in responding_members(book).items() if member.log.on}
     if not members:
         return []
-    with alone_at(book, patience_s):
-        began, found = time.monotonic(), contents_of(book) or Contents()
-        node, log = caught_up(book, members)
+    with archive_lock(book, patience_s):
+        started, contents = time.monotonic(), contents_of(book) or Contents()
+        node, log = first_caught_up(book, members)
         members = {node: replace(members[node], log=log)} | {
-            name: one for name, one in members.items() if name != node and one.log.history == log.history
+            name: member for name, member in members.items() if name != node and member.log.history == log.history
         }
-        reaches = _reaches(book, found, log)
-        remember(book)
-        about = Segment("", datetime.now(timezone.utc), book.cluster.name, book.params.mariadb_cluster_name)
-        run = ArchiveRun(_OverSsh(book, members), repository_of(book, patience_s), about, members, reaches, log)
+        reaches = _base_backups(book, contents, log)
+        record_repository_use(book)
+        template = Segment("", datetime.now(timezone.utc), book.cluster.name, book.params.mariadb_cluster_name)
+        run = ArchiveRun(_OverSsh(book, members), repository_of(book, patience_s), template, members, reaches, log)
         run.archive()
-        rows = _rows(book, run, time.monotonic() - began)
+        rows = _rows(book, run, time.monotonic() - started)
         run.merge(all_members=len(members) == len(book.params.members()))
-    tell(book, node, BackupMetric.ARCHIVED, datetime.now(timezone.utc))
+    publish_metric(book, node, BackupMetric.ARCHIVED, datetime.now(timezone.utc))
     return rows
 
 
-def _reaches(book: Book, found: Contents, log: BinlogPosition) -> list[Coverage]:
+def _base_backups(book: Book, contents: Contents, log: BinlogPosition) -> list[Coverage]:
     """Return the backups that the archive builds on, oldest first."""
-    every = reaches_of(found.snapshots, found.pieces, owner_of(book))
-    if usable := base_backups(every, log, book.params.archive_days):
+    coverages = reaches_of(contents.snapshots, contents.pieces, owner_of(book))
+    if usable := base_backups(coverages, log, book.params.archive_days):
         return usable
-    own = [each for each in every if (each.base.history, each.source) == (log.history, log.source)]
+    own = [each for each in coverages if (each.base.history, each.source) == (log.history, log.source)]
     raise OutOfOrder(
         "the archive requires a base backup, and none is usable",
         where=place_of_backups(book),
@@ -103,55 +103,55 @@ class _OverSsh:
     def ask(self, node: str, probe: Probe[T]) -> T:
         return self.book.fleet[node].ask(probe)
 
-    def pour(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:
+    def stream_output(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:
         command = sh(
             "docker exec --user mysql @{container} bash -o pipefail -c @{inner}",
             container=self.members[node].container,
             inner=sh("@!{script} | @!{pack}", script=script, pack=PACK),
         )
-        flow = Flow(sink=unpacked(sink, lambda said: unreadable(node, said)))
+        flow = Flow(sink=unpacked(sink, lambda message: unreadable_logs_error(node, message)))
         try:
             output = self.book.fleet[node].run(
                 command, check=False, timeout_s=self.book.params.backup_timeout, flow=flow
             )
         except CommandFailed as error:
-            raise unreadable(node, error.seen or error.what) from None
+            raise unreadable_logs_error(node, error.seen or error.what) from None
         if not output.ok:
-            raise unreadable(node, output.stderr)
+            raise unreadable_logs_error(node, output.stderr)
 
 
 def _rows(book: Book, run: ArchiveRun, seconds: float) -> list[Check]:
     """Report the state of the archive. Anything that blocks restores after the last backup is a failure."""
     log, (node, member) = run.log, next(iter(run.members.items()))
-    reach = replace(run.reaches[-1], pieces=(*run.reaches[-1].pieces, *run.new))
+    coverage = replace(run.reaches[-1], pieces=(*run.reaches[-1].pieces, *run.new))
 
-    def named(spans: Sequence[Span]) -> str:
+    def describe(spans: Sequence[Span]) -> str:
         return "; ".join(span_in_words(log.source, span) for span in spans)
 
     new = f"nothing is new since GTID {log.source}-{log.number}"
-    if spans := [piece.span for piece in run.new if piece.span]:
-        new = f"GTID {named(spans)}, {sum(piece.size for piece in run.new) / 1e6:,.1f} MB in {seconds:.1f} s"
+    if spans := [segment.span for segment in run.new if segment.span]:
+        new = f"GTID {describe(spans)}, {sum(segment.size for segment in run.new) / 1e6:,.1f} MB in {seconds:.1f} s"
     waited = f"{max(log.now - run.oldest.timestamp(), 0) + seconds:.0f} s" if run.oldest else "nothing waited"
     rows = [
         Check(node, "archived now", "what is new", new, True),
         Check("here", "longest outside the archive", "measured", waited, True),
         Check(
             "here", "moments that can be had", "from the last backup up to now",
-            f"{reach.earliest} to {reach.latest}", True,
+            f"{coverage.earliest} to {coverage.latest}", True,
         ),
     ]  # fmt: skip
-    if reach.lacks_replicated(followed_by_any(run.members)):
-        then = "point-in-time restore is unavailable on a standby" if member.follows else "take another backup"
+    if coverage.lacks_replicated(followed_by_any(run.members)):
+        advice = "point-in-time restore is unavailable on a standby" if member.follows else "take another backup"
         rows.append(Check(
-            "here", "received as a standby since the last backup", "nothing", f"transactions: {then}",
+            "here", "received as a standby since the last backup", "nothing", f"transactions: {advice}",
             bool(member.follows),
         ))  # fmt: skip
-    if before := [gap for gap in run.gaps() if gap[1] <= reach.number]:
-        rows.append(Check("here", "gaps before the last backup", "none", named(before), True))
-    after = [gap for gap in run.gaps() if gap[1] > reach.number]
+    if before := [gap for gap in run.gaps() if gap[1] <= coverage.number]:
+        rows.append(Check("here", "gaps before the last backup", "none", describe(before), True))
+    after = [gap for gap in run.gaps() if gap[1] > coverage.number]
     absent = ", ".join(name for name in book.params.members() if name not in run.members)
-    then = "take another backup" + (f", or archive again when {absent} is back" if absent else "")
+    advice = "take another backup" + (f", or archive again when {absent} is back" if absent else "")
     return [
         *rows,
-        equal("here", "gaps since the last backup", "none", f"{named(after)}: {then}" if after else "none"),
+        equal("here", "gaps since the last backup", "none", f"{describe(after)}: {advice}" if after else "none"),
     ]

@@ -1,4 +1,4 @@
-"""Finds statements in the archive, so that a restore can stop just before a mistake."""
+"""Find statements in the archive, so that a restore can stop just before a mistake."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import Segment, lacking, superseded
 from swarmbook.model.pitr import RecoveryTarget
 
-_SHOWN = 300
+_MAX_STATEMENT_CHARS = 300
 #: The binary log holds the passwords of account statements in plain text.
 _PASSWORD = re.compile(
     r"^(.*?\b(?:GRANT|USER)\b.*?\bIDENTIFIED\b|\s*SET PASSWORD\b|.*?\bSERVER\b.*?\bOPTIONS\b).*", re.I
@@ -57,40 +57,45 @@ def find_statements(
         WorldError: A segment is damaged.
     """
     skipped, searched = set(superseded(pieces)), list[Segment]()
-    for piece in reversed(pieces):
-        if most <= 0 or (since and piece.time < since):
+    for segment in reversed(pieces):
+        if most <= 0 or (since and segment.time < since):
             return
-        if piece.span and piece not in skipped:
+        if segment.span and segment not in skipped:
             new = lacking(
-                (each for each in searched if each.history == piece.history), piece.span[0] - 1, piece.span[1]
+                (each for each in searched if each.history == segment.history), segment.span[0] - 1, segment.span[1]
             )
-            found = _search(restic, piece, new, _normal(text), most, since) if new else []
-            searched.append(piece)
-            most -= len(found)
-            yield from found
+            matches = _search(restic, segment, new, _normalize(text), most, since) if new else []
+            searched.append(segment)
+            most -= len(matches)
+            yield from matches
 
 
 def _search(
-    restic: Restic, piece: Segment, spans: Sequence[tuple[int, int]], text: str, most: int, since: datetime | None
+    restic: Restic, segment: Segment, spans: Sequence[tuple[int, int]], text: str, most: int, since: datetime | None
 ) -> list[ArchivedStatement]:
-    found: deque[Statement] = deque(maxlen=most)
+    matches: deque[Statement] = deque(maxlen=most)
 
-    def consider(one: Statement) -> None:
-        wanted = any(first <= one.number <= last for first, last in spans) and not (since and one.started < since)
-        if wanted and text in _normal(one.text):
-            found.append(one)
+    def consider(statement: Statement) -> None:
+        in_range = any(first <= statement.number <= last for first, last in spans) and not (
+            since and statement.started < since
+        )
+        if in_range and text in _normalize(statement.text):
+            matches.append(statement)
 
-    read_segment(restic, piece, Reader(piece.source, on_statement=consider))
+    read_segment(restic, segment, Reader(segment.source, on_statement=consider))
     return [
         ArchivedStatement(
-            f"{piece.source}-{one.number}",
-            one.started,
-            cut(plain(mask(_PASSWORD.sub(r"\1 ...", " ".join(one.text.split())[: 4 * _SHOWN]))), _SHOWN),
-            str(RecoveryTarget(None, piece.source, one.number - 1, piece.history[:8])),
+            f"{segment.source}-{statement.number}",
+            statement.started,
+            cut(
+                plain(mask(_PASSWORD.sub(r"\1 ...", " ".join(statement.text.split())[: 4 * _MAX_STATEMENT_CHARS]))),
+                _MAX_STATEMENT_CHARS,
+            ),
+            str(RecoveryTarget(None, segment.source, statement.number - 1, segment.history[:8])),
         )
-        for one in reversed(found)
+        for statement in reversed(matches)
     ]
 
 
-def _normal(text: str) -> str:
+def _normalize(text: str) -> str:
     return " ".join(text.replace("`", "").casefold().split())

@@ -11,12 +11,12 @@ from swarmbook.base.errors import OutOfOrder
 from swarmbook.base.text import many
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.components.backup.fetch import fetch, removed, require_room, require_series
-from swarmbook.components.backup.metrics import BackupMetric, tell
-from swarmbook.components.backup.repository import contents_of, in_words, owner_of, repository_of
+from swarmbook.components.backup.fetch import cleanup_command, fetch, require_room, require_series
+from swarmbook.components.backup.metrics import BackupMetric, publish_metric
+from swarmbook.components.backup.repository import contents_of, describe_snapshot, owner_of, repository_of
 from swarmbook.components.backup.restic import Contents
-from swarmbook.components.backup.source import source_among
-from swarmbook.components.backup.temporary_server import LOGIN, started
+from swarmbook.components.backup.source import choose_backup_source
+from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.images.delivery import image_there
@@ -27,13 +27,13 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
 _CONTAINER, _FOLDER = "swarmbook-trial", "trial"
-#: Each server's own, or of the moment.
-_OWN = ("mysql.", "sys.", "swarmbook.", "swarmbook_verify.")
-_MOST = 100_000
+#: Schemas that are not compared, because their contents differ between servers or change constantly.
+_SYSTEM_SCHEMAS = ("mysql.", "sys.", "swarmbook.", "swarmbook_verify.")
+_MAX_TABLES = 100_000
 _FAILED = "failed"
 
-#: ``CHECK TABLE`` and ``CHECKSUM TABLE`` for each table, made by the server itself.
-_EACH = (
+#: Generates a ``CHECK TABLE`` or ``CHECKSUM TABLE`` statement for each table.
+_PER_TABLE_SQL = (
     "SELECT CONCAT('{verb} TABLE `', REPLACE(table_schema, '`', '``'), '`.`', REPLACE(table_name, '`', '``'), '`;') FROM information_schema.tables "
     "WHERE table_type NOT IN ({skipped}) AND table_schema NOT IN ('information_schema', 'performance_schema', 'sys') ORDER BY table_schema, table_name"
 )
@@ -43,27 +43,22 @@ _SKIPPED = {"CHECK": "'VIEW'", "CHECKSUM": "'VIEW', 'SEQUENCE'"}
 
 @dataclass(frozen=True)
 class TableReport:
-    """What a server says of its tables.
-
-    Args:
-        tables: By name: what CHECK TABLE said; OK where all is well.
-        sums: By name: the checksum.
-    """
+    """The ``CHECK TABLE`` results (``OK`` for a healthy table) and the checksums, by table name."""
 
     tables: Mapping[str, str]
     sums: Mapping[str, str]
 
     @property
-    def wrong(self) -> dict[str, str]:
-        """Those that are not as they should be, and why."""
+    def problems(self) -> dict[str, str]:
+        """The damaged or unreadable tables, each with the reason."""
         unread = {name: "it could not be read" for name, value in self.sums.items() if value == "NULL"}
-        return unread | {name: said for name, said in self.tables.items() if said != "OK"}
+        return unread | {name: message for name, message in self.tables.items() if message != "OK"}
 
 
-def _sql(name: str, login: Sequence[str], verb: str) -> Script:
-    """Build the command that has a server do something with each of its tables."""
+def _per_table_command(name: str, login: Sequence[str], verb: str) -> Script:
+    """Build the command that runs ``CHECK`` or ``CHECKSUM`` on every table."""
     client = ["mariadb", *login, "--batch", "--skip-column-names", "--default-character-set=utf8mb4"]
-    sql = _EACH.format(verb=verb, skipped=_SKIPPED[verb])
+    sql = _PER_TABLE_SQL.format(verb=verb, skipped=_SKIPPED[verb])
     # A statement that fails prints no row, so its table would otherwise go unnoticed.
     each = sh(
         "set -o pipefail; @{client} --raw -e @{sql} | @{client} || echo @{failed}",
@@ -75,36 +70,31 @@ def _sql(name: str, login: Sequence[str], verb: str) -> Script:
 
 
 def tables_read(name: str, login: Sequence[str], *, check: bool = True) -> Probe[TableReport]:
-    """Ask a server to check all of its tables, and for their checksums.
-
-    Args:
-        name: Its container.
-        login: Options by which its client logs in.
-        check: Off for the checksums alone.
-    """
-    checked = _sql(name, login, "CHECK") if check else sh(":")
+    """Build a probe that checks and checksums all tables in a container. With ``check=False``, it only checksums."""
+    checked = _per_table_command(name, login, "CHECK") if check else sh(":")
     return Probe(
-        sh("@!{check} | as checked\n@!{sums} | as sums", check=checked, sums=_sql(name, login, "CHECKSUM")), read_tables
+        sh(
+            "@!{check} | as checked\n@!{sums} | as sums",
+            check=checked,
+            sums=_per_table_command(name, login, "CHECKSUM"),
+        ),
+        parse_table_report,
     )
 
 
-def read_tables(facts: Facts) -> TableReport:
-    """Read the facts of :func:`tables_read`.
-
-    Raises:
-        ValueError: A fact is not what it should be.
-    """
-    if max(len(facts["checked"]), len(facts["sums"])) > _MOST:
+def parse_table_report(facts: Facts) -> TableReport:
+    """Parse the output of :func:`tables_read`, or raise ValueError if it is malformed."""
+    if max(len(facts["checked"]), len(facts["sums"])) > _MAX_TABLES:
         raise ValueError("too many tables")
     failed = _FAILED in (*facts["checked"], *facts["sums"])
     tables = {"the remaining tables": "a statement failed before they were read"} if failed else {}
     checked, summed = ([each for each in facts[key] if each not in ("", _FAILED)] for key in ("checked", "sums"))
     for each in checked:
-        name, _, kind, said = (line(part) for part in each.split("\t", 3))
-        # A note says that an engine knows no check; whatever else is said first is worth more than the OK at the end.
-        good = kind in ("status", "note") and (said == "OK" or "doesn't support check" in said)
+        name, _, kind, message = (line(part) for part in each.split("\t", 3))
+        # Accept the note that an engine does not support checks. Any other message takes priority over a final OK.
+        good = kind in ("status", "note") and (message == "OK" or "doesn't support check" in message)
         if tables.get(name, "OK") == "OK":
-            tables[name] = "OK" if good else f"{kind}: {said}"
+            tables[name] = "OK" if good else f"{kind}: {message}"
     sums = {}
     for each in summed:
         name, value = (line(part) for part in each.split("\t", 1))
@@ -112,43 +102,33 @@ def read_tables(facts: Facts) -> TableReport:
     return TableReport(tables, sums)
 
 
-def compared(trial: TableReport, living: TableReport) -> tuple[int, list[str]]:
-    """Compare the checksums of the application's tables: how many are equal, and which are not.
-
-    Args:
-        trial: What was restored.
-        living: The member.
-    """
-    names = {name for name in (*trial.sums, *living.sums) if not name.startswith(_OWN)}
-    other = sorted(name for name in names if trial.sums.get(name) != living.sums.get(name))
-    return len(names) - len(other), other
+def compare_checksums(restored: TableReport, live: TableReport) -> tuple[int, list[str]]:
+    """Compare the application tables' checksums. Return the number that match, and the names that differ."""
+    names = {name for name in (*restored.sums, *live.sums) if not name.startswith(_SYSTEM_SCHEMAS)}
+    different = sorted(name for name in names if restored.sums.get(name) != live.sums.get(name))
+    return len(names) - len(different), different
 
 
 @dataclass(frozen=True)
-class _At:
-    """Where a member stands, and what is free on its disk."""
+class _MemberPosition:
+    """A member's position, and the free space on its disk in bytes."""
 
     position: str
     free: int
 
 
-def at(name: str, folder: str) -> Probe[_At]:
-    """Ask where a member stands, and what is free there.
-
-    Args:
-        name: Its container.
-        folder: Its data folder.
-    """
+def at(name: str, folder: str) -> Probe[_MemberPosition]:
+    """Build a probe for the position of the member in a container, and the free space in its data folder."""
     script = sh(
         "docker exec @{name} galera-status 2>/dev/null | as wsrep\ndf --output=avail -B1 @{folder} | tail -n 1 | tr -d ' ' | as free",
         name=name,
         folder=folder,
     )
 
-    def read(facts: Facts) -> _At:
-        said = json.loads("".join(facts["wsrep"]) or "{}")
-        return _At(
-            f"{said.get('cluster_state_uuid', '')}:{said.get('last_committed', '')}", number("".join(facts["free"]))
+    def read(facts: Facts) -> _MemberPosition:
+        status = json.loads("".join(facts["wsrep"]) or "{}")
+        return _MemberPosition(
+            f"{status.get('cluster_state_uuid', '')}:{status.get('last_committed', '')}", number("".join(facts["free"]))
         )
 
     return Probe(script, read)
@@ -156,12 +136,12 @@ def at(name: str, folder: str) -> Probe[_At]:
 
 @look(hosts=1, traces="a temporary container and the restored data directory")
 def prove(book: Book) -> Table | list[Check]:
-    """Restore the latest backup for a trial, and read every table of it."""
+    """Run a test restore of the latest backup, and read every table in it."""
     params = book.params
     if not params.backup_verify:
         return Table(["test restore"], [["skipped, because backup_verify is false"]])
-    restic, found = repository_of(book), contents_of(book) or Contents()
-    snapshot = chosen(found.snapshots, "latest", owner_of(book))
+    restic, contents = repository_of(book), contents_of(book) or Contents()
+    snapshot = chosen(contents.snapshots, "latest", owner_of(book))
     if snapshot is None:
         raise OutOfOrder(
             "there is no backup to run a test restore on",
@@ -171,33 +151,33 @@ def prove(book: Book) -> Table | list[Check]:
             code=Code.SNAPSHOT_UNKNOWN,
         )
     require_series(params.mariadb_version, snapshot, restic.repository)
-    says = ask_agents(book, all_of_them=False)
-    node = source_among(says, len(params.members()), writer_among(params, says))
-    host, folder, member = book.fleet[node], data_folder(params), says[node].container
+    agents = ask_agents(book, all_of_them=False)
+    node = choose_backup_source(agents, len(params.members()), writer_among(params, agents))
+    host, folder, member = book.fleet[node], data_folder(params), agents[node].container
     before = host.ask(at(member, folder))
     require_room({node: before.free}, snapshot, {})
     image, work = image_there(book, "galera"), f"{folder}/{_FOLDER}"
     with book.cluster.lock(f"{book.phase}: trial"):
         try:
             fetch(book, restic, node, snapshot, image, _CONTAINER, work)
-            trial = _tables_of_trial(book, host, image, work)
+            restored = _check_restored_tables(book, host, image, work)
         finally:
-            host.run(removed(_CONTAINER, work), check=False)
+            host.run(cleanup_command(_CONTAINER, work), check=False)
         rows = [
-            Check(node, "restored for a trial", "a server starts on it", in_words(snapshot), True),
+            Check(node, "restored for a trial", "a server starts on it", describe_snapshot(snapshot), True),
             equal(
                 node, "tables that are not well", "none",
-                "; ".join(f"{name}: {said}" for name, said in trial.wrong.items()) or "none",
+                "; ".join(f"{name}: {message}" for name, message in restored.problems.items()) or "none",
             ),
-            Check(node, "tables read", "all", many(len(trial.tables), "table"), bool(trial.tables)),
+            Check(node, "tables read", "all", many(len(restored.tables), "table"), bool(restored.tables)),
         ]  # fmt: skip
-        rows.append(_against_member(book, host, member, folder, snapshot, trial))
+        rows.append(_compare_with_member(book, host, member, folder, snapshot, restored))
         if all(row.ok for row in rows):
-            tell(book, host.name, BackupMetric.VERIFIED, snapshot.time)
+            publish_metric(book, host.name, BackupMetric.VERIFIED, snapshot.time)
     book.keep_files(
         {
             "backup-tables.json": json.dumps(
-                {"snapshot": snapshot.id, "position": snapshot.position, "checksums": dict(trial.sums)}, indent=2
+                {"snapshot": snapshot.id, "position": snapshot.position, "checksums": dict(restored.sums)}, indent=2
             )
             + "\n"
         }
@@ -205,25 +185,27 @@ def prove(book: Book) -> Table | list[Check]:
     return rows
 
 
-def _tables_of_trial(book: Book, host: Host, image: str, work: str) -> TableReport:
-    """Start a server on what was restored, without a network, and ask it."""
-    started(
+def _check_restored_tables(book: Book, host: Host, image: str, work: str) -> TableReport:
+    """Start a server without a network on the restored data, and check its tables."""
+    start_server(
         book, host, _CONTAINER, image, work, ["--tmpdir=/tmp"], "take another backup: swarmbook backup PARAMS --verify"
     )
     return host.ask(tables_read(_CONTAINER, LOGIN), timeout_s=book.params.backup_timeout)
 
 
-def _against_member(book: Book, host: Host, member: str, folder: str, snapshot: Snapshot, trial: TableReport) -> Check:
-    """Compare with the member, where nothing was committed since the backup."""
-    name, wanted = "checksums, against the member's", "the same for every table"
+def _compare_with_member(
+    book: Book, host: Host, member: str, folder: str, snapshot: Snapshot, restored: TableReport
+) -> Check:
+    """Compare the checksums with those of a live member, if nothing was committed since the backup."""
+    name, expected = "checksums, against the member's", "the same for every table"
     for _ in range(2):
         if host.ask(at(member, folder)).position != snapshot.position:
-            return Check(host.name, name, wanted, "not comparable: there were commits since the backup", True)
-        living = host.ask(tables_read(member, ["--user=root"], check=False), timeout_s=book.params.backup_timeout)
+            return Check(host.name, name, expected, "not comparable: there were commits since the backup", True)
+        live = host.ask(tables_read(member, ["--user=root"], check=False), timeout_s=book.params.backup_timeout)
         if host.ask(at(member, folder)).position == snapshot.position:
-            equal_, other = compared(trial, living)
+            matching, different = compare_checksums(restored, live)
             return Check(
-                host.name, name, wanted,
-                f"different: {', '.join(other)}" if other else f"the same for {many(equal_, 'table')}", not other,
+                host.name, name, expected,
+                f"different: {', '.join(different)}" if different else f"the same for {many(matching, 'table')}", not different,
             )  # fmt: skip
-    return Check(host.name, name, wanted, "not comparable: there were commits meanwhile", True)
+    return Check(host.name, name, expected, "not comparable: there were commits meanwhile", True)

@@ -15,20 +15,20 @@ from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
 from swarmbook.components.backup.logs import BinlogPosition, Member, followed_by_any
-from swarmbook.components.backup.mbstream import BackupInfo, Broken, Reader
-from swarmbook.components.backup.metrics import BackupMetric, tell
-from swarmbook.components.backup.pipes import poured_out
+from swarmbook.components.backup.mbstream import BackupInfo, InvalidBackupStream, Reader
+from swarmbook.components.backup.metrics import BackupMetric, publish_metric
+from swarmbook.components.backup.pipes import stream_from_pipe
 from swarmbook.components.backup.repository import (
     contents_of,
-    in_words,
+    describe_snapshot,
     owner_of,
     place_of_backups,
-    remember,
+    record_repository_use,
     repository_of,
     snapshots_table,
 )
 from swarmbook.components.backup.restic import Contents, Restic
-from swarmbook.components.backup.source import caught_up, source_among, survey
+from swarmbook.components.backup.source import choose_backup_source, first_caught_up, responding_members
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import member_name, of_service, service_name
@@ -44,26 +44,26 @@ from swarmbook.ssh.compression import PACK, unpacked
 from swarmbook.ssh.probe import Probe, line
 
 _PIPE = "backup.stream"
-#: Characters of what mariadb-backup has said last that an error carries.
-_LAST_WORDS = 2000
+#: The number of trailing characters of mariadb-backup's output to include in an error.
+_MAX_OUTPUT_CHARS = 2000
 
 
 @dataclass(frozen=True)
 class Backups:
-    """The repository, and what a backup is taken of.
+    """The state of the repository, and the member to back up.
 
     Args:
-        place: The repository.
-        there: It exists.
-        opened: When this notebook was opened; a snapshot that is newer is its own.
-        snapshots: All that are ours, the oldest first.
-        pieces: Of the archive of binary logs.
-        source: The node from whose member a backup is taken.
-        container: That member's.
-        owner: Whose the cluster's snapshots are.
-        wrong: What restic's own check has found, once a snapshot was taken.
+        place: The repository's address.
+        there: Whether the repository exists.
+        opened: When this notebook was opened. A newer snapshot counts as this run's backup.
+        snapshots: All swarmbook backups in the repository, oldest first.
+        pieces: The archive segments.
+        source: The node whose member supplies the backup.
+        container: That member's container.
+        owner: The owner tag of this cluster's snapshots.
+        wrong: The errors from ``restic check``, which runs once a backup exists.
         left_out: Tables whose rows a backup of one member may lack.
-        takes: This run takes a new backup.
+        takes: Whether this run takes a new backup.
     """
 
     place: str
@@ -80,41 +80,41 @@ class Backups:
 
     @property
     def repeated(self) -> list[Segment]:
-        """This cluster's segments that a merged segment repeats."""
-        return superseded([one for one in self.pieces if one.owner == self.owner])
+        """This cluster's segments that are superseded by a merged segment."""
+        return superseded([each for each in self.pieces if each.owner == self.owner])
 
     @property
     def own(self) -> list[Snapshot]:
-        """Those of this cluster."""
-        return [one for one in self.snapshots if one.owner == self.owner]
+        """This cluster's backups."""
+        return [each for each in self.snapshots if each.owner == self.owner]
 
     @property
     def taken(self) -> Snapshot | None:
         """The backup taken since this notebook was opened, or the latest backup if this run takes none."""
-        complete = (one for one in reversed(self.own) if one.complete)
-        return next((one for one in complete if one.time >= self.opened or not self.takes), None)
+        complete = (each for each in reversed(self.own) if each.complete)
+        return next((each for each in complete if each.time >= self.opened or not self.takes), None)
 
     def too_old(self, params: Params) -> tuple[list[Snapshot], list[Segment]]:
         """Return the backups and segments that expire by age."""
         # A restore to the start of the period needs the segments since the backup before it.
         logs = timedelta(days=params.archive_days, hours=2 * params.backup_hours)
-        pieces = [one for one in self.pieces if one.owner == self.owner]
+        pieces = [each for each in self.pieces if each.owner == self.owner]
         return expired_by_age(self.own, pieces, self.opened - timedelta(days=params.backup_days), self.opened - logs)
 
 
 @look(hosts=0)
 def snapshots(book: Book) -> Table:
-    """List what is in the repository."""
+    """List the snapshots in the repository."""
     return snapshots_table((contents_of(book) or Contents()).snapshots)
 
 
 class TakeBackup(Step[Backups, Params]):
-    """Take a backup, forget those that are kept no longer, and have restic check its repository.
+    """Take a backup, remove expired backups, and run ``restic check``.
 
     Raises:
-        OutOfOrder: No member runs.
-        WorldError: No member may be taken for it; the repository does not open; or the backup has failed: then there is
-            no snapshot.
+        OutOfOrder: No member is running.
+        WorldError: No member can supply the backup, the repository cannot be opened, or the backup failed. No snapshot
+            is saved then.
     """
 
     name = "backup"
@@ -123,11 +123,11 @@ class TakeBackup(Step[Backups, Params]):
         return 1
 
     def observe(self, book: Book) -> Backups:
-        params, there = book.params, contents_of(book, required=book.params.backup_maintain)
-        found = there or Contents()
+        params, existing = book.params, contents_of(book, required=book.params.backup_maintain)
+        contents = existing or Contents()
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
         seen = Backups(
-            place_of_backups(book), there is not None, opened, tuple(found.snapshots), tuple(found.pieces),
+            place_of_backups(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.pieces),
             owner=owner_of(book), takes=not params.backup_maintain,
         )  # fmt: skip
         if not seen.takes:
@@ -136,9 +136,9 @@ class TakeBackup(Step[Backups, Params]):
             nodes = [node for node in params.members() if member_name(params, node) == seen.taken.member]
             left_out = book.fleet[nodes[0]].ask(unreplicated(service_name(params, nodes[0]))) if nodes else ()
             return replace(seen, wrong=repository_of(book).check(), left_out=left_out)
-        says = ask_agents(book, all_of_them=False)
-        source = source_among(says, len(params.members()), writer_among(params, says))
-        return replace(seen, source=source, container=says[source].container)
+        agents = ask_agents(book, all_of_them=False)
+        source = choose_backup_source(agents, len(params.members()), writer_among(params, agents))
+        return replace(seen, source=source, container=agents[source].container)
 
     def want(self, book: Book, seen: Backups) -> Params:
         return book.params
@@ -149,17 +149,17 @@ class TakeBackup(Step[Backups, Params]):
             changes.append(Change(seen.source, Action.BACKUP, (seen.place,)))
         if wanted.with_backups:
             backups, pieces = seen.too_old(wanted)
-            things = (str(len(pieces)), *(one.short for one in backups))
-            return changes + ([Change("here", Action.EXPIRE_BACKUPS, things)] if backups or pieces else [])
+            details = (str(len(pieces)), *(each.short for each in backups))
+            return changes + ([Change("here", Action.EXPIRE_BACKUPS, details)] if backups or pieces else [])
         if not changes:
             return []
         if wanted.backup_keep:
             changes.append(Change("here", Action.FORGET_BACKUPS, (wanted.backup_keep,)))
         if seen.repeated:
             changes.append(Change("here", Action.REMOVE_MERGED, (str(len(seen.repeated)),)))
-        # Of a run that was killed.
-        broken = tuple(one.short for one in seen.own if not one.complete)
-        return changes + ([Change("here", Action.REMOVE_BROKEN, broken)] if broken else [])
+        # A killed run can leave incomplete backups.
+        incomplete = tuple(each.short for each in seen.own if not each.complete)
+        return changes + ([Change("here", Action.REMOVE_BROKEN, incomplete)] if incomplete else [])
 
     def apply(self, book: Book, wanted: Params, seen: Backups, changes: list[Change]) -> None:
         restic = repository_of(book)
@@ -167,16 +167,16 @@ class TakeBackup(Step[Backups, Params]):
             if todo.take(Action.MAKE_REPOSITORY):
                 restic.make()
             for change in todo.take(Action.BACKUP):
-                _take(book, restic, change.host, seen.container)
+                _take_backup(book, restic, change.host, seen.container)
             ids = [name for change in todo.take(Action.REMOVE_BROKEN) for name in change.things]
             if todo.take(Action.REMOVE_MERGED):
-                ids += [one.id for one in seen.repeated]
+                ids += [each.id for each in seen.repeated]
             if todo.take(Action.EXPIRE_BACKUPS):
                 restic.forget(_ids(*seen.too_old(wanted)))
             elif todo.take(Action.FORGET_BACKUPS):
-                found = contents_of(book) or Contents()
+                contents = contents_of(book) or Contents()
                 start = datetime.now(timezone.utc) - timedelta(days=wanted.archive_days)
-                backups, pieces = expired(found.snapshots, found.pieces, seen.owner, wanted.backup_keep, start)
+                backups, pieces = expired(contents.snapshots, contents.pieces, seen.owner, wanted.backup_keep, start)
                 restic.forget(list(dict.fromkeys([*ids, *_ids(backups, pieces)])))
             else:
                 # Without a policy the repository may be append-only. The checks report what could not be removed.
@@ -185,19 +185,21 @@ class TakeBackup(Step[Backups, Params]):
 
     def verify(self, wanted: Params, seen: Backups) -> list[Check]:
         taken = seen.taken
-        rows = [Check("here", "the backup", "complete", in_words(taken) if taken else "none", taken is not None)]
+        rows = [
+            Check("here", "the backup", "complete", describe_snapshot(taken) if taken else "none", taken is not None)
+        ]
         if taken is not None:
             rows += [
                 Check("here", "taken from", "a Synced member", taken.member, bool(taken.member)),
-                Check("here", "size and time", "measured", _measured(taken), taken.size > 0),
+                Check("here", "size and time", "measured", _size_and_speed(taken), taken.size > 0),
                 Check("here", "position", "known", taken.position or "unknown", bool(taken.position)),
             ]
-        whole = sum(one.complete for one in seen.own)
+        complete_count = sum(each.complete for each in seen.own)
         rows.append(equal("here", "restic's check of the repository", "no errors", seen.wrong or "no errors"))
         rows.append(Check(
             "here", "snapshots of this cluster", "1 or more, all complete",
-            f"{whole} complete, {len(seen.own) - whole} incomplete",
-            whole > 0 and (whole == len(seen.own) or not wanted.backup_keep or wanted.with_backups),
+            f"{complete_count} complete, {len(seen.own) - complete_count} incomplete",
+            complete_count > 0 and (complete_count == len(seen.own) or not wanted.backup_keep or wanted.with_backups),
         ))  # fmt: skip
         if seen.repeated and not wanted.backup_keep and not wanted.with_backups:
             rows.append(Check(
@@ -222,11 +224,15 @@ take = TakeBackup()
 
 def _ids(backups: list[Snapshot], pieces: list[Segment]) -> list[str]:
     """List the snapshots to remove. Markers come first, so that an interruption leaves only incomplete backups."""
-    ids = [*(one.marker for one in backups if one.marker), *(one.id for one in backups), *(one.id for one in pieces)]
+    ids = [
+        *(each.marker for each in backups if each.marker),
+        *(each.id for each in backups),
+        *(each.id for each in pieces),
+    ]
     return list(dict.fromkeys(ids))
 
 
-#: Galera replicates the rows of other engines only if wsrep_mode says so, and MEMORY tables are never in a backup.
+#: Galera replicates other engines' rows only if wsrep_mode enables that, and MEMORY tables are never in a backup.
 _UNREPLICATED = (
     "SELECT CONCAT(table_schema, '.', table_name, ' (', engine, ')') FROM information_schema.tables "
     "WHERE table_schema NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND engine NOT IN ('InnoDB', 'BLACKHOLE') "
@@ -235,11 +241,7 @@ _UNREPLICATED = (
 
 
 def unreplicated(service: str) -> Probe[tuple[str, ...]]:
-    """List the tables whose rows a backup of one member may lack.
-
-    Args:
-        service: The member's service.
-    """
+    """Build a probe that lists the tables whose rows a backup of one member may lack."""
     script = sh(
         """tables=$(docker exec "$(@!{running} -q | head -n 1)" mariadb --user=root --batch --skip-column-names -e @{sql}) || tables='could not be checked'
 echo "$tables" | as tables""",
@@ -249,12 +251,13 @@ echo "$tables" | as tables""",
     return Probe(script, lambda facts: tuple(line(each) for each in facts["tables"] if each))
 
 
-def _measured(snapshot: Snapshot) -> str:
+def _size_and_speed(snapshot: Snapshot) -> str:
     rate = snapshot.size / 1e6 / max(snapshot.seconds, 0.1)
     return f"{snapshot.size / 1e6:,.1f} MB in {snapshot.seconds:.1f} s, {rate:,.0f} MB/s"
 
 
-#: As the server's own user, whom it lets in by its socket. It writes nothing where it says that it would: it streams.
+#: Runs as the mysql user, which authenticates through the Unix socket. With --stream, nothing is written to the target
+#: directory.
 BACKUP = sh(
     "mariadb-backup --defaults-file=/run/galera/my.cnf --backup --stream=mbstream --galera-info --user=mysql "
     "--target-dir=/var/lib/galera/tmp/backup"
@@ -262,71 +265,66 @@ BACKUP = sh(
 
 
 def command(container: str, folder: str) -> Script:
-    """Build the command that streams a member's data, packed.
-
-    Args:
-        container: The member's.
-        folder: Its data folder on the node, which the container has as /var/lib/galera.
-    """
+    """Build the command that streams a compressed backup. ``folder`` is the member's data folder on the node."""
     streams = sh("@!{backup} | @!{pack} > @{pipe}", backup=BACKUP, pack=PACK, pipe=f"/var/lib/galera/{_PIPE}")
     run = sh(
         "docker exec --user mysql @{container} bash -o pipefail -c @{streams}", container=container, streams=streams
     )
-    return poured_out(run, f"{folder}/{_PIPE}")
+    return stream_from_pipe(run, f"{folder}/{_PIPE}")
 
 
-def _take(book: Book, restic: Restic, node: str, container: str) -> None:
+def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
     """Stream a backup into a new snapshot, and then store its completion marker."""
     params = book.params
     member, token = member_name(params, node), secrets.token_hex(8)
-    about = Snapshot(
+    template = Snapshot(
         "", datetime.now(timezone.utc), book.cluster.name, params.mariadb_cluster_name, member, token=token
     )
 
     def copy(write: Callable[[bytes], None]) -> Snapshot:
-        began, reader = time.monotonic(), Reader()
-        followed = followed_by_any(survey(book))
+        started, reader = time.monotonic(), Reader()
+        followed = followed_by_any(responding_members(book))
         # A reader may lag, and the backup must hold everything that was committed before it began.
-        _, log = caught_up(book, {node: Member(container, BinlogPosition(False))})
+        _, log = first_caught_up(book, {node: Member(container, BinlogPosition(False))})
 
-        def sink(piece: bytes) -> None:
+        def sink(chunk: bytes) -> None:
             try:
-                reader.feed(piece)
-            except Broken as error:
-                raise _failed(node, str(error)) from None
-            write(piece)
+                reader.feed(chunk)
+            except InvalidBackupStream as error:
+                raise _backup_error(node, str(error)) from None
+            write(chunk)
 
         try:
             output = book.fleet[node].run(
                 command(container, data_folder(params)),
                 check=False,
                 timeout_s=params.backup_timeout,
-                flow=Flow(sink=unpacked(sink, lambda said: _failed(node, said))),
+                flow=Flow(sink=unpacked(sink, lambda message: _backup_error(node, message))),
             )
         except CommandFailed as error:
-            raise _failed(node, error.seen or error.what) from None
+            raise _backup_error(node, error.seen or error.what) from None
         if not output.ok or "completed OK!" not in output.stderr:
-            raise _failed(node, output.stderr)
-        return _whole(node, reader).completing(about, time.monotonic() - began, log.source, followed)
+            raise _backup_error(node, output.stderr)
+        return _finish_stream(node, reader).completing(template, time.monotonic() - started, log.source, followed)
 
-    done = restic.back_up(about, copy)
-    remember(book)
-    tell(book, node, BackupMetric.TAKEN, done.time)
+    result = restic.back_up(template, copy)
+    record_repository_use(book)
+    publish_metric(book, node, BackupMetric.TAKEN, result.time)
 
 
-def _whole(node: str, reader: Reader) -> BackupInfo:
+def _finish_stream(node: str, reader: Reader) -> BackupInfo:
     try:
         return reader.end()
-    except Broken as error:
-        raise _failed(node, str(error)) from None
+    except InvalidBackupStream as error:
+        raise _backup_error(node, str(error)) from None
 
 
-def _failed(node: str, said: str) -> WorldError:
+def _backup_error(node: str, output: str) -> WorldError:
     return WorldError(
         f"the backup of the member on {node} failed; no snapshot was saved",
         where=node,
         wanted='mariadb-backup finishes with "completed OK!"',
-        seen=mask(said.strip()[-_LAST_WORDS:]) or "nothing",
+        seen=mask(output.strip()[-_MAX_OUTPUT_CHARS:]) or "nothing",
         next=f"swarmbook logs PARAMS {node}; then: swarmbook backup PARAMS",
         code=Code.BACKUP_FAILED,
     )

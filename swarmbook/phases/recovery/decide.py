@@ -1,4 +1,4 @@
-"""Which member the cluster continues from when none is serving, and what an operator's choice loses. Pure.
+"""Choose the member to recover from after a full outage, and count what an operator's choice loses. Pure.
 
 The rule is :func:`swarmbook.agent.history.choose`, which the members themselves follow. This module adds what only the
 control host knows: the positions that swarmbook recorded while the members were serving.
@@ -20,15 +20,15 @@ class MemberState:
     """The state of one member.
 
     Args:
-        reached: Its node answers. Otherwise nothing else is known.
-        silence: Why its node does not answer.
+        reached: Its node responds. If not, the other fields are unknown.
+        silence: Why its node does not respond.
         data: It has a datadir.
-        position: How far its data goes; None if that is unknown.
+        position: Its last committed position, or None if that is unknown.
         clean: It stopped cleanly.
         unsafe: InnoDB opens its data, but Galera does not trust it.
         broken_off: A state transfer to it did not finish.
         before: Its position when it requested that transfer, if it recorded one.
-        unreadable: Its server could not determine its position. Only its next container tries again.
+        unreadable: Its server could not determine its position. Only a new container tries again.
         serves: It is in a primary component.
         survives: Its server is running outside a primary component.
         supervised: Its container is running, with an image later than release 0.1.0.
@@ -70,11 +70,9 @@ class MemberState:
 
 @dataclass(frozen=True)
 class Loss:
-    """What is lost if the cluster continues from a member.
+    """The transactions that are lost if the cluster continues from a member.
 
-    Args:
-        transactions: How many transactions; None if they cannot be counted.
-        why: What is known about them.
+    ``transactions`` is their number, or None if they cannot be counted. ``why`` explains the result.
     """
 
     transactions: int | None
@@ -88,17 +86,17 @@ class Loss:
 
 @dataclass(frozen=True)
 class Verdict:
-    """What is to be done.
+    """The recovery decision.
 
     Args:
-        chosen: The member to continue from; empty if there is none.
-        living: Its running server becomes the primary component. Only for release 0.1.0, which cannot restart it in
-            place.
+        chosen: The member to continue from, or empty if there is none.
+        living: Promote the chosen member's running server to a primary component. Only for release 0.1.0, which cannot
+            restart the server in place.
         why: The reason for the choice, or why none is needed.
         refused: The reasons why no member can be chosen.
-        behind: How many transactions each other member lacks; None if it needs a full state transfer.
+        behind: How many transactions each other member lacks, or None if it needs a full state transfer.
         stuck: The other members of release 0.1.0 whose servers are running outside a primary component.
-        loss: What may be lost. None unless an operator has overruled; the cluster then starts a new history.
+        loss: The possible data loss if an operator forced the choice. The cluster then starts a new history.
     """
 
     chosen: str = ""
@@ -135,19 +133,15 @@ def decide(members: Mapping[str, MemberState], known: Mapping[str, Position], pr
         return Verdict(refused=choice.obstacles)
     best = members[choice.best].position
     assert best is not None
-    if beyond := sorted({str(at) for at in known.values() if at.uuid != best.uuid or at.seqno > best.seqno}):
-        return Verdict(refused=(f"the cluster previously reached {beyond[-1]}, but no member is now beyond {best}",))
-    return _continues(members, choice.best, f"no other member is ahead of its position {best}")
+    if higher := sorted(
+        {str(position) for position in known.values() if position.uuid != best.uuid or position.seqno > best.seqno}
+    ):
+        return Verdict(refused=(f"the cluster previously reached {higher[-1]}, but no member is now beyond {best}",))
+    return _verdict_for(members, choice.best, f"no other member is ahead of its position {best}")
 
 
 def overrule(members: Mapping[str, MemberState], known: Mapping[str, Position], name: str) -> Verdict:
-    """Continue from the member that an operator has chosen, and count what is lost.
-
-    Args:
-        members: All members, by node.
-        known: The last position that was recorded for each member while it was serving.
-        name: The chosen member.
-    """
+    """Continue from the member that an operator has named, and count what is lost. See :func:`decide`."""
     verdict = decide(members, known, name)
     if verdict.chosen == name or not (verdict.chosen or verdict.refused):
         return verdict
@@ -156,50 +150,49 @@ def overrule(members: Mapping[str, MemberState], known: Mapping[str, Position], 
     if not members[name].usable:
         return Verdict(refused=(f"{name} has no usable data",))
     loss = loss_of(members, known, name)
-    return _continues(members, name, f"chosen by the operator; {loss} will be lost: {loss.why}", loss)
+    return _verdict_for(members, name, f"chosen by the operator; {loss} will be lost: {loss.why}", loss)
 
 
 def loss_of(members: Mapping[str, MemberState], known: Mapping[str, Position], name: str) -> Loss:
-    """Count the transactions that are lost if the cluster continues from a member.
-
-    Args:
-        members: All members, by node.
-        known: The last position that was recorded for each member while it was serving.
-        name: A member with a position.
-    """
-    own = members[name].position
-    assert own is not None
-    most, counted, uncounted = own.seqno, [], []
+    """Count the transactions that are lost if the cluster continues from the named member, which has a position."""
+    position = members[name].position
+    assert position is not None
+    highest, counted, uncounted = position.seqno, [], []
     for other, member in members.items():
-        at = member.holds.position
-        if other == name or at == NOTHING:
+        other_position = member.holds.position
+        if other == name or other_position == NOTHING:
             continue
-        if at is None:
+        if other_position is None:
             uncounted.append(f"the position of {other} is unknown")
-        elif at.uuid != own.uuid:
-            uncounted.append(f"{other} has a different history, up to {at}")
+        elif other_position.uuid != position.uuid:
+            uncounted.append(f"{other} has a different history, up to {other_position}")
         elif (seqno := divergence_point(members[name].holds, member.holds)) is not None:
-            uncounted.append(f"{other} has a divergent history from {seqno} to {at.seqno}")
-        elif at.seqno > own.seqno:
-            most = max(most, at.seqno)
-            counted.append(f"{other} reached {at.seqno}, but {name} is at {own.seqno}")
-    if (once := max((at.seqno for at in known.values() if at.uuid == own.uuid), default=-1)) > most:
-        most = once
-        counted.append(f"the cluster previously reached {once}")
-    if any(at.uuid != own.uuid for at in known.values()):
+            uncounted.append(f"{other} has a divergent history from {seqno} to {other_position.seqno}")
+        elif other_position.seqno > position.seqno:
+            highest = max(highest, other_position.seqno)
+            counted.append(f"{other} reached {other_position.seqno}, but {name} is at {position.seqno}")
+    if (
+        recorded := max(
+            (other_position.seqno for other_position in known.values() if other_position.uuid == position.uuid),
+            default=-1,
+        )
+    ) > highest:
+        highest = recorded
+        counted.append(f"the cluster previously reached {recorded}")
+    if any(other_position.uuid != position.uuid for other_position in known.values()):
         uncounted.append("the cluster previously had a different history")
     return Loss(
-        None if uncounted else most - own.seqno, "; ".join([*counted, *uncounted]) or "no other member is ahead"
+        None if uncounted else highest - position.seqno, "; ".join([*counted, *uncounted]) or "no other member is ahead"
     )
 
 
-def _continues(members: Mapping[str, MemberState], chosen: str, why: str, loss: Loss | None = None) -> Verdict:
-    own = members[chosen].position
-    assert own is not None
+def _verdict_for(members: Mapping[str, MemberState], chosen: str, why: str, loss: Loss | None = None) -> Verdict:
+    position = members[chosen].position
+    assert position is not None
     behind = {
-        name: own.seqno - member.position.seqno
+        name: position.seqno - member.position.seqno
         if loss is None and member.holds.condition is Condition.SOUND
-        and member.position and member.position.uuid == own.uuid
+        and member.position and member.position.uuid == position.uuid
         else None
         for name, member in members.items()
         if name != chosen and member.reached

@@ -7,11 +7,11 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import of_service, service_name
 from swarmbook.params import Params
 from swarmbook.phases.recovery.decide import Position
-from swarmbook.phases.recovery.probe import recovered
+from swarmbook.phases.recovery.probe import parse_recovered_position
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe
 
-# While a container of the member runs, it asks by itself, and InnoDB takes one server at a time.
+# Skip a member whose container is running: it reads its own position, and InnoDB allows one server at a time.
 _SCRIPT = """
 d=@{folder}
 [ -z "$(@!{running} -q)" ] && docker image inspect @{image} >/dev/null 2>&1 || exit 0
@@ -21,13 +21,7 @@ sed -n 's/^uuid: *//p' "$d/data/grastate.dat" | as uuid
 
 
 def position_in(params: Params, node: str, image: str) -> Probe[Position | None]:
-    """Ask InnoDB how far the data of a member goes that has no container.
-
-    Args:
-        params: The parameters.
-        node: The node's name.
-        image: The members' image; where the node lacks it, nothing is asked.
-    """
+    """Build a probe that reads a stopped member's position from InnoDB. It gives None if the node lacks the image."""
     folder = data_folder(params)
     script = sh(
         _SCRIPT,
@@ -40,4 +34,4 @@ def position_in(params: Params, node: str, image: str) -> Probe[Position | None]
 
 
 def _read(facts: Facts) -> Position | None:
-    return recovered(facts.get("position", ()), "".join(facts.get("uuid", ())))
+    return parse_recovered_position(facts.get("position", ()), "".join(facts.get("uuid", ())))

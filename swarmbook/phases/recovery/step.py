@@ -24,24 +24,19 @@ from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, dec
 from swarmbook.phases.recovery.probe import known_positions, standing_on
 from swarmbook.ssh.commands import sh
 
-#: Seconds in which a server that is made primary, or joins, may be taken for one that comes along by itself.
-_COMES_ALONG_S = 20
+#: Seconds that a member gets to rejoin without help.
+_REJOIN_GRACE_S = 20
 
 
 @dataclass(frozen=True)
 class Outage:
-    """The members after an outage.
-
-    Args:
-        members: Where each stands, by node.
-        known: The last position of each that was recorded while it served.
-    """
+    """The members' current states and their last recorded positions, by node."""
 
     members: Mapping[str, MemberState]
     known: Mapping[str, Position] = field(default_factory=dict)
 
 
-def in_words(member: MemberState) -> str:
+def describe_member(member: MemberState) -> str:
     """Describe a member's state."""
     if not member.reached:
         return "its node is unreachable" + (f": {member.silence}" if member.silence else "")
@@ -60,24 +55,24 @@ def in_words(member: MemberState) -> str:
 
 @look(hosts=lambda book: len(book.params.members()))
 def positions(book: Book) -> Table:
-    """Ask every member where it stands; nothing is touched."""
+    """Show the state and position of every member. Nothing is changed."""
     known = known_positions(book)
     return Table(
         ["node", "member state", "last recorded position"],
         [
-            [name, in_words(member), str(known.get(name, "not recorded"))]
+            [name, describe_member(member), str(known.get(name, "not recorded"))]
             for name, member in look_around(book, 0).items()
         ],
     )
 
 
 class Recover(Step[Outage, Verdict]):
-    """Let the right member go on, and the others join it.
+    """Bootstrap from the most advanced member, and wait for the others to join.
 
     Raises:
-        WorldError: Who is the right one must not be guessed; carries all positions, and what a person can do.
-        UsageError: The member that was named by hand is none, or holds nothing.
-        ConfirmationMissing: The member that was named by hand lacks transactions, and ``confirm`` does not count them.
+        WorldError: No member is certain to have every commit. The error lists all positions and the options.
+        UsageError: ``recover_member`` does not name a member.
+        ConfirmationMissing: The chosen member lacks transactions, and ``confirm`` does not state their number.
     """
 
     name = "recovery"
@@ -89,18 +84,18 @@ class Recover(Step[Outage, Verdict]):
         return Outage(look_around(book), known_positions(book))
 
     def want(self, book: Book, seen: Outage) -> Verdict:
-        named = book.params.recover_member
-        if not named:
+        requested = book.params.recover_member
+        if not requested:
             return decide(seen.members, seen.known)
-        if named not in seen.members:
+        if requested not in seen.members:
             raise UsageError(
-                f"{named} has no Galera member",
+                f"{requested} has no Galera member",
                 where="recover_member",
                 wanted=f"one of {', '.join(seen.members)}",
                 next="swarmbook recover PARAMS --member NODE",
                 code=Code.NODE_UNKNOWN,
             )
-        return overrule(seen.members, seen.known, named)
+        return overrule(seen.members, seen.known, requested)
 
     def plan(self, wanted: Verdict, seen: Outage) -> list[Change]:
         if wanted.refused:
@@ -108,11 +103,11 @@ class Recover(Step[Outage, Verdict]):
         if not wanted.chosen:
             if not any(member.serves for member in seen.members.values()):
                 return []
-            # An earlier run may have decided, and been ended: others are on their way.
-            late = [name for name, member in seen.members.items() if member.data and not member.serves]
-            return [Change(name, Action.AWAIT_MEMBER) for name in late]
+            # An interrupted run may already have bootstrapped, so wait for the remaining members.
+            pending = [name for name, member in seen.members.items() if member.data and not member.serves]
+            return [Change(name, Action.AWAIT_MEMBER) for name in pending]
         chosen = seen.members[wanted.chosen]
-        lost = _lost(wanted)
+        lost = _loss_confirmation(wanted)
         changes = [
             Change(
                 wanted.chosen,
@@ -123,8 +118,8 @@ class Recover(Step[Outage, Verdict]):
             )
         ]
         changes += [
-            Change(name, Action.REJOIN, ("all" if lacks is None else str(lacks),))
-            for name, lacks in wanted.behind.items()
+            Change(name, Action.REJOIN, ("all" if missing is None else str(missing),))
+            for name, missing in wanted.behind.items()
         ]
         return changes
 
@@ -132,22 +127,22 @@ class Recover(Step[Outage, Verdict]):
         with Todo(changes) as todo:
             for change in todo.take(Action.RECOVER):
                 if change.things[1] == "living":
-                    _tell_primary(book, change.host, change.things[0])
+                    _promote_running_server(book, change.host, change.things[0])
                 else:
                     _bootstrap(book, wanted, seen)
-            late = [*todo.take(Action.REJOIN), *todo.take(Action.AWAIT_MEMBER)]
-            _rejoin(book, [change.host for change in late], wanted.stuck)
+            pending = [*todo.take(Action.REJOIN), *todo.take(Action.AWAIT_MEMBER)]
+            _rejoin(book, [change.host for change in pending], wanted.stuck)
         if not wanted.chosen:  # an earlier run was interrupted
             _withdraw_orders(book, [name for name, member in seen.members.items() if member.reached])
-        keep_positions(book.cluster, book.params.mariadb_cluster_name, _served(look_around(book, 0)))
+        keep_positions(book.cluster, book.params.mariadb_cluster_name, _serving_positions(look_around(book, 0)))
 
     def verify(self, wanted: Verdict, seen: Outage) -> list[Check]:
         serving = {name: member for name, member in seen.members.items() if member.serves}
         uuids = {member.position.uuid for member in serving.values() if member.position}
         rows = [
-            equal(name, "its member", "serves", "serves" if member.serves else in_words(member))
+            equal(name, "its member", "serves", "serves" if member.serves else describe_member(member))
             if member.reached
-            else Check(name, "its member", "joins when its node is back", in_words(member), True)
+            else Check(name, "its member", "joins when its node is back", describe_member(member), True)
             for name, member in seen.members.items()
         ]
         return [*rows, Check("cluster", "histories", "one", str(len(uuids)), len(uuids) == 1)] if serving else rows
@@ -168,20 +163,20 @@ def _refusal(wanted: Verdict, seen: Outage) -> WorldError:
         f"no member is certain to have every commit: {'; '.join(wanted.refused)}",
         where=", ".join(seen.members),
         wanted="the position of every member, all in one history",
-        seen="\n".join([*(f"{name}: {in_words(member)}" for name, member in seen.members.items()), *choices]),
+        seen="\n".join([*(f"{name}: {describe_member(member)}" for name, member in seen.members.items()), *choices]),
         next="bring back the missing members, or choose a member and accept the loss: swarmbook recover PARAMS --member NODE",
         code=Code.RECOVERY_UNDECIDED,
     )
 
 
-def _tell_primary(book: Book, name: str, position: str) -> None:
+def _promote_running_server(book: Book, name: str, position: str) -> None:
     """Make a running server of release 0.1.0 the primary component, and record the fork as its entrypoint would."""
-    note = sh(
+    record_fork = sh(
         "cd @{folder} && if [ -f forks ]; then echo @{position}:$(date +%s) >> forks && sync forks; fi",
         folder=data_folder(book.params),
         position=position,
     )
-    book.fleet[name].run(note)
+    book.fleet[name].run(record_fork)
     # MariaDB 11.4 and newer have a variable for each of the provider's options, and refuse to set them all in one.
     book.fleet[name].run(
         sh(
@@ -190,11 +185,11 @@ def _tell_primary(book: Book, name: str, position: str) -> None:
             running=of_service(service_name(book.params, name)),
         )
     )
-    _serves(book, [name])
+    _wait_until_serving(book, [name])
 
 
 def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
-    """Have the chosen member bootstrap. All members hold still meanwhile, so that they cannot resume without it."""
+    """Bootstrap the chosen member. All members are held meanwhile, so that they cannot resume without it."""
     name, folder, limit = wanted.chosen, data_folder(book.params), book.params.wait_timeout
     reached = [node for node, member in seen.members.items() if member.reached]
     hold = sh("[ ! -d @{folder} ] || echo $(($(date +%s) + @{limit})) > @{folder}/hold", folder=folder, limit=2 * limit)
@@ -203,28 +198,28 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
         members = look_around(book, 0, held=True)
         if any(member.serves for member in members.values()):
             return
-        now = overrule(members, seen.known, name)
+        verdict = overrule(members, seen.known, name)
         running = any(member.supervised and not member.held for member in members.values())
-        if running or now.chosen != name or _lost(now) not in ("", _lost(wanted)):
+        if running or verdict.chosen != name or _loss_confirmation(verdict) not in ("", _loss_confirmation(wanted)):
             raise WorldError(
                 "the state of the members changed while they were being stopped, so no member was bootstrapped",
                 where=", ".join(members),
                 wanted=wanted.why,
-                seen="\n".join(f"{node}: {in_words(member)}" for node, member in members.items()),
+                seen="\n".join(f"{node}: {describe_member(member)}" for node, member in members.items()),
                 next="swarmbook recover PARAMS",
                 code=Code.RECOVERY_UNDECIDED,
             )
         # Release 0.1.0 reads only the first line.
-        mark = sh(
+        order = sh(
             "cd @{folder} && { echo @{position} $(($(date +%s) + @{limit})); echo @{history}; } > recover.new "
             "&& sync recover.new && mv -T recover.new recover",
             folder=folder,
             position=str(members[name].position),
             limit=limit,
-            history="new-history" if now.loss else "same-history",
+            history="new-history" if verdict.loss else "same-history",
         )
-        book.fleet[name].run(mark)
-        _serves(book, [name])
+        book.fleet[name].run(order)
+        _wait_until_serving(book, [name])
     finally:
         with contextlib.suppress(SwarmbookError):  # the orders expire anyway
             _withdraw_orders(book, reached)
@@ -235,7 +230,7 @@ def _withdraw_orders(book: Book, names: Iterable[str]) -> None:
     book.fleet.each(lambda host: host.run(script), [name for name in names if name in book.fleet.hosts])
 
 
-def _lost(verdict: Verdict) -> str:
+def _loss_confirmation(verdict: Verdict) -> str:
     """Return what the operator types after LOSE; empty if nothing can be lost."""
     if verdict.loss is None:
         return ""
@@ -243,22 +238,22 @@ def _lost(verdict: Verdict) -> str:
 
 
 def _rejoin(book: Book, names: list[str], stuck: tuple[str, ...]) -> None:
-    """Wait until the others serve; one whose server stays outside starts again, and asks for the way in."""
+    """Wait until these members serve. Restart the ``stuck`` members that stay outside the primary component."""
     if stuck:
         try:
-            _serves(book, list(stuck), _COMES_ALONG_S)
+            _wait_until_serving(book, list(stuck), _REJOIN_GRACE_S)
         except WaitTimeout:
             manager = book.fleet[require_swarm(book)]
-            late = [name for name in stuck if not book.fleet[name].ask(standing_on(book.params, name)).serves]
-            for name in late:
+            pending = [name for name in stuck if not book.fleet[name].ask(standing_on(book.params, name)).serves]
+            for name in pending:
                 service = service_name(book.params, name)
                 manager.run(sh("docker service update --force --detach @{service} >/dev/null", service=service))
-    first_s = min(_COMES_ALONG_S, book.params.wait_timeout / 2)
+    first_s = min(_REJOIN_GRACE_S, book.params.wait_timeout / 2)
     try:
-        _serves(book, names, first_s)
+        _wait_until_serving(book, names, first_s)
     except WaitTimeout:
         _require_services(book, names)
-        _serves(book, names, book.params.wait_timeout - first_s)
+        _wait_until_serving(book, names, book.params.wait_timeout - first_s)
 
 
 def _require_services(book: Book, names: list[str]) -> None:
@@ -276,26 +271,26 @@ def _require_services(book: Book, names: list[str]) -> None:
         )
 
 
-def _serves(book: Book, names: list[str], limit_s: float | None = None) -> None:
+def _wait_until_serving(book: Book, names: list[str], timeout_s: float | None = None) -> None:
     if not names:
         return
 
-    def looked() -> tuple[bool, str]:
-        seen = book.fleet.each(lambda host: host.ask(standing_on(book.params, host.name), quiet=True), names)
-        late = [f"{name}: {in_words(member)}" for name, member in seen.items() if not member.serves]
-        return not late, "; ".join(late)
+    def poll() -> tuple[bool, str]:
+        states = book.fleet.each(lambda host: host.ask(standing_on(book.params, host.name), quiet=True), names)
+        pending = [f"{name}: {describe_member(member)}" for name, member in states.items() if not member.serves]
+        return not pending, "; ".join(pending)
 
     wait_for(
         f"{subject(names, 'serves', 'serve')}",
-        looked,
-        timeout_s=limit_s or book.params.wait_timeout,
+        poll,
+        timeout_s=timeout_s or book.params.wait_timeout,
         where=", ".join(names),
         next=f"swarmbook ssh {names[0]} docker service logs --tail 40 {service_name(book.params, names[0])}",
         first_s=0.2,
     )
 
 
-def _served(members: Mapping[str, MemberState]) -> dict[str, tuple[str, int]]:
+def _serving_positions(members: Mapping[str, MemberState]) -> dict[str, tuple[str, int]]:
     return {
         name: (member.position.uuid, member.position.seqno)
         for name, member in members.items()

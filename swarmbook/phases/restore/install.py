@@ -11,36 +11,29 @@ from swarmbook.model.pitr import read_moment
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import sh
 
-#: Beside the datadir: what becomes the next one.
-NEW = "restore.new"
-#: In a data folder: how far binary logs were replayed on what is in place, for a person.
-REACHED = "restored.to"
-#: A history of its own: see the notebook.
-_STATE = "# GALERA saved state\nversion: 2.1\nuuid:    {uuid}\nseqno:   0\nsafe_to_bootstrap: 1\n"
+#: The directory next to the datadir in which the restored data is prepared.
+STAGING_DIR = "restore.new"
+#: A file in the data folder that describes how far the binary logs were replayed.
+REPLAYED_TO_FILE = "restored.to"
+#: Restored data starts a new history, with a new UUID. The notebook explains why.
+_GRASTATE = "# GALERA saved state\nversion: 2.1\nuuid:    {uuid}\nseqno:   0\nsafe_to_bootstrap: 1\n"
 
 
-def mark_of(snapshot: Snapshot, moment: str) -> str:
-    """Return the word that tells what is in place: the snapshot, and the moment up to which it was brought.
-
-    Args:
-        snapshot: What was fetched.
-        moment: The parameter ``restore_to``.
-    """
-    return f"{snapshot.short}~{read_moment(moment).word}" if moment else snapshot.id
+def restore_marker(snapshot: Snapshot, restore_to: str) -> str:
+    """Return the marker that identifies a restore by its snapshot and its target point in time."""
+    return f"{snapshot.short}~{read_moment(restore_to).word}" if restore_to else snapshot.id
 
 
-def put_in_place(book: Book, node: str, mark: str, reached: str, gtid: str) -> None:
-    """Make what was fetched the datadir, with a new history, and mark it for 07.
+def install_datadir(book: Book, node: str, mark: str, reached: str, gtid: str) -> None:
+    """Turn the staged data into the datadir with a new history, and write the marker that phase 07 reads.
 
     Args:
-        book: The open book.
-        node: The node.
-        mark: What was fetched: see :func:`mark_of`.
-        reached: How far binary logs were replayed on it; nothing where none were.
-        gtid: GTIDs of the last transactions in it, behind which a standby goes on; nothing where they are not known.
+        mark: The result of :func:`restore_marker`.
+        reached: How far the binary logs were replayed, or empty if they were not.
+        gtid: The last GTIDs in the data, after which a standby resumes replication. Empty if unknown.
     """
     history = str(uuid.uuid1())
-    # The mark last: without it the data is no one's, and the next run of 27 begins again.
+    # Write the marker last, so that phase 27 starts over after an interruption.
     book.fleet[node].run(
         sh(
             """cd @{folder} && rm -f @{new}/mariadb_backup_* @{new}/xtrabackup_* @{new}/donor_galera_info @{new}/backup-my.cnf @{new}/binlog.*
@@ -51,12 +44,12 @@ rm -f bootstrap recover recover.used restored.used @{to}
 echo @{gtid} > @{origin}
 mv -T @{new} data && echo @{mark} > restored.new && sync -f restored.new && mv -T restored.new @{restored}""",
             folder=data_folder(book.params),
-            new=NEW,
-            state=_STATE.format(uuid=history),
+            new=STAGING_DIR,
+            state=_GRASTATE.format(uuid=history),
             user=MYSQL,
             mark=f"{mark} {history}:0",
             reached=reached,
-            to=REACHED,
+            to=REPLAYED_TO_FILE,
             gtid=gtid,
             origin=ORIGIN,
             restored=RESTORED,

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from swarmbook.components.galera.data import RESTORED, data_folder
 from swarmbook.components.galera.members import of_service, service_name
 from swarmbook.params import Params
-from swarmbook.phases.restore.install import REACHED
+from swarmbook.phases.restore.install import REPLAYED_TO_FILE
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line, number, word
 
-#: More schemas than this are counted, and not named.
-_NAMED = 40
-_MOST = 10_000
+#: Schemas beyond this number are counted instead of listed.
+_MAX_SCHEMAS_SHOWN = 40
+_MAX_SCHEMAS = 10_000
 
 
 @dataclass(frozen=True)
@@ -21,15 +21,15 @@ class DataDirectory:
     """A member's data folder on its node.
 
     Args:
-        folder: It is there.
-        data: It holds a datadir.
-        founded: The cluster was founded there, or it was begun.
-        mark: The snapshot that was put in place there, until a member has started on it.
-        databases: Schemas in the datadir.
-        replaced: How many earlier restores have left what they replaced: the highest number.
-        free: Bytes that are free there.
-        running: A member's container runs.
-        reached: How far binary logs were replayed on what was put in place; nothing where none were.
+        folder: The folder exists.
+        data: It contains a datadir.
+        founded: A bootstrap was started or completed on this node.
+        mark: The marker of a restore. It remains until a member starts on the restored data.
+        databases: The schemas in the datadir.
+        replaced: The highest N of the ``replaced-N`` directories that earlier restores left.
+        free: Free disk space, in bytes.
+        running: The member's container is running.
+        reached: How far the binary logs were replayed, or empty if they were not.
     """
 
     folder: bool = False
@@ -59,33 +59,30 @@ df --output=avail -B1 "$p" | tail -n 1 | tr -d ' ' | as free
 
 
 def place_on(params: Params, node: str) -> Probe[DataDirectory]:
-    """Ask what lies on a node.
-
-    Args:
-        params: The parameters.
-        node: Its name.
-    """
+    """Build a probe for the data folder on a node."""
     running = of_service(service_name(params, node))
-    return Probe(sh(_SCRIPT, folder=data_folder(params), mark=RESTORED, to=REACHED, running=running), read_place)
+    return Probe(
+        sh(_SCRIPT, folder=data_folder(params), mark=RESTORED, to=REPLAYED_TO_FILE, running=running),
+        parse_data_directory,
+    )
 
 
-def read_place(facts: Facts) -> DataDirectory:
-    """Read the facts of :func:`place_on`.
-
-    Raises:
-        ValueError: A fact is not what it should be.
-    """
-    there = set(facts["there"])
+def parse_data_directory(facts: Facts) -> DataDirectory:
+    """Parse the output of :func:`place_on`, or raise ValueError if it is malformed."""
+    flags = set(facts["there"])
     names = sorted(line(each) for each in facts["databases"] if each)
-    if len(names) > _MOST:
+    if len(names) > _MAX_SCHEMAS:
         raise ValueError(f"too many schemas: {len(names)}")
-    named = (*names[:_NAMED], *([f"and {len(names) - _NAMED} more"] if len(names) > _NAMED else []))
+    shown = (
+        *names[:_MAX_SCHEMAS_SHOWN],
+        *([f"and {len(names) - _MAX_SCHEMAS_SHOWN} more"] if len(names) > _MAX_SCHEMAS_SHOWN else []),
+    )
     return DataDirectory(
-        "folder" in there,
-        "data" in there,
-        "founded" in there,
+        "folder" in flags,
+        "data" in flags,
+        "founded" in flags,
         word("".join(facts["mark"])),
-        named,
+        shown,
         max((number(each, 999_999) for each in facts["replaced"] if each), default=0),
         number("".join(facts["free"])),
         any(facts["running"]),

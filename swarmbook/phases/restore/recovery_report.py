@@ -16,12 +16,12 @@ from swarmbook.phases.restore.probe import place_on
 
 @look()
 def report(book: Book) -> list[Check]:
-    """Measure the time until the writer answered, and read how far the binary logs were replayed."""
+    """Report the recovery time, whether the cluster accepts writes, and the last recovered commit."""
     params, original = book.params, book.params.restore_cluster or book.params.cluster
     writable = bool(book.sql("SELECT @@read_only IN ('0', 'OFF') AS writable").writable[0])
     elapsed = f"{time.time() - params.recovery_began:.0f} s" if params.recovery_began else "no start time was given"
-    places = book.fleet.each(lambda host: host.ask(place_on(params, host.name)), book.ready(params.members()))
-    reached = next((place.reached for place in places.values() if place.reached), "")
+    directories = book.fleet.each(lambda host: host.ask(place_on(params, host.name)), book.ready(params.members()))
+    reached = next((directory.reached for directory in directories.values() if directory.reached), "")
     last = reached or ("unknown" if params.restore_to else "the last commit in the backup; it has no binary logs")
     return [
         Check("cluster", "recovered cluster", "named", original, True),
@@ -32,13 +32,13 @@ def report(book: Book) -> list[Check]:
     ]
 
 
-def gap_warning(found: Contents, owner: str) -> list[Check]:
+def gap_warning(contents: Contents, owner: str) -> list[Check]:
     """Warn if the archive has a gap after the latest backup, because a replay stops there."""
     return [
         Check(
             "cluster", "WARNING: gap in the archive", "none",
-            f"{span_in_words(reach.source, reach.gap)}; the commits after the gap cannot be replayed", True,
+            f"{span_in_words(coverage.source, coverage.gap)}; the commits after the gap cannot be replayed", True,
         )
-        for reach in reaches_of(found.snapshots, found.pieces, owner)[-1:]
-        if reach.gap
+        for coverage in reaches_of(contents.snapshots, contents.pieces, owner)[-1:]
+        if coverage.gap
     ]  # fmt: skip

@@ -12,10 +12,17 @@ from swarmbook.base.errors import CommandFailed, SwarmbookError, UsageError, Wor
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.components.backup.binlog import Reader, StreamContents
-from swarmbook.components.backup.fetch import AT, BACKUP_SETTINGS, MYSQL, container, removed, segment
+from swarmbook.components.backup.fetch import (
+    BACKUP_SETTINGS,
+    MOUNT_POINT,
+    MYSQL,
+    cleanup_command,
+    container_command,
+    stream_segment,
+)
 from swarmbook.components.backup.last_transaction import last_transaction
 from swarmbook.components.backup.restic import Restic
-from swarmbook.components.backup.temporary_server import LOGIN, started
+from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.model.archive import number_of
 from swarmbook.model.gtids import ahead_of, number_in
 from swarmbook.model.pitr import Obstacle, Part, RestorePlan, shown
@@ -26,7 +33,7 @@ from swarmbook.ssh.compression import UNPACK, packed
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe
 
-#: In the restored data, until they are replayed: a name that a server takes for no schema.
+#: Holds the logs inside the restored data until they are replayed. The server does not treat this name as a schema.
 LOGS_FOLDER = ".replay"
 _POSITION = re.compile(
     r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}:-?[0-9]{1,19}(?:,[0-9]{1,10}-[0-9]{1,10}-[0-9]{1,19})?"
@@ -35,21 +42,21 @@ APPROXIMATE = (
     "WARNING: the archive has no commit index for this time, so the cut is approximate: "
     "a statement that started earlier and committed later is included"
 )
-#: How much later than in a backup, or in another member's log, the same transaction may seem to have started.
+#: Tolerances for a transaction's start time, compared with a backup's end and with another member's log.
 _CLOCK_ERROR, _LOG_ERROR = timedelta(seconds=60), timedelta(seconds=2)
-_LAST_WORDS = 2000
-#: Seconds in which the server may write what it has in memory.
-_STOP_S = 600
+_MAX_OUTPUT_CHARS = 2000
+#: Timeout for InnoDB recovery and for a clean shutdown, in seconds.
+_SERVER_TIMEOUT_S = 600
 
 
 @dataclass(frozen=True)
 class ReplayPosition:
-    """How far a replay has come.
+    """The point that a replay has reached.
 
     Args:
-        gtid: Of the last transaction that is in.
-        at: When it started; nothing where the backup itself is the moment.
-        beyond: The GTID and the time of the first one that was left out, where it is known.
+        gtid: The last applied transaction.
+        at: Its start time, or None if nothing was replayed after the backup.
+        beyond: The GTID and start time of the first excluded transaction, if known.
     """
 
     gtid: str
@@ -62,39 +69,34 @@ class ReplayPosition:
 
 
 def replay(
-    book: Book, restic: Restic, node: str, way: RestorePlan, image: str, name: str, folder: str
+    book: Book, restic: Restic, node: str, plan: RestorePlan, image: str, name: str, folder: str
 ) -> ReplayPosition:
-    """Replay what the way to a moment wants on the data in a folder of a node.
+    """Replay the planned binary logs on a prepared backup in a folder of a node.
 
     Args:
-        book: The open book.
-        restic: The repository.
-        node: The node.
-        way: To the moment.
-        image: The members' image, which the node has.
-        name: Of the container that does so.
-        folder: The data: fetched and prepared.
+        image: The members' image, which must exist on the node.
+        name: The name of the temporary container.
 
     Raises:
-        WorldError: A piece is damaged, or cannot be replayed; nothing of the data stays on the node.
+        WorldError: A segment is damaged or cannot be replayed. The folder is then removed.
     """
-    host, cleared = book.fleet[node], removed(name, folder)
+    host, cleanup = book.fleet[node], cleanup_command(name, folder)
     try:
-        used = _require_base(book.params, host, way, image, name, folder)
-        fetched, reached = _fetch(book, restic, host, way, used, image, name, folder)
+        used = _check_backup_position(book.params, host, plan, image, name, folder)
+        fetched, reached = _fetch(book, restic, host, plan, used, image, name, folder)
         if fetched:
-            _apply(book, host, way, fetched, image, name, folder)
+            _apply(book, host, plan, fetched, image, name, folder)
         host.run(sh("rm -rf @{logs}", logs=f"{folder}/{LOGS_FOLDER}"))
     except CommandFailed as error:
-        host.run(cleared, check=False)
-        raise _unreplayed(node, error.seen or error.what) from None
+        host.run(cleanup, check=False)
+        raise _replay_error(node, error.seen or error.what) from None
     except SwarmbookError:
-        host.run(cleared, check=False)
+        host.run(cleanup, check=False)
         raise
     book.keep_files(
         {
             "restored-to.json": json.dumps(
-                {"snapshot": way.base.id, "gtid": reached.gtid, "said": str(reached), "exact": way.before is None},
+                {"snapshot": plan.base.id, "gtid": reached.gtid, "said": str(reached), "exact": plan.before is None},
                 indent=2,
             )
             + "\n"
@@ -107,44 +109,38 @@ def recovered(params: Params, name: str, folder: str, image: str) -> Probe[str]:
     """Query the storage engine for the last transaction in the restored data.
 
     The result has the form ``UUID:SEQNO,GTID``, or is empty if the engine reports no transaction.
-
-    Args:
-        params: The parameters.
-        name: Of the container that asks.
-        folder: The data, on the node.
-        image: The members' image.
     """
-    asked = last_transaction(params, name, folder, image, BACKUP_SETTINGS)
+    command_line = last_transaction(params, name, folder, image, BACKUP_SETTINGS)
 
     def read(facts: Facts) -> str:
-        said = "".join(facts["position"]).strip()
-        if said and not _POSITION.fullmatch(said):
-            raise ValueError(f"invalid position: {said[:80]!r}")
-        return said
+        output = "".join(facts["position"]).strip()
+        if output and not _POSITION.fullmatch(output):
+            raise ValueError(f"invalid position: {output[:80]!r}")
+        return output
 
-    return Probe(sh("@!{asked} | as position", asked=asked), read)
+    return Probe(sh("@!{asked} | as position", asked=command_line), read)
 
 
-def _require_base(params: Params, host: Host, way: RestorePlan, image: str, name: str, folder: str) -> int:
-    """Confirm that the data is at the position in the backup's tags, and return the last number that it had used.
+def _check_backup_position(params: Params, host: Host, plan: RestorePlan, image: str, name: str, folder: str) -> int:
+    """Check that the data is at the position in the backup's tags, and return its last used sequence number.
 
     That number is above the backup's GTID if the last statements before the backup logged nothing.
     """
-    tagged = number_of(way.base, way.source) or 0
-    seen = host.ask(recovered(params, name, folder, image), timeout_s=_STOP_S)
-    position, _, gtid = seen.partition(",")
-    used = number_in(gtid, int(way.source.partition("-")[0]))
-    if position != way.base.position or used < tagged:
-        wanted = f"{way.base.position},{way.source}-{tagged}"
-        raise _unreplayed(
-            host.name, f"the backup ends at {seen or 'an unknown transaction'}, but its tags specify {wanted}"
+    tagged = number_of(plan.base, plan.source) or 0
+    actual = host.ask(recovered(params, name, folder, image), timeout_s=_SERVER_TIMEOUT_S)
+    position, _, gtid = actual.partition(",")
+    used = number_in(gtid, int(plan.source.partition("-")[0]))
+    if position != plan.base.position or used < tagged:
+        expected = f"{plan.base.position},{plan.source}-{tagged}"
+        raise _replay_error(
+            host.name, f"the backup ends at {actual or 'an unknown transaction'}, but its tags specify {expected}"
         )
     return used
 
 
 @dataclass(frozen=True)
-class _Fetched:
-    """Logs of one piece on the node: numbers after which and through which they are replayed."""
+class _FetchedLogs:
+    """One segment's logs on the node, and the range of sequence numbers to replay from them."""
 
     folder: str
     names: tuple[str, ...]
@@ -154,129 +150,133 @@ class _Fetched:
 
 
 def _fetch(
-    book: Book, restic: Restic, host: Host, way: RestorePlan, used: int, image: str, name: str, folder: str
-) -> tuple[list[_Fetched], ReplayPosition]:
-    """Bring the logs onto the node, as far as the moment."""
-    base = way.parts[0].after if way.parts else 0
-    reached = ReplayPosition(f"{way.source}-{base}" if way.parts else way.base.gtid)
-    found: list[_Fetched] = []
-    latest = None if way.base.token else way.base.ended + _CLOCK_ERROR
-    for index, part in enumerate(way.parts):
+    book: Book, restic: Restic, host: Host, plan: RestorePlan, used: int, image: str, name: str, folder: str
+) -> tuple[list[_FetchedLogs], ReplayPosition]:
+    """Copy the logs up to the recovery target to the node."""
+    base = plan.parts[0].after if plan.parts else 0
+    reached = ReplayPosition(f"{plan.source}-{base}" if plan.parts else plan.base.gtid)
+    fetched: list[_FetchedLogs] = []
+    latest = None if plan.base.token else plan.base.ended + _CLOCK_ERROR
+    for index, part in enumerate(plan.parts):
         inner = f"{LOGS_FOLDER}/{index}"
-        made = sh(
+        make_dirs = sh(
             "install -d -o @{user} -g @{user} -m 0750 @{folders}",
             user=MYSQL,
             folders=[f"{folder}/{LOGS_FOLDER}", f"{folder}/{LOGS_FOLDER}/scratch", f"{folder}/{inner}"],
         )
-        host.run(made)
-        reader = Reader(way.source, after=part.after, through=part.through, before=way.before)
-        unpack = container(name, folder, image, "bash", ["-o", "pipefail", "-c", extracted(f"{AT}/{inner}")])
-        flow = Flow(sent=packed(segment(restic, part.piece, reader)))
-        done = host.run(unpack, check=False, timeout_s=book.params.backup_timeout, flow=flow)
-        if not done.ok:
-            raise _unreplayed(host.name, done.stderr)
-        held = reader.end()
-        if held.first and held.first[0] <= used:
-            raise _unreplayed(
-                host.name, f"the backup already contains GTID {way.source}-{held.first[0]}, which its tags omit"
+        host.run(make_dirs)
+        reader = Reader(plan.source, after=part.after, through=part.through, before=plan.before)
+        unpack = container_command(
+            name, folder, image, "bash", ["-o", "pipefail", "-c", extract_command(f"{MOUNT_POINT}/{inner}")]
+        )
+        flow = Flow(sent=packed(stream_segment(restic, part.piece, reader)))
+        result = host.run(unpack, check=False, timeout_s=book.params.backup_timeout, flow=flow)
+        if not result.ok:
+            raise _replay_error(host.name, result.stderr)
+        contents = reader.end()
+        if contents.first and contents.first[0] <= used:
+            raise _replay_error(
+                host.name, f"the backup already contains GTID {plan.source}-{contents.first[0]}, which its tags omit"
             )
-        _require_one_line(way, part, held, latest)
+        _require_continuity(plan, part, contents, latest)
         latest = None
-        if held.reached:
-            found.append(_Fetched(f"{AT}/{inner}", held.files, part.after, held.reached[0], held.others))
-            reached = ReplayPosition(f"{way.source}-{held.reached[0]}", held.reached[1])
-            if part.piece.since is None and held.reached[0] == part.through:
-                latest = held.reached[1] + _LOG_ERROR
-        if held.beyond:
-            return found, replace(reached, beyond=f"{way.source}-{held.beyond[0]}, started {shown(held.beyond[1])}")
-    return found, reached
+        if contents.reached:
+            fetched.append(
+                _FetchedLogs(f"{MOUNT_POINT}/{inner}", contents.files, part.after, contents.reached[0], contents.others)
+            )
+            reached = ReplayPosition(f"{plan.source}-{contents.reached[0]}", contents.reached[1])
+            if part.piece.since is None and contents.reached[0] == part.through:
+                latest = contents.reached[1] + _LOG_ERROR
+        if contents.beyond:
+            return fetched, replace(
+                reached, beyond=f"{plan.source}-{contents.beyond[0]}, started {shown(contents.beyond[1])}"
+            )
+    return fetched, reached
 
 
-def extracted(folder: str) -> Script:
+def extract_command(folder: str) -> Script:
     """Build the command that extracts a compressed segment from its standard input into a folder."""
     # Without --ignore-zeros, tar may exit before the padding at the end arrives, and zstd then fails with SIGPIPE.
     return sh("@!{unpack} | tar --extract --ignore-zeros --file=- --directory=@{to}", unpack=UNPACK, to=folder)
 
 
-def _require_one_line(way: RestorePlan, part: Part, held: StreamContents, latest: datetime | None) -> None:
-    """Refuse a segment that does not continue what has been restored so far.
+def _require_continuity(plan: RestorePlan, part: Part, contents: StreamContents, latest: datetime | None) -> None:
+    """Refuse a segment that does not continue the history restored so far.
 
-    Args:
-        way: The way to the target.
-        part: What is replayed of the segment.
-        held: The segment's contents.
-        latest: The latest possible start of the transaction before the part. Version 0.1.0 reused numbers after a
-            forced recovery, so a later start reveals a different transaction with the same number.
+    ``latest`` is the latest possible start time of the transaction before ``part``. Version 0.1.0 reused sequence
+    numbers after a forced recovery, so a later start reveals a different transaction with the same number.
     """
-    if ahead := ahead_of(held.followed, way.base.known):
-        seen = f"{Obstacle.STANDBY.value} (GTID {ahead})"
-    elif latest and held.joint and held.joint > latest:
-        seen = f"GTID {way.source}-{part.after} identifies two different transactions, because a recovery discarded commits"
+    if ahead := ahead_of(contents.followed, plan.base.known):
+        actual = f"{Obstacle.STANDBY.value} (GTID {ahead})"
+    elif latest and contents.joint and contents.joint > latest:
+        actual = f"GTID {plan.source}-{part.after} identifies two different transactions, because a recovery discarded commits"
     else:
         return
     raise UsageError(
         "the archive cannot restore this point exactly; nothing was changed",
         where=f"snapshot {part.piece.short}",
         wanted="one unbroken history from the backup to the target",
-        seen=seen,
+        seen=actual,
         next=(
             "restore a point after a later backup, or an earlier point: "
-            f"swarmbook restore PARAMS --to {way.source}-{part.after}@{way.base.history[:8]}"
+            f"swarmbook restore PARAMS --to {plan.source}-{part.after}@{plan.base.history[:8]}"
         ),
         code=Code.MOMENT_BEHIND_GAP,
     )
 
 
-def _apply(book: Book, host: Host, way: RestorePlan, logs: list[_Fetched], image: str, name: str, folder: str) -> None:
-    """Start a server on the data, have it execute the logs, see how far it has come, and stop it."""
-    work = f"{AT}/{LOGS_FOLDER}"
-    # It writes a log itself: in that its own numbers can be read. What is lost in a crash is done again from the
-    # beginning.
+def _apply(
+    book: Book, host: Host, plan: RestorePlan, logs: list[_FetchedLogs], image: str, name: str, folder: str
+) -> None:
+    """Start a temporary server on the data, execute the logs, check the resulting GTID, and stop the server."""
+    work = f"{MOUNT_POINT}/{LOGS_FOLDER}"
+    # The server writes its own binary log, so that its GTID position can be checked. Syncing is off, because the
+    # restore starts over after a crash.
     options = [
         f"--tmpdir={work}/scratch", f"--log-error={work}/said.err", f"--log-bin={work}/done", "--log-slave-updates=ON",
         "--sync-binlog=0", "--max-allowed-packet=1G",
         "--innodb-flush-log-at-trx-commit=0", "--skip-slave-start", "--log-bin-trust-function-creators=ON",
     ]  # fmt: skip
-    again = "the database was not changed; to try another point in time: swarmbook restore PARAMS --to TIME"
-    started(book, host, name, image, folder, options, again)
+    next_action = "the database was not changed; to try another point in time: swarmbook restore PARAMS --to TIME"
+    start_server(book, host, name, image, folder, options, next_action)
     for part in logs:
-        done = host.run(
-            command(name, way.source, part.folder, part.names, part.after, part.through, part.others), check=False,
+        result = host.run(
+            command(name, plan.source, part.folder, part.names, part.after, part.through, part.others), check=False,
             timeout_s=book.params.backup_timeout,
         )  # fmt: skip
-        if not done.ok:
-            raise _unreplayed(host.name, done.stderr or done.stdout)
-    wanted = f"{way.source}-{logs[-1].through}"
-    done = host.run(
+        if not result.ok:
+            raise _replay_error(host.name, result.stderr or result.stdout)
+    expected = f"{plan.source}-{logs[-1].through}"
+    result = host.run(
         sh(
             "docker exec @{name} mariadb @{login} --batch --skip-column-names -e 'SELECT @@gtid_binlog_pos'", name=name,
             login=LOGIN,
         )
     )  # fmt: skip
-    if wanted not in done.stdout.strip().split(","):
-        raise _unreplayed(host.name, f"the replay reached {done.stdout.strip() or 'no GTID'} instead of {wanted}")
-    stopped = sh(
+    if expected not in result.stdout.strip().split(","):
+        raise _replay_error(host.name, f"the replay reached {result.stdout.strip() or 'no GTID'} instead of {expected}")
+    stop = sh(
         "docker stop --time @{limit} @{name} >/dev/null && grep -q 'Shutdown complete' @{said}",
-        limit=_STOP_S,
+        limit=_SERVER_TIMEOUT_S,
         name=name,
         said=f"{folder}/{LOGS_FOLDER}/said.err",
     )
-    if not host.run(stopped, check=False, timeout_s=_STOP_S + 60).ok:
-        raise _unreplayed(host.name, "the server did not shut down cleanly")
+    if not host.run(stop, check=False, timeout_s=_SERVER_TIMEOUT_S + 60).ok:
+        raise _replay_error(host.name, "the server did not shut down cleanly")
 
 
 def command(
     name: str, source: str, folder: str, names: tuple[str, ...], after: int, through: int, others: tuple[str, ...] = ()
 ) -> Script:
-    """Build the command that has the server execute some logs.
+    """Build the command that executes binary logs on the temporary server.
 
     Args:
         name: The server's container.
-        source: Domain and server of the transactions.
-        folder: Where the logs are, in the container.
-        names: Of the logs, in order.
-        after: The number after which it begins.
-        through: The last number that is executed.
+        source: The GTID domain and server ID of the transactions.
+        folder: The logs' directory inside the container.
+        names: The log files, in order.
+        after: The replay starts after this sequence number.
+        through: The last sequence number to execute.
         others: The highest GTID of every other domain in the logs. mariadb-binlog requires a start position for each
             domain, even for those that it skips.
     """
@@ -293,12 +293,12 @@ def command(
     return sh("docker exec @{name} bash -c @{inner}", name=name, inner=inner)
 
 
-def _unreplayed(node: str, said: str) -> WorldError:
+def _replay_error(node: str, output: str) -> WorldError:
     return WorldError(
         "the binary logs could not be replayed; the database was not changed",
         where=node,
         wanted="every transaction up to the target is applied exactly once",
-        seen=mask(said.strip()[-_LAST_WORDS:]) or "no output",
+        seen=mask(output.strip()[-_MAX_OUTPUT_CHARS:]) or "no output",
         next="choose another point in time, or restore only the backup: swarmbook restore PARAMS",
         code=Code.SNAPSHOT_DAMAGED,
     )

@@ -10,9 +10,9 @@ from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
-from swarmbook.components.backup.fetch import fetch, removed, require_room
+from swarmbook.components.backup.fetch import cleanup_command, fetch, require_room
 from swarmbook.components.backup.repository import repository_of
-from swarmbook.components.backup.temporary_server import LOGIN, started
+from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import statement
@@ -22,10 +22,10 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.model.pitr import RestorePlan
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
-from swarmbook.phases.restore.install import mark_of
+from swarmbook.phases.restore.install import restore_marker
 from swarmbook.phases.restore.probe import place_on
 from swarmbook.phases.restore.replay import APPROXIMATE, replay
-from swarmbook.phases.restore.step import restore, snapshot_meant
+from swarmbook.phases.restore.step import restore, selected_snapshot
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 
@@ -41,26 +41,26 @@ _DUMP = (
 
 
 @dataclass(frozen=True)
-class _Seen:
-    """The writer, the backup, and the comment of the target database, which is None if the database does not exist."""
+class _CopyState:
+    """The writer, the backup, and the target database's comment (None if the database does not exist)."""
 
     node: str
     container: str
     free: int
     snapshot: Snapshot
-    way: RestorePlan | None
+    replay_plan: RestorePlan | None
     comment: str | None
 
 
-def _into(params: Params) -> str:
+def _target_database(params: Params) -> str:
     return params.restore_into or f"{params.restore_only.partition('.')[0][:55]}_restored"
 
 
-def _mark(params: Params, seen: _Seen) -> str:
-    return f"{params.restore_only} restored from {mark_of(seen.snapshot, params.restore_to)}"
+def _completion_comment(params: Params, seen: _CopyState) -> str:
+    return f"{params.restore_only} restored from {restore_marker(seen.snapshot, params.restore_to)}"
 
 
-class RestoreCopy(Step[_Seen, Params]):
+class RestoreCopy(Step[_CopyState, Params]):
     """Restore a backup in a temporary server on the writer's node, and copy the chosen tables into a new database."""
 
     name = "restore a copy"
@@ -68,55 +68,69 @@ class RestoreCopy(Step[_Seen, Params]):
     def hosts(self, book: Book) -> int:
         return 1
 
-    def observe(self, book: Book) -> _Seen:
+    def observe(self, book: Book) -> _CopyState:
         params = book.params
         if not params.restore_only:
             raise UsageError("restore_only is empty", next="swarmbook restore PARAMS --only DATABASE.TABLE")
         agents = ask_agents(book, all_of_them=False)
-        node = writer_among(params, agents) or next((name for name, one in agents.items() if one.reader), "")
+        node = writer_among(params, agents) or next((name for name, agent in agents.items() if agent.reader), "")
         if not node or agents[node].read_only:
             raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
         state = restore.observe(book)
-        snapshot = snapshot_meant(restore.want(book, state), state)
+        snapshot = selected_snapshot(restore.want(book, state), state)
         query = "SELECT schema_comment AS text FROM information_schema.schemata WHERE schema_name = %s"
-        comment = next(iter(book.sql(query, [_into(params)], member=node).text), None)
-        way = state.way if isinstance(state.way, RestorePlan) else None
-        return _Seen(
-            node, agents[node].container, book.fleet[node].ask(place_on(params, node)).free, snapshot, way, comment
+        comment = next(iter(book.sql(query, [_target_database(params)], member=node).text), None)
+        replay_plan = state.replay_plan if isinstance(state.replay_plan, RestorePlan) else None
+        return _CopyState(
+            node,
+            agents[node].container,
+            book.fleet[node].ask(place_on(params, node)).free,
+            snapshot,
+            replay_plan,
+            comment,
         )
 
-    def plan(self, wanted: Params, seen: _Seen) -> list[Change]:
-        if seen.comment == _mark(wanted, seen):
+    def plan(self, wanted: Params, seen: _CopyState) -> list[Change]:
+        if seen.comment == _completion_comment(wanted, seen):
             return []
         if seen.comment not in (None, _INCOMPLETE):
             raise UsageError(
-                f"the database {_into(wanted)} already exists; nothing was changed",
+                f"the database {_target_database(wanted)} already exists; nothing was changed",
                 where="restore_into",
                 next=f"choose a new name: swarmbook restore PARAMS --only {wanted.restore_only} --into NAME",
             )
-        require_room({seen.node: seen.free - (2 * seen.way.size if seen.way else 0)}, seen.snapshot, {})
+        require_room({seen.node: seen.free - (2 * seen.replay_plan.size if seen.replay_plan else 0)}, seen.snapshot, {})
         source = " up to ".join(filter(None, [f"snapshot {seen.snapshot.short}", wanted.restore_to]))
-        return [Change(seen.node, Action.RESTORE_COPY, (wanted.restore_only, _into(wanted), source))]
+        return [Change(seen.node, Action.RESTORE_COPY, (wanted.restore_only, _target_database(wanted), source))]
 
-    def apply(self, book: Book, wanted: Params, seen: _Seen, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: Params, seen: _CopyState, changes: list[Change]) -> None:
         host, restic = book.fleet[seen.node], repository_of(book)
         image, folder = image_there(book, "galera"), f"{data_folder(wanted)}/copy"
         with Todo(changes) as todo:
             todo.take(Action.RESTORE_COPY)
             try:
                 fetch(book, restic, seen.node, seen.snapshot, image, _CONTAINER, folder)
-                if seen.way:
-                    replay(book, restic, seen.node, seen.way, image, _CONTAINER, folder)
+                if seen.replay_plan:
+                    replay(book, restic, seen.node, seen.replay_plan, image, _CONTAINER, folder)
                 # The replay's container is removed in the background, so this server needs another name.
                 options = ["--tmpdir=/tmp", "--max-allowed-packet=1G"]
-                started(book, host, f"{_CONTAINER}-source", image, folder, options, "swarmbook backup PARAMS --verify")
+                start_server(
+                    book, host, f"{_CONTAINER}-source", image, folder, options, "swarmbook backup PARAMS --verify"
+                )
                 _load(host, wanted, seen)
             finally:
-                host.run(removed(f"{_CONTAINER}-source", folder), check=False)
+                host.run(cleanup_command(f"{_CONTAINER}-source", folder), check=False)
 
-    def verify(self, wanted: Params, seen: _Seen) -> list[Check]:
-        rows = [equal(seen.node, f"database {_into(wanted)}", _mark(wanted, seen), seen.comment or "missing")]
-        approximate = seen.way is not None and seen.way.before is not None
+    def verify(self, wanted: Params, seen: _CopyState) -> list[Check]:
+        rows = [
+            equal(
+                seen.node,
+                f"database {_target_database(wanted)}",
+                _completion_comment(wanted, seen),
+                seen.comment or "missing",
+            )
+        ]
+        approximate = seen.replay_plan is not None and seen.replay_plan.before is not None
         return rows + ([Check(seen.node, "precision", "one second", APPROXIMATE, True)] if approximate else [])
 
 
@@ -128,9 +142,9 @@ def _query(container: str, login: Sequence[str], sql: str) -> Script:
     return sh("docker exec @{container} @{client} -e @{sql}", container=container, client=client, sql=sql)
 
 
-def _load(host: Host, params: Params, seen: _Seen) -> None:
+def _load(host: Host, params: Params, seen: _CopyState) -> None:
     """Copy the tables from the temporary server to the writer, and compare their row counts."""
-    source, into, limit_s = f"{_CONTAINER}-source", _into(params), params.backup_timeout
+    source, into, timeout_s = f"{_CONTAINER}-source", _target_database(params), params.backup_timeout
     database, _, table = params.restore_only.partition(".")
     # The parameters' patterns exclude quotes.
     listing = (
@@ -151,18 +165,18 @@ def _load(host: Host, params: Params, seen: _Seen) -> None:
         "docker exec -i @{member} mariadb --user=root --max-allowed-packet=1G @{into}",
         source=source, options=[*LOGIN, *_DUMP], database=database, tables=tables, member=seen.container, into=into,
     )  # fmt: skip
-    done = host.run(sh("bash -o pipefail -c @{pipeline}", pipeline=pipeline), check=False, timeout_s=limit_s)
+    result = host.run(sh("bash -o pipefail -c @{pipeline}", pipeline=pipeline), check=False, timeout_s=timeout_s)
 
-    def counts(container: str, login: Sequence[str], schema: str) -> str:
+    def row_counts(container: str, login: Sequence[str], schema: str) -> str:
         quoted = (name.replace("`", "``") for name in tables)
         sql = "".join(f"SELECT COUNT(*) FROM `{name}`;" for name in quoted)  # noqa: S608
-        return host.run(_query(container, [*login, f"--database={schema}"], sql), timeout_s=limit_s).stdout
+        return host.run(_query(container, [*login, f"--database={schema}"], sql), timeout_s=timeout_s).stdout
 
-    if not done.ok or counts(source, LOGIN, database) != counts(seen.container, _ROOT, into):
+    if not result.ok or row_counts(source, LOGIN, database) != row_counts(seen.container, _ROOT, into):
         raise WorldError(
             f"the database {into} is incomplete; no other database was changed",
             where=host.name,
-            seen=mask(done.stderr[-2000:]) or "the row counts differ from those in the backup",
+            seen=mask(result.stderr[-2000:]) or "the row counts differ from those in the backup",
             next=f"fix the cause; then: swarmbook restore PARAMS --only {params.restore_only} --into {into}",
         )
-    host.run(statement(seen.container, f"ALTER DATABASE `{into}` COMMENT '{_mark(params, seen)}'"))
+    host.run(statement(seen.container, f"ALTER DATABASE `{into}` COMMENT '{_completion_comment(params, seen)}'"))

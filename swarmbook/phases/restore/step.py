@@ -17,7 +17,7 @@ from swarmbook.components.backup.binlog import Reader
 from swarmbook.components.backup.fetch import fetch, read_segment, require_room, require_series
 from swarmbook.components.backup.repository import (
     contents_of,
-    in_words,
+    describe_snapshot,
     owner_of,
     place_of_backups,
     repository_of,
@@ -35,7 +35,7 @@ from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import Obstacle, RecoveryTarget, Refusal, RestorePlan, read_moment, way_to
 from swarmbook.model.snapshots import Snapshot, chosen
 from swarmbook.params import Params
-from swarmbook.phases.restore.install import NEW, mark_of, put_in_place
+from swarmbook.phases.restore.install import STAGING_DIR, install_datadir, restore_marker
 from swarmbook.phases.restore.probe import DataDirectory, place_on
 from swarmbook.phases.restore.replay import APPROXIMATE, ReplayPosition, replay
 from swarmbook.ssh.commands import sh
@@ -47,48 +47,42 @@ _NEAREST = {
 }
 
 _CONTAINER = "swarmbook-restore"
-#: Seconds in which members may stop: the grace that their service gives them, and some more.
-_STOP_S = 240
+#: Timeout for stopping the members: their services' grace period plus a margin.
+_STOP_TIMEOUT_S = 240
 
 
 @dataclass(frozen=True)
 class RestoreState:
-    """What is restored, and what it replaces.
+    """The backup to restore, and the data that it replaces.
 
     Args:
-        places: By node, in the order of the parameters.
-        snapshot: The one that is meant; None where there is no such one.
-        snapshots: How many there are, of anyone.
-        services: Of members: full names.
-        lacking: Nodes without the members' image.
-        repository: Where it comes from.
-        way: How the moment is reached, where one is meant; or why it cannot be.
+        directories: The members' data folders by node, in the order of the parameters.
+        snapshot: The selected snapshot, or None if none matches.
+        snapshots: The number of snapshots in the repository, across all clusters.
+        services: The full names of the members' services.
+        without_image: The nodes that lack the members' image.
+        replay_plan: For a point-in-time restore, the plan or the reason why there is none.
     """
 
-    places: Mapping[str, DataDirectory]
+    directories: Mapping[str, DataDirectory]
     snapshot: Snapshot | None = None
     snapshots: int = 0
     services: tuple[str, ...] = ()
-    lacking: tuple[str, ...] = ()
+    without_image: tuple[str, ...] = ()
     repository: str = ""
-    way: RestorePlan | Refusal | None = None
+    replay_plan: RestorePlan | Refusal | None = None
 
     @property
     def first(self) -> str:
-        """The node on which it is restored: where the cluster was founded, else the first."""
-        return next((name for name, place in self.places.items() if place.founded), next(iter(self.places)))
+        """The node to restore on: the node that bootstrapped the cluster, or else the first node."""
+        return next(
+            (name for name, directory in self.directories.items() if directory.founded), next(iter(self.directories))
+        )
 
 
 @dataclass(frozen=True)
 class DesiredRestore:
-    """What may be restored.
-
-    Args:
-        params: The parameters.
-        owner: Whose snapshots may be.
-        folder: The data folder of a member.
-        image: The members' image.
-    """
+    """The restore settings. ``owner`` is the cluster and database that the snapshot must belong to."""
 
     params: Params
     owner: str
@@ -101,30 +95,30 @@ def _owner(book: Book) -> str:
     return f"{other}/{book.params.mariadb_cluster_name}" if other else owner_of(book)
 
 
-def _found(book: Book) -> Contents:
-    """List what is in the repository; there has to be one."""
+def _repository_contents(book: Book) -> Contents:
+    """List the repository's contents. The repository must exist."""
     return contents_of(book, required=True) or Contents()
 
 
-def _index_of(book: Book, piece: Segment) -> bytes:
+def _index_of(book: Book, segment: Segment) -> bytes:
     with book.cluster.untouched():
-        return read_segment(repository_of(book), piece, Reader(piece.source)).index
+        return read_segment(repository_of(book), segment, Reader(segment.source)).index
 
 
 @look(hosts=0)
 def snapshots(book: Book) -> Table:
-    """List what can be restored."""
-    return snapshots_table([one for one in _found(book).snapshots if one.complete])
+    """List the complete snapshots that can be restored."""
+    return snapshots_table([snapshot for snapshot in _repository_contents(book).snapshots if snapshot.complete])
 
 
 class Restore(Step[RestoreState, DesiredRestore]):
-    """Put a backup in the place of the database; 07 founds the cluster from it.
+    """Replace the database with a backup. Phase 07 then bootstraps the cluster from it.
 
     Raises:
-        OutOfOrder: There is no overlay network: the cluster was not built so far.
-        UsageError: There is no such snapshot, it is another cluster's, or of another series of MariaDB.
-        WorldError: The repository does not open, the snapshot is damaged, or a disk is too small; the database was not
-            touched.
+        OutOfOrder: The swarm has not been created, or no member's node responds.
+        UsageError: The snapshot does not exist, belongs to another cluster, or is from another MariaDB series.
+        WorldError: The repository cannot be opened, the snapshot is damaged, or a disk is too small. The database is
+            unchanged.
         ConfirmationMissing: Data would be replaced, and ``confirm`` is not ``RESTORE``.
     """
 
@@ -135,144 +129,156 @@ class Restore(Step[RestoreState, DesiredRestore]):
 
     def observe(self, book: Book) -> RestoreState:
         params, manager = book.params, require_swarm(book)
-        found, owner = _found(book), _owner(book)
-        way = None
+        contents, owner = _repository_contents(book), _owner(book)
+        replay_plan = None
         if params.restore_to:
-            way = way_to(read_moment(params.restore_to), found.snapshots, found.pieces, owner, partial(_index_of, book))
-        if isinstance(way, RestorePlan):
-            snapshot: Snapshot | None = way.base
+            replay_plan = way_to(
+                read_moment(params.restore_to), contents.snapshots, contents.pieces, owner, partial(_index_of, book)
+            )
+        if isinstance(replay_plan, RestorePlan):
+            snapshot: Snapshot | None = replay_plan.base
         else:
-            snapshot = chosen(found.snapshots, params.restore_snapshot, owner)
+            snapshot = chosen(contents.snapshots, params.restore_snapshot, owner)
         members = book.ready(params.members())
         if not members:
             raise OutOfOrder(
                 "none of the nodes in galera_nodes responds", where="galera_nodes", next="swarmbook status PARAMS"
             )
-        places = book.fleet.each(lambda host: host.ask(place_on(params, host.name)), members)
+        directories = book.fleet.each(lambda host: host.ask(place_on(params, host.name)), members)
         specs = stack.specs(book.engine(manager), params.mariadb_cluster_name)
-        lacking = nodes_without_image(book.engines(members), image_of(book, "galera"))
+        without_image = nodes_without_image(book.engines(members), image_of(book, "galera"))
         return RestoreState(
-            places,
+            directories,
             snapshot,
-            len(found.snapshots),
+            len(contents.snapshots),
             tuple(service_name(params, node) for node in specs),
-            tuple(lacking),
+            tuple(without_image),
             place_of_backups(book),
-            way,
+            replay_plan,
         )
 
     def want(self, book: Book, seen: RestoreState) -> DesiredRestore:
         return DesiredRestore(book.params, _owner(book), data_folder(book.params), image_of(book, "galera"))
 
     def plan(self, wanted: DesiredRestore, seen: RestoreState) -> list[Change]:
-        snapshot = snapshot_meant(wanted, seen)
-        if _is_in_place(seen, mark_of(snapshot, wanted.params.restore_to)):
+        snapshot = selected_snapshot(wanted, seen)
+        if _is_in_place(seen, restore_marker(snapshot, wanted.params.restore_to)):
             return []
-        places = seen.places.items()
-        replaced = {name: place.replaced for name, place in places}
-        # The server that replays logs writes as much again.
-        logs = 2 * seen.way.size if isinstance(seen.way, RestorePlan) else 0
-        require_room({name: place.free - logs for name, place in places}, snapshot, replaced)
+        directories = seen.directories.items()
+        replaced = {name: directory.replaced for name, directory in directories}
+        # Double the logs' size, because the replaying server writes its own binary log.
+        logs = 2 * seen.replay_plan.size if isinstance(seen.replay_plan, RestorePlan) else 0
+        require_room({name: directory.free - logs for name, directory in directories}, snapshot, replaced)
         first = seen.first
-        changes = [Change(first, Action.IMAGES, ("MariaDB's image",))] if first in seen.lacking else []
+        changes = [Change(first, Action.IMAGES, ("MariaDB's image",))] if first in seen.without_image else []
         changes += [
             Change(name, Action.MAKE_FOLDER, (wanted.folder,))
-            for name, place in seen.places.items()
-            if not place.folder and name == first
+            for name, directory in seen.directories.items()
+            if not directory.folder and name == first
         ]
         changes.append(Change(first, Action.FETCH, (snapshot.short, snapshot.owner, snapshot.position)))
-        if isinstance(seen.way, RestorePlan):
-            things = str(read_moment(wanted.params.restore_to)), str(len(seen.way.parts))
-            changes.append(Change(first, Action.REPLAY, (*things, APPROXIMATE) if seen.way.before else things))
+        if isinstance(seen.replay_plan, RestorePlan):
+            details = str(read_moment(wanted.params.restore_to)), str(len(seen.replay_plan.parts))
+            changes.append(
+                Change(first, Action.REPLAY, (*details, APPROXIMATE) if seen.replay_plan.before else details)
+            )
         changes += [Change("cluster", Action.REMOVE_MEMBER, (service,)) for service in seen.services]
-        number = max(place.replaced for place in seen.places.values()) + 1
+        number = max(directory.replaced for directory in seen.directories.values()) + 1
         changes += [
-            Change(name, Action.REPLACE_DATA, (wanted.folder, f"replaced-{number}", *place.databases), Word.RESTORE)
-            for name, place in seen.places.items()
-            if place.data
+            Change(name, Action.REPLACE_DATA, (wanted.folder, f"replaced-{number}", *directory.databases), Word.RESTORE)
+            for name, directory in seen.directories.items()
+            if directory.data
         ]
         return [*changes, Change(first, Action.PUT_IN_PLACE, (snapshot.short,))]
 
     def apply(self, book: Book, wanted: DesiredRestore, seen: RestoreState, changes: list[Change]) -> None:
-        snapshot = snapshot_meant(wanted, seen)
+        snapshot = selected_snapshot(wanted, seen)
         with Todo(changes) as todo:
             ensure_images(book, {change.host: ["galera"] for change in todo.take(Action.IMAGES)})
             label = f"{stack.CLUSTER_LABEL}={book.cluster.name}"
             for change in todo.take(Action.MAKE_FOLDER):
                 book.fleet[change.host].run(folder_made(wanted.params, label))
             for change in todo.take(Action.FETCH):
-                image, new = image_of(book, "galera"), f"{wanted.folder}/{NEW}"
+                image, new = image_of(book, "galera"), f"{wanted.folder}/{STAGING_DIR}"
                 fetch(book, repository_of(book), change.host, snapshot, image, _CONTAINER, new)
             reached: ReplayPosition | None = None
             for change in todo.take(Action.REPLAY):
-                assert isinstance(seen.way, RestorePlan)
-                new = f"{wanted.folder}/{NEW}"
+                assert isinstance(seen.replay_plan, RestorePlan)
+                new = f"{wanted.folder}/{STAGING_DIR}"
                 reached = replay(
-                    book, repository_of(book), change.host, seen.way, image_of(book, "galera"), _CONTAINER, new
+                    book, repository_of(book), change.host, seen.replay_plan, image_of(book, "galera"), _CONTAINER, new
                 )
             services = [change.things[0] for change in todo.take(Action.REMOVE_MEMBER)]
-            _stop(book, services, list(seen.places))
+            _stop_members(book, services, list(seen.directories))
             aside = {change.host: change.things[1] for change in todo.take(Action.REPLACE_DATA)}
             book.fleet.each(lambda host: _set_aside(book, host.name, aside[host.name]), aside)
             for change in todo.take(Action.PUT_IN_PLACE):
-                mark = mark_of(snapshot, wanted.params.restore_to)
+                mark = restore_marker(snapshot, wanted.params.restore_to)
                 gtid = reached.gtid if reached else snapshot.gtid
-                put_in_place(book, change.host, mark, str(reached) if reached else "", gtid)
+                install_datadir(book, change.host, mark, str(reached) if reached else "", gtid)
 
     def verify(self, wanted: DesiredRestore, seen: RestoreState) -> list[Check]:
         snapshot = seen.snapshot
         rows = [
-            Check("here", "the snapshot", "complete", in_words(snapshot) if snapshot else "none", snapshot is not None)
+            Check(
+                "here",
+                "the snapshot",
+                "complete",
+                describe_snapshot(snapshot) if snapshot else "none",
+                snapshot is not None,
+            )
         ]
-        for name, place in seen.places.items():
+        for name, directory in seen.directories.items():
             if name == seen.first:
-                there = (
+                actual = (
                     "of the snapshot"
-                    if snapshot and place.mark == mark_of(snapshot, wanted.params.restore_to)
+                    if snapshot and directory.mark == restore_marker(snapshot, wanted.params.restore_to)
                     else "other data"
-                    if place.data
+                    if directory.data
                     else "none"
                 )
-                rows.append(equal(name, "data in place", "of the snapshot", there))
+                rows.append(equal(name, "data in place", "of the snapshot", actual))
                 if wanted.params.restore_to:
                     rows.append(Check(
-                        name, "replayed up to", str(read_moment(wanted.params.restore_to)), place.reached or "nothing",
-                        bool(place.reached),
+                        name, "replayed up to", str(read_moment(wanted.params.restore_to)), directory.reached or "nothing",
+                        bool(directory.reached),
                     ))  # fmt: skip
-                if isinstance(seen.way, RestorePlan) and seen.way.before:
+                if isinstance(seen.replay_plan, RestorePlan) and seen.replay_plan.before:
                     rows.append(Check(name, "precision", "one second", APPROXIMATE, True))
             else:
                 rows.append(
-                    equal(name, "data in place", "none: it joins", "none: it joins" if not place.data else "there")
+                    equal(name, "data in place", "none: it joins", "none: it joins" if not directory.data else "there")
                 )
-            if place.replaced:
-                kept = f"{wanted.folder}/replaced-{place.replaced}"
+            if directory.replaced:
+                kept = f"{wanted.folder}/replaced-{directory.replaced}"
                 rows.append(Check(name, "what was replaced", "kept until you remove it", kept, True))
-        running = [name for name, place in seen.places.items() if place.running]
+        running = [name for name, directory in seen.directories.items() if directory.running]
         return [*rows, equal("cluster", "members that run", "none, until 07", ", ".join(running) or "none, until 07")]
 
     def forecast(self, ahead: Forecast, seen: RestoreState, changes: list[Change]) -> None:
         if seen.snapshot is not None:
-            ahead.restored = (seen.first, mark_of(seen.snapshot, ""))
+            ahead.restored = (seen.first, restore_marker(seen.snapshot, ""))
 
 
 restore = Restore()
 
 
-def snapshot_meant(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
-    """Return the snapshot that is meant.
+def selected_snapshot(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
+    """Return the snapshot to restore.
 
     Raises:
-        UsageError: There is none, it is another cluster's, or of another series of MariaDB.
+        UsageError: It does not exist, belongs to another cluster, or is from another MariaDB series.
     """
-    asked, snapshot = wanted.params.restore_snapshot, seen.snapshot
-    if isinstance(seen.way, Refusal):
-        raise out_of_reach(seen.way, read_moment(wanted.params.restore_to), wanted.owner, seen.repository)
+    requested, snapshot = wanted.params.restore_snapshot, seen.snapshot
+    if isinstance(seen.replay_plan, Refusal):
+        raise unreachable_target_error(
+            seen.replay_plan, read_moment(wanted.params.restore_to), wanted.owner, seen.repository
+        )
     if snapshot is None:
         raise UsageError(
-            f"there is no snapshot {asked} of {wanted.owner}"
-            if asked == "latest"
-            else f"no unique snapshot matches {asked}",
+            f"there is no snapshot {requested} of {wanted.owner}"
+            if requested == "latest"
+            else f"no unique snapshot matches {requested}",
             where=seen.repository,
             wanted="the ID of a complete snapshot, or latest",
             seen=f"{seen.snapshots} swarmbook snapshots in the repository, across all clusters",
@@ -284,7 +290,7 @@ def snapshot_meant(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
             f"the snapshot {snapshot.short} belongs to another cluster",
             where=seen.repository,
             wanted=wanted.owner,
-            seen=in_words(snapshot),
+            seen=describe_snapshot(snapshot),
             next=f"to restore another cluster's snapshot: swarmbook restore PARAMS --snapshot {snapshot.short} --of CLUSTER",
             code=Code.SNAPSHOT_OF_ANOTHER,
         )
@@ -293,31 +299,31 @@ def snapshot_meant(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
 
 
 def _is_in_place(seen: RestoreState, mark: str) -> bool:
-    """Tell whether there is nothing left to do but what 07 does."""
-    others = any(place.data for name, place in seen.places.items() if name != seen.first)
-    return seen.places[seen.first].mark == mark and not seen.services and not others
+    """Tell whether the restore is complete, so that only phase 07 remains."""
+    others = any(directory.data for name, directory in seen.directories.items() if name != seen.first)
+    return seen.directories[seen.first].mark == mark and not seen.services and not others
 
 
-def _stop(book: Book, services: list[str], nodes: list[str]) -> None:
+def _stop_members(book: Book, services: list[str], nodes: list[str]) -> None:
     """Remove the members' services, and wait until no member runs."""
     if services:
         manager = book.fleet[require_swarm(book)]
         manager.run(
             sh("docker service rm @{services} >/dev/null", services=services),
-            timeout_s=scaled(_STOP_S, manager.patience_s),
+            timeout_s=scaled(_STOP_TIMEOUT_S, manager.patience_s),
         )
 
-    def stopped() -> tuple[bool, str]:
-        left = book.fleet.each(
+    def poll() -> tuple[bool, str]:
+        containers = book.fleet.each(
             lambda host: host.ask(running_of(service_name(book.params, host.name)), quiet=True), nodes
         )
-        names = [name for name, ids in left.items() if ids]
+        names = [name for name, ids in containers.items() if ids]
         return not names, ", ".join(names)
 
     wait_for(
         "the members have stopped",
-        stopped,
-        timeout_s=max(_STOP_S, book.params.wait_timeout),
+        poll,
+        timeout_s=max(_STOP_TIMEOUT_S, book.params.wait_timeout),
         where=", ".join(nodes),
         next=f"swarmbook ssh {nodes[0]} docker ps; then: swarmbook restore PARAMS",
         first_s=0.2,
@@ -325,7 +331,7 @@ def _stop(book: Book, services: list[str], nodes: list[str]) -> None:
 
 
 def _set_aside(book: Book, name: str, aside: str) -> None:
-    """Move what is replaced aside; after a kill it may be there already."""
+    """Move the old datadir aside, unless an interrupted run has already done so."""
     book.fleet[name].run(
         sh(
             "cd @{folder} && { [ ! -d data ] || { [ ! -e @{aside} ] && mv -T data @{aside}; }; } && rm -f restored && sync -f .",
@@ -335,27 +341,20 @@ def _set_aside(book: Book, name: str, aside: str) -> None:
     )
 
 
-def out_of_reach(refusal: Refusal, moment: RecoveryTarget, owner: str, repository: str) -> UsageError:
-    """Build the error for a target that cannot be restored.
-
-    Args:
-        refusal: The reason.
-        moment: The target.
-        owner: The cluster and database.
-        repository: Where the archive is.
-    """
+def unreachable_target_error(refusal: Refusal, target: RecoveryTarget, owner: str, repository: str) -> UsageError:
+    """Build the error for a target that cannot be restored."""
     gap = refusal.why is Obstacle.GAP
-    then = "swarmbook archive PARAMS" if refusal.why is Obstacle.UNRECORDED else "swarmbook backup PARAMS"
+    next_action = "swarmbook archive PARAMS" if refusal.why is Obstacle.UNRECORDED else "swarmbook backup PARAMS"
     if refusal.nearest:
-        which = _NEAREST.get(refusal.why, "the latest point before it")
-        then = f"to restore {which}: swarmbook restore PARAMS --to {typed(refusal.nearest)}"
+        description = _NEAREST.get(refusal.why, "the latest point before it")
+        next_action = f"to restore {description}: swarmbook restore PARAMS --to {typed(refusal.nearest)}"
     if refusal.why in (Obstacle.AFTER_THE_END, Obstacle.AMBIGUOUS):
-        then = f"if the cluster is running, run swarmbook archive PARAMS and try again; {then}"
+        next_action = f"if the cluster is running, run swarmbook archive PARAMS and try again; {next_action}"
     return UsageError(
-        f"{moment} is {'after a gap in' if gap else 'outside'} the archive; nothing was changed",
+        f"{target} is {'after a gap in' if gap else 'outside'} the archive; nothing was changed",
         where=repository,
         wanted=f"a backup of {owner}, and every transaction from that backup to the target",
         seen=f"missing: GTID {refusal.gap}" if gap else refusal.why.value,
-        next=then,
+        next=next_action,
         code=Code.MOMENT_BEHIND_GAP if gap else Code.MOMENT_OUTSIDE,
     )

@@ -25,11 +25,11 @@ from swarmbook.base.secrets import Secret
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.backup import restic as restic_module
-from swarmbook.components.backup.fetch import needed
-from swarmbook.components.backup.mbstream import Broken, Reader
-from swarmbook.components.backup.repository import PASSWORD, contents_of, place_of_backups, remember
+from swarmbook.components.backup.fetch import required_space
+from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader
+from swarmbook.components.backup.repository import PASSWORD, contents_of, place_of_backups, record_repository_use
 from swarmbook.components.backup.restic import Contents, Restic
-from swarmbook.components.backup.source import source_among
+from swarmbook.components.backup.source import choose_backup_source
 from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.model.archive import Segment
 from swarmbook.model.archive import tags_of as tags_of_piece
@@ -37,10 +37,10 @@ from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.pitr import Obstacle, Part, Refusal, RestorePlan
 from swarmbook.model.snapshots import Snapshot, chosen, kept_by, read_snapshots, tags_of
 from swarmbook.params import Params
-from swarmbook.phases.backup.restore_test import TableReport, compared, read_tables
+from swarmbook.phases.backup.restore_test import TableReport, compare_checksums, parse_table_report
 from swarmbook.phases.backup.step import Backups, TakeBackup
 from swarmbook.phases.provision.step import _folder
-from swarmbook.phases.restore.install import mark_of
+from swarmbook.phases.restore.install import restore_marker
 from swarmbook.phases.restore.probe import DataDirectory
 from swarmbook.phases.restore.replay import command
 from swarmbook.phases.restore.step import DesiredRestore, Restore, RestoreState
@@ -110,7 +110,7 @@ def test_gtids_are_read_where_there_are_any() -> None:
 
 def test_wherever_it_breaks_off_that_is_seen() -> None:
     for length in range(len(STREAM)):
-        with pytest.raises(Broken):
+        with pytest.raises(InvalidBackupStream):
             read(STREAM[:length])
 
 
@@ -121,16 +121,16 @@ def test_any_byte_that_is_another_one_is_seen_or_harmless() -> None:
         other = STREAM[:at] + bytes([STREAM[at] ^ draw.randrange(1, 256)]) + STREAM[at + 1 :]
         try:
             about = read(other)
-        except Broken:
+        except InvalidBackupStream:
             continue
         assert about.position in ("", f"{UUID}:30"), "a checksum holds the content; flags and offsets it does not"
 
 
 @given(st.binary(max_size=300))
 def test_what_is_no_stream_is_refused(junk: bytes) -> None:
-    with pytest.raises(Broken):
+    with pytest.raises(InvalidBackupStream):
         read(junk)
-    with pytest.raises(Broken):
+    with pytest.raises(InvalidBackupStream):
         read(STREAM + b"logout\n" + junk)
 
 
@@ -258,12 +258,12 @@ def test_what_is_kept() -> None:
 def test_from_which_member() -> None:
     reader, joins = AgentStatus("c", reader=True, state="Synced"), AgentStatus("c", state="Joiner")
     says = {"sw1": reader, "sw2": reader, "sw3": reader}
-    assert source_among(says, 3, "sw3") == "sw2"
-    assert source_among(says, 3, "") == "sw3"
-    assert source_among({"sw1": reader, "sw2": joins}, 2, "") == "sw1"
-    assert source_among({"sw1": reader}, 1, "sw1") == "sw1", "there is no other"
+    assert choose_backup_source(says, 3, "sw3") == "sw2"
+    assert choose_backup_source(says, 3, "") == "sw3"
+    assert choose_backup_source({"sw1": reader, "sw2": joins}, 2, "") == "sw1"
+    assert choose_backup_source({"sw1": reader}, 1, "sw1") == "sw1", "there is no other"
     with raises(Code.MEMBERS_NOT_SYNCED, "sw1", "sw2"):
-        source_among({"sw1": reader, "sw2": joins}, 2, "sw1")
+        choose_backup_source({"sw1": reader, "sw2": joins}, 2, "sw1")
 
 
 def backups(*snapshots: Snapshot, **other: Any) -> Backups:
@@ -308,14 +308,14 @@ def test_where_backups_are(open_book: Callable[..., Book], home: Path) -> None:
 def test_a_repository_that_disappeared_is_not_created_again(open_book: Callable[..., Book], repository: Restic) -> None:
     book = open_book("26", backup_repository=repository.repository)
     assert contents_of(book) is None
-    remember(book)
+    record_repository_use(book)
     with raises(Code.REPOSITORY_NOT_THERE, "has been backed up to it"):
         contents_of(book)
 
 
 def test_cancel_names_the_backups_that_lose_their_password(open_book: Callable[..., Book]) -> None:
     book = open_book("26", backup_repository="/mnt/nas")
-    remember(book)
+    record_repository_use(book)
     assert "backups in" not in _folder(book.cluster)[0]
     book.cluster.secret(PASSWORD)
     assert "the backups in /mnt/nas cannot be read" in _folder(book.cluster)[0]
@@ -328,27 +328,27 @@ def facts(checked: str, sums: str) -> dict[str, list[str]]:
 def test_what_a_trial_has_read() -> None:
     said = "app.t\tcheck\tstatus\tOK\nmysql.log\tcheck\tnote\tThe storage engine for the table doesn't support check\n"
     said += "app.u\tcheck\terror\tCorrupt\napp.u\tcheck\tstatus\tOK\n"
-    read = read_tables(facts(said, "app.t\t17\napp.u\tNULL\n"))
+    read = parse_table_report(facts(said, "app.t\t17\napp.u\tNULL\n"))
     assert read.tables == {"app.t": "OK", "mysql.log": "OK", "app.u": "error: Corrupt"}
-    assert read.wrong == {"app.u": "error: Corrupt"} and read.sums == {"app.t": "17", "app.u": "NULL"}
-    assert list(read_tables(facts("app.t\tcheck\tstatus\tOK\nfailed", "app.t\tNULL")).wrong) == [
+    assert read.problems == {"app.u": "error: Corrupt"} and read.sums == {"app.t": "17", "app.u": "NULL"}
+    assert list(parse_table_report(facts("app.t\tcheck\tstatus\tOK\nfailed", "app.t\tNULL")).problems) == [
         "app.t",
         "the remaining tables",
     ]
     for wrong in (("app.t", ""), ("", "app.t\tmany"), ("", "app.t\t-1")):
         with pytest.raises(ValueError):
-            read_tables(facts(*wrong))
+            parse_table_report(facts(*wrong))
 
 
 def test_checksums_are_compared_where_they_are_the_applications() -> None:
     trial = TableReport({}, {"app.t": "1", "app.u": "2", "mysql.user": "3"})
-    assert compared(
+    assert compare_checksums(
         trial, TableReport({}, {"app.t": "1", "app.u": "2", "mysql.user": "4", "swarmbook.writer": "5"})
     ) == (
         2,
         [],
     )
-    assert compared(trial, TableReport({}, {"app.t": "1", "app.v": "2"})) == (1, ["app.u", "app.v"])
+    assert compare_checksums(trial, TableReport({}, {"app.t": "1", "app.v": "2"})) == (1, ["app.u", "app.v"])
 
 
 # -- 27 ------------------------------------------------------------------------------------------------------------------
@@ -381,7 +381,7 @@ def test_a_restore_lists_all_that_it_replaces() -> None:
 def test_a_restore_into_nothing_asks_for_no_word() -> None:
     changes = planned(
         RestoreState(
-            {"sw1": DataDirectory(free=1 << 40), "sw2": DataDirectory(free=1 << 40)}, one(7), 1, lacking=("sw1",)
+            {"sw1": DataDirectory(free=1 << 40), "sw2": DataDirectory(free=1 << 40)}, one(7), 1, without_image=("sw1",)
         )
     )
     assert [change.action.value for change in changes] == ["images", "make-folder", "fetch", "put-in-place"]
@@ -407,7 +407,7 @@ def test_what_is_not_restored() -> None:
         planned(RestoreState({"sw1": DATA}, one(7), 1), mariadb_version="10.11")
     assert planned(RestoreState({"sw1": DATA}, one(7, server="10.11.14-MariaDB"), 1), mariadb_version="10.11")
     assert planned(RestoreState({"sw1": DATA}, one(7, server=""), 1)), "it was made before the version was noted"
-    small = replace(DATA, free=needed(one(7)) - 1, replaced=1)
+    small = replace(DATA, free=required_space(one(7)) - 1, replaced=1)
     with raises(Code.RESTORE_NO_ROOM, "sw2", "replaced-1"):
         planned(RestoreState({"sw1": DATA, "sw2": small}, one(7), 1))
 
@@ -415,8 +415,10 @@ def test_what_is_not_restored() -> None:
 def test_a_moment_is_replayed_before_anything_is_touched() -> None:
     base = one(7, gtid="7-7-10")
     piece = Segment("f" * 64, NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 1 << 20)
-    way = RestorePlan(base, "7-7", (Part(piece, 10, 15),))
-    seen = RestoreState({"sw1": replace(DATA, founded=True), "sw2": ROOM}, base, 1, ("galera_sw1",), way=way)
+    replay_plan = RestorePlan(base, "7-7", (Part(piece, 10, 15),))
+    seen = RestoreState(
+        {"sw1": replace(DATA, founded=True), "sw2": ROOM}, base, 1, ("galera_sw1",), replay_plan=replay_plan
+    )
     changes = planned(seen, restore_to="7-7-15")
     assert [change.action.value for change in changes] == [
         "fetch",
@@ -426,27 +428,29 @@ def test_a_moment_is_replayed_before_anything_is_touched() -> None:
         "put-in-place",
     ]
     assert sentence(changes[1]) == "binary logs replayed up to 7-7-15"
-    here = replace(DATA, founded=True, mark=mark_of(base, "7-7-15"))
-    assert planned(replace(seen, places={"sw1": here}, services=()), restore_to="7-7-15") == []
-    assert planned(replace(seen, places={"sw1": here}, services=()), restore_to="7-7-14"), "another moment is in place"
-    assert planned(replace(seen, places={"sw1": here}, services=(), way=None)), "the backup alone is meant"
-    small = replace(DATA, founded=True, free=needed(base) + (1 << 20))
+    here = replace(DATA, founded=True, mark=restore_marker(base, "7-7-15"))
+    assert planned(replace(seen, directories={"sw1": here}, services=()), restore_to="7-7-15") == []
+    assert planned(replace(seen, directories={"sw1": here}, services=()), restore_to="7-7-14"), (
+        "another moment is in place"
+    )
+    assert planned(replace(seen, directories={"sw1": here}, services=(), replay_plan=None)), "the backup alone is meant"
+    small = replace(DATA, founded=True, free=required_space(base) + (1 << 20))
     with raises(Code.RESTORE_NO_ROOM, "sw1"):
-        planned(replace(seen, places={"sw1": small}), restore_to="7-7-15")
+        planned(replace(seen, directories={"sw1": small}), restore_to="7-7-15")
 
 
 def test_a_moment_that_cannot_be_had_is_refused_with_the_nearest_one() -> None:
     seen = RestoreState({"sw1": DATA}, one(7), 1, repository="/b")
     gap = Refusal(Obstacle.GAP, "2030-01-02 00:00:00 UTC, GTID 7-7-12", "7-7-13 to 7-7-20")
     with raises(Code.MOMENT_BEHIND_GAP, "7-7-13 to 7-7-20", f"--to '{gap.nearest}'"):
-        planned(replace(seen, way=gap), restore_to="7-7-30")
+        planned(replace(seen, replay_plan=gap), restore_to="7-7-30")
     for why in set(Obstacle) - {Obstacle.GAP}:
         with raises(Code.MOMENT_OUTSIDE, why.value, gap.nearest):
-            planned(replace(seen, way=replace(gap, why=why)), restore_to="2030-01-01 00:00:00")
+            planned(replace(seen, replay_plan=replace(gap, why=why)), restore_to="2030-01-01 00:00:00")
 
 
 def test_the_plan_warns_of_an_approximate_cut() -> None:
-    seen = RestoreState({"sw1": DATA}, one(7), 1, way=RestorePlan(one(7), "7-7", (), NOW))
+    seen = RestoreState({"sw1": DATA}, one(7), 1, replay_plan=RestorePlan(one(7), "7-7", (), NOW))
     assert "WARNING" in sentence(planned(seen, restore_to="2030-01-02 03:04:05")[1])
 
 

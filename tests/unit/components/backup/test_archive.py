@@ -38,7 +38,7 @@ from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.backup import find_statements
 from swarmbook.phases.backup.archiving import _OverSsh
-from swarmbook.phases.restore.replay import _require_one_line, extracted
+from swarmbook.phases.restore.replay import _require_continuity, extract_command
 from swarmbook.ssh.channel import Output
 from swarmbook.testing.errors import raises
 
@@ -423,9 +423,9 @@ def test_a_period_as_a_standby_is_refused_until_the_next_backup() -> None:
     assert why(to(60, bases, pieces, index=INDEX)) is Obstacle.STANDBY
     assert parts(to(110, bases, pieces, index=INDEX)) == []
     part, logs = Part(pieces[1], 12, 25), StreamContents(0, (), followed="9-9-80")
-    _require_one_line(RestorePlan(bases[1], "7-7", ()), part, logs, None)
+    _require_continuity(RestorePlan(bases[1], "7-7", ()), part, logs, None)
     with raises(Code.MOMENT_BEHIND_GAP, "standby", "9-9-80"):
-        _require_one_line(RestorePlan(bases[0], "7-7", ()), part, logs, None)
+        _require_continuity(RestorePlan(bases[0], "7-7", ()), part, logs, None)
 
 
 def test_numbers_that_a_released_cluster_reused_are_not_spliced() -> None:
@@ -434,9 +434,9 @@ def test_numbers_that_a_released_cluster_reused_are_not_spliced() -> None:
     way = to(gtid(30), [base(10), base(26, 200)], [abandoned, real])
     assert isinstance(way, RestorePlan) and [part.piece for part in way.parts] == [real]
     logs = held(packed(binlog_000002=log(begun(33, 400), begun(34, 401))), after=33)
-    _require_one_line(way, Part(real, 33, 54), logs, logs.joint)
+    _require_continuity(way, Part(real, 33, 54), logs, logs.joint)
     with raises(Code.MOMENT_BEHIND_GAP, "7-7-33 identifies two different transactions"):
-        _require_one_line(way, Part(real, 33, 54), logs, datetime.fromtimestamp(40, timezone.utc))
+        _require_continuity(way, Part(real, 33, 54), logs, datetime.fromtimestamp(40, timezone.utc))
 
 
 DAY = 86400
@@ -568,5 +568,5 @@ def test_a_member_that_ran_without_a_binary_log_does_not_hide_the_gap() -> None:
 
 def test_a_segment_is_extracted_whatever_padding_follows_it(tmp_path):
     segment = zstandard.compress(index_file(b"1 2 3\n") + no_logs() + bytes(1 << 20))
-    subprocess.run(["bash", "-o", "pipefail", "-c", extracted(str(tmp_path))], input=segment, check=True)
+    subprocess.run(["bash", "-o", "pipefail", "-c", extract_command(str(tmp_path))], input=segment, check=True)
     assert [file.read_bytes() for file in tmp_path.iterdir()] == [b"1 2 3\n"]
