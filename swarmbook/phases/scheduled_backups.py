@@ -27,7 +27,7 @@ from swarmbook.components.backup.repository import (
 from swarmbook.components.backup.scheduler import STATUS
 from swarmbook.components.backup.services import backup_stack, document, metrics_folder, node_repository
 from swarmbook.components.galera.members import member_name, of_service, service_name
-from swarmbook.components.galera.users import NATIVE, Logins, applied, logins_of, password_hash
+from swarmbook.components.galera.users import NATIVE, Logins, logins_of, password_hash, run_sql_file_command
 from swarmbook.components.images.delivery import (
     ensure_images,
     image_materials,
@@ -206,7 +206,7 @@ class ScheduleBackups(Step[_CurrentState, _DesiredState]):
                 authentication = f"IDENTIFIED VIA {NATIVE} USING '{wanted.hash}' REQUIRE SSL"
                 sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication}; GRANT {_PRIVILEGES} ON *.* TO {_LOGIN};\n"
                 book.fleet[seen.account.node].put(_FILE, sql, mode=0o600)
-                book.fleet[seen.account.node].run(applied(seen.account.container, _FILE))
+                book.fleet[seen.account.node].run(run_sql_file_command(seen.account.container, _FILE))
             ensure_images(book, {change.host: ["backup"] for change in todo.take(Action.IMAGES)})
             wanted = self.want(book, seen)  # the image has its full tag now
             if todo.take(Action.SECRET):

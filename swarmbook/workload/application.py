@@ -16,38 +16,34 @@ from swarmbook.workload.session import Client, Connector
 from swarmbook.workload.tally import Counters, Tally
 from swarmbook.workload.writer import Writer
 
-#: Seconds from one transfer's begin to the next one's, and from one read's to the next one's, for each connection. What
-#: is measured is how the cluster serves a steady load, not how much it can bear: on two cores, more would be that.
-_TRANSFER_S, _READ_S = 0.02, 0.05
+#: The intervals between transfers and between reads on each connection. The workload measures service under a steady
+#: load, not capacity, and a higher rate would saturate two cores.
+_TRANSFER_INTERVAL_S, _READ_INTERVAL_S = 0.02, 0.05
 
 
 class Application:
-    """Writers and readers; as a context it starts them, and stops them at the end.
+    """A context manager that runs the writer and reader threads.
 
     Args:
-        writing: Doors to the member that takes writes.
-        reading: Doors to members that are read from.
-        folder: Where the journals go; empty.
-        connections: How many writers; half as many read, two at least.
+        writing: Connectors to the writer.
+        reading: Connectors to the readers.
+        folder: An empty directory for the journals.
+        connections: The number of writer threads. There are half as many reader threads, and at least two.
     """
 
     def __init__(
         self, writing: Sequence[Connector], reading: Sequence[Connector], folder: Path, connections: int
     ) -> None:
         self._writing, self._reading, self._folder, self._connections = writing, reading, folder, connections
-        self._over = threading.Event()
+        self._stop_event = threading.Event()
         self._tally = Tally()
         self._threads: list[threading.Thread] = []
-        self._ended: float | None = None
+        self._stopped_at: float | None = None
         self._ready = threading.Barrier(1)
-        self._broken: list[BaseException] = []
+        self._errors: list[BaseException] = []
 
     def prepare(self) -> None:
-        """Make the tables.
-
-        Raises:
-            SwarmbookError: No door opens, or the database refuses.
-        """
+        """Create the tables."""
         client = Client(self._writing, 0, threading.Event(), lambda member: None)
         try:
             accounts.prepare(client.session())
@@ -55,29 +51,25 @@ class Application:
             client.close()
 
     def __enter__(self) -> Application:
-        """Start them: all at once, when each has its session.
-
-        Raises:
-            SwarmbookError: One gets none.
-        """
+        """Start all threads together, once each has connected. Raise the error of any that cannot connect."""
         self._tally = Tally()
         workers: list[Writer | Reader] = []
         for number in range(1, self._connections + 1):
-            client = Client(self._writing, number, self._over, self._tally.met)
-            keeper = JournalWriter(file_of(self._folder, number), number)
-            workers.append(Writer(number, client, keeper, self._tally, _TRANSFER_S))
+            client = Client(self._writing, number, self._stop_event, self._tally.met)
+            journal = JournalWriter(file_of(self._folder, number), number)
+            workers.append(Writer(number, client, journal, self._tally, _TRANSFER_INTERVAL_S))
         for number in range(max(2, self._connections // 2)):
-            client = Client(self._reading, number, self._over, lambda member: None, SETTINGS)
-            workers.append(Reader(client, self._tally, _READ_S))
+            client = Client(self._reading, number, self._stop_event, lambda member: None, SETTINGS)
+            workers.append(Reader(client, self._tally, _READ_INTERVAL_S))
         self._ready = threading.Barrier(len(workers) + 1, self._tally.begin)
-        self._threads = [threading.Thread(target=self._guarded, args=(worker,), daemon=True) for worker in workers]
+        self._threads = [threading.Thread(target=self._run_worker, args=(worker,), daemon=True) for worker in workers]
         for thread in self._threads:
             thread.start()
         try:
             self._ready.wait()
         except threading.BrokenBarrierError:
             self._stop()
-            raise self._broken[0] from None
+            raise self._errors[0] from None
         except BaseException:
             self._ready.abort()
             self._stop()
@@ -85,28 +77,28 @@ class Application:
         return self
 
     def __exit__(self, *exc: object) -> None:
-        """Stop them: a transfer that is under way comes to its end."""
-        self._ended = self._tally.now()
+        """Stop the threads, letting running transfers finish."""
+        self._stopped_at = self._tally.now()
         self._stop()
-        if self._broken and exc[1] is None:
-            raise self._broken[0]
+        if self._errors and exc[1] is None:
+            raise self._errors[0]
 
     def _stop(self) -> None:
-        self._over.set()
+        self._stop_event.set()
         for thread in self._threads:
             thread.join()
 
-    def _guarded(self, worker: Writer | Reader) -> None:
+    def _run_worker(self, worker: Writer | Reader) -> None:
         with contextlib.closing(worker):
             try:
                 worker.connect()
                 self._ready.wait()
                 worker.run()
-            except threading.BrokenBarrierError:  # who broke it says why
+            except threading.BrokenBarrierError:  # the thread that aborted the barrier records the error
                 pass
-            except BaseException as error:  # no door, or a fault of our own: raised where it was started
-                self._broken.append(error)
-                self._over.set()
+            except BaseException as error:  # re-raised in the main thread
+                self._errors.append(error)
+                self._stop_event.set()
                 self._ready.abort()
 
     def seen(self) -> Counters:
@@ -115,25 +107,21 @@ class Application:
         After the application has ended, the duration runs up to the stop request, and the counts include operations
         that finished later.
         """
-        seen = self._tally.seen()
-        return seen if self._ended is None else replace(seen, seconds=self._ended)
+        counters = self._tally.seen()
+        return counters if self._stopped_at is None else replace(counters, seconds=self._stopped_at)
 
-    def go_on(
+    def run_for(
         self,
         seconds: float,
-        heard: Callable[[Counters], None],
+        on_progress: Callable[[Counters], None],
         every_s: float = 1.0,
         enough: Callable[[], bool] = lambda: False,
     ) -> None:
-        """Let it run.
+        """Let the workload run for up to ``seconds``, or until ``enough`` returns true.
 
-        Args:
-            seconds: For how long at most.
-            heard: Hears how far it is, again and again.
-            every_s: Seconds between two words; more where telling takes long.
-            enough: Whether it may end before its time.
+        ``on_progress`` receives the counters every ``every_s`` seconds, or less often if it is slow.
         """
-        ends = time.monotonic() + seconds
-        while not self._over.is_set() and (left := ends - time.monotonic()) > 0 and not enough():
-            self._over.wait(min(left, every_s))
-            heard(self.seen())
+        deadline = time.monotonic() + seconds
+        while not self._stop_event.is_set() and (remaining := deadline - time.monotonic()) > 0 and not enough():
+            self._stop_event.wait(min(remaining, every_s))
+            on_progress(self.seen())

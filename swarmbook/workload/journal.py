@@ -1,8 +1,7 @@
 """A writer's journal: a local file of the commits that were sent and acknowledged.
 
-It is written outside the cluster and knows nothing of it: so it can be held against the cluster after a fault. A
-transfer is noted before its COMMIT is sent; so one whose outcome no one knows is known as such, also when this process
-is killed.
+The journal is independent of the cluster, so it can be compared with the database after a fault. Each transfer is
+recorded before its COMMIT is sent, so an unknown outcome is detected even if this process is killed.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from typing import Any
 from swarmbook.base.errors import WorldError
 from swarmbook.workload.accounts import Transfer
 
-#: What the first line has in place of the hash of the line before.
+#: The previous-line hash of the first line.
 START = "0" * 64
 _BEGUN, _ACKNOWLEDGED, _UNDONE, _UNKNOWN, _END = "begun", "acknowledged", "undone", "unknown", "end"
 
@@ -31,14 +30,14 @@ def file_of(folder: Path, writer: int) -> Path:
 
 @dataclass(frozen=True)
 class Journal:
-    """What one writer has noted.
+    """The contents of one writer's journal.
 
     Args:
-        writer: Its number.
-        begun: Transfers whose COMMIT was sent, by number; several where a second try paid something else.
-        acknowledged: Numbers of those that the database has acknowledged.
-        undone: Numbers of those that are known not to have been done.
-        ended: Whether the writer came to its end; one that was killed did not.
+        writer: The writer's number.
+        begun: The transfers whose COMMIT was sent, by number. A retry with other values adds another entry.
+        acknowledged: The numbers of the transfers that the database acknowledged.
+        undone: The numbers of the transfers that are known not to have committed.
+        ended: Whether the writer closed the journal, which it does not if it is killed.
     """
 
     writer: int
@@ -49,56 +48,45 @@ class Journal:
 
     @property
     def unknown(self) -> frozenset[int]:
-        """Numbers of those that may have been done, and may not."""
+        """The numbers of the transfers whose outcome is unknown."""
         return frozenset(self.begun) - self.acknowledged - self.undone
 
 
 class JournalWriter:
-    """Writes a journal; each line is handed to the kernel before a call returns.
-
-    Args:
-        path: Its file, which must not exist.
-        writer: The writer's number.
-    """
+    """Writes a new journal file. Each line is passed to the kernel before the call returns."""
 
     def __init__(self, path: Path, writer: int) -> None:
         self._file = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_EXCL, 0o644)
-        self._before, self._writer = START, writer
+        self._previous_hash, self._writer = START, writer
 
     def begun(self, number: int, transfer: Transfer) -> None:
-        """Note that the COMMIT of a transfer is about to be sent."""
-        self._note(_BEGUN, number=number, **asdict(transfer))
+        """Record that a transfer's COMMIT is about to be sent."""
+        self._append(_BEGUN, number=number, **asdict(transfer))
 
     def acknowledged(self, number: int, at: float, seconds: float) -> None:
-        """Note that the database has acknowledged a transfer.
-
-        Args:
-            number: The transfer's.
-            at: Seconds since the application began.
-            seconds: How long it took, a second try included.
-        """
-        self._note(_ACKNOWLEDGED, number=number, at=round(at, 6), seconds=round(seconds, 6))
+        """Record an acknowledged transfer, with its time since the start and its latency including any retry."""
+        self._append(_ACKNOWLEDGED, number=number, at=round(at, 6), seconds=round(seconds, 6))
 
     def undone(self, number: int, why: str) -> None:
-        """Note that a transfer failed, and is known not to have been done."""
-        self._note(_UNDONE, number=number, why=why[:300])
+        """Record that a transfer failed and is known not to have committed."""
+        self._append(_UNDONE, number=number, why=why[:300])
 
     def unknown(self, number: int, why: str) -> None:
-        """Note that no one knows what became of a transfer."""
-        self._note(_UNKNOWN, number=number, why=why[:300])
+        """Record that a transfer's outcome is unknown."""
+        self._append(_UNKNOWN, number=number, why=why[:300])
 
     def close(self) -> None:
-        """Note the end, and bring it all to the disk."""
-        self._note(_END)
+        """Record the end of the journal, and sync it to disk."""
+        self._append(_END)
         os.fsync(self._file)
         os.close(self._file)
 
-    def _note(self, what: str, **fields: Any) -> None:
-        line = _line({**fields, "what": what, "writer": self._writer, "before": self._before})
+    def _append(self, kind: str, **fields: Any) -> None:
+        line = _line({**fields, "what": kind, "writer": self._writer, "before": self._previous_hash})
         view = memoryview(line + b"\n")
         while view:
             view = view[os.write(self._file, view) :]
-        self._before = hashlib.sha256(line).hexdigest()
+        self._previous_hash = hashlib.sha256(line).hexdigest()
 
 
 def _line(data: Mapping[str, Any]) -> bytes:
@@ -106,55 +94,44 @@ def _line(data: Mapping[str, Any]) -> bytes:
 
 
 def read(data: bytes, where: str) -> Journal:
-    """Read a journal, each line held against the one before; a last line that was left unfinished is passed over.
-
-    Args:
-        data: What is in the file.
-        where: Its name, for messages.
+    """Parse a journal and verify its hash chain. An incomplete last line is ignored.
 
     Raises:
-        WorldError: A line is not as it was written, is missing, or was added.
+        WorldError: A line was modified, removed or added. The error names the file ``where``.
     """
     lines = data.split(b"\n")[:-1]
-    before, writer, ended = START, 0, False
+    previous_hash, writer, ended = START, 0, False
     begun: dict[int, list[Transfer]] = defaultdict(list)
-    known: dict[str, set[int]] = defaultdict(set)
-    for at, line in enumerate(lines, 1):
+    by_kind: dict[str, set[int]] = defaultdict(set)
+    for line_number, line in enumerate(lines, 1):
         try:
             event = json.loads(line)
-            if _line(event) != line or event["before"] != before or ended:
+            if _line(event) != line or event["before"] != previous_hash or ended:
                 raise ValueError("the line was modified, or does not follow the previous line")
-            what, writer = str(event["what"]), int(event["writer"])
-            if what == _BEGUN:
+            kind, writer = str(event["what"]), int(event["writer"])
+            if kind == _BEGUN:
                 begun[int(event["number"])].append(Transfer(event["source"], event["target"], event["amount"]))
-            elif what != _END:
-                known[what].add(int(event["number"]))
-            ended = what == _END
+            elif kind != _END:
+                by_kind[kind].add(int(event["number"]))
+            ended = kind == _END
         except (ValueError, KeyError, TypeError, RecursionError) as error:
             raise WorldError(
                 "a writer's journal is corrupt, so its commits cannot be verified",
-                where=f"{where}, line {at}",
+                where=f"{where}, line {line_number}",
                 wanted="unmodified lines, each with the hash of the previous line",
                 seen=str(error),
                 next="swarmbook use PARAMS",
             ) from None
-        before = hashlib.sha256(line).hexdigest()
+        previous_hash = hashlib.sha256(line).hexdigest()
     return Journal(
         writer,
-        {number: tuple(several) for number, several in begun.items()},
-        frozenset(known[_ACKNOWLEDGED]),
-        frozenset(known[_UNDONE]),
+        {number: tuple(attempts) for number, attempts in begun.items()},
+        frozenset(by_kind[_ACKNOWLEDGED]),
+        frozenset(by_kind[_UNDONE]),
         ended,
     )
 
 
 def journals(folder: Path) -> list[Journal]:
-    """Read the journals of all writers.
-
-    Args:
-        folder: Where they lie.
-
-    Raises:
-        WorldError: One does not hold together.
-    """
+    """Read all journals in a folder, or raise WorldError if one is corrupt."""
     return [read(path.read_bytes(), str(path)) for path in sorted(folder.glob("writer-*.jsonl"))]

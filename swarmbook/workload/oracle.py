@@ -1,8 +1,12 @@
 """Compare the journals with the database. Pure.
 
-Every transfer that was acknowledged is there, once, as it was sent; nothing is there that no one sent, or that is known
-not to have been done; each account holds what the transfers make of it, and all together what they held at the
-beginning. A transfer of which no one knows what became of it may be there, and may not.
+The database must satisfy these rules:
+
+- Every acknowledged transfer is present exactly once, with the values that were sent.
+- No transfer is present that was never sent, or that is known to have failed.
+- Each balance matches the transfers, and the total is unchanged.
+
+A transfer with an unknown outcome may be present or absent.
 """
 
 from __future__ import annotations
@@ -11,32 +15,32 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from swarmbook.workload.accounts import ACCOUNTS, EACH, TOTAL, Bank
+from swarmbook.workload.accounts import ACCOUNTS, INITIAL_BALANCE, TOTAL, Bank
 from swarmbook.workload.journal import Journal
 
-#: A transfer by its writer's number and its own.
+#: Identifies a transfer by its writer number and transfer number.
 Key = tuple[int, int]
 
 
 @dataclass(frozen=True)
 class Verdict:
-    """What the oracle says of one database.
+    """The result of comparing the journals with one member's data.
 
     Args:
-        acknowledged: How many transfers were acknowledged.
-        lost: Those of them that are not there.
-        twice: Transfers that are there more than once.
-        strange: Transfers that are there and were never sent, were sent otherwise, or are known not to have been done.
-        balances: Accounts that do not hold what the transfers make of them.
-        total: What all accounts hold together.
-        unknown_there: Transfers of which no one knew, and that are there.
-        unknown_not: ... and that are not.
+        acknowledged: The number of acknowledged transfers.
+        lost: Acknowledged transfers that are missing.
+        twice: Transfers that are present more than once.
+        unexpected: Transfers that are present but were never sent, were sent with other values, or failed.
+        balances: Accounts whose balance does not match the transfers.
+        total: The total of all balances.
+        unknown_there: The number of transfers with an unknown outcome that are present.
+        unknown_not: The number of those that are absent.
     """
 
     acknowledged: int
     lost: tuple[Key, ...]
     twice: tuple[Key, ...]
-    strange: tuple[Key, ...]
+    unexpected: tuple[Key, ...]
     balances: tuple[int, ...]
     total: int
     unknown_there: int
@@ -44,44 +48,39 @@ class Verdict:
 
     @property
     def holds(self) -> bool:
-        """Whether all of it held."""
-        return not (self.lost or self.twice or self.strange or self.balances) and self.total == TOTAL
+        """Whether all rules are satisfied."""
+        return not (self.lost or self.twice or self.unexpected or self.balances) and self.total == TOTAL
 
 
 def judge(journals: Sequence[Journal], bank: Bank) -> Verdict:
-    """Hold the journals of all writers against what one member shows.
-
-    Args:
-        journals: Of all writers.
-        bank: What the member shows, read after the last writer had ended.
-    """
-    sent = {(j.writer, number): several for j in journals for number, several in j.begun.items()}
+    """Compare all writers' journals with one member's data, which must be read after the last writer has ended."""
+    sent = {(j.writer, number): attempts for j in journals for number, attempts in j.begun.items()}
     acknowledged, undone, unknown = (
         {(j.writer, number) for j in journals for number in getattr(j, kind)}
         for kind in ("acknowledged", "undone", "unknown")
     )
     count = Counter((writer, number) for writer, number, _ in bank.transfers)
-    strange = {
+    unexpected = {
         (writer, number)
         for writer, number, transfer in bank.transfers
         if transfer not in sent.get((writer, number), ()) or (writer, number) in undone
     }
-    held = dict.fromkeys(range(ACCOUNTS), EACH)
+    expected = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
     for _, _, transfer in bank.transfers:
-        held[transfer.source] = held.get(transfer.source, 0) - transfer.amount
-        held[transfer.target] = held.get(transfer.target, 0) + transfer.amount
-    accounts = sorted({*held, *bank.balances})
+        expected[transfer.source] = expected.get(transfer.source, 0) - transfer.amount
+        expected[transfer.target] = expected.get(transfer.target, 0) + transfer.amount
+    accounts = sorted({*expected, *bank.balances})
     return Verdict(
         len(acknowledged),
-        _in_order(acknowledged - count.keys()),
-        _in_order(key for key, times in count.items() if times > 1),
-        _in_order(strange),
-        tuple(number for number in accounts if bank.balances.get(number) != held.get(number)),
+        _sorted_keys(acknowledged - count.keys()),
+        _sorted_keys(key for key, times in count.items() if times > 1),
+        _sorted_keys(unexpected),
+        tuple(number for number in accounts if bank.balances.get(number) != expected.get(number)),
         sum(bank.balances.values()),
         len(unknown & count.keys()),
         len(unknown - count.keys()),
     )
 
 
-def _in_order(keys: Iterable[Key]) -> tuple[Key, ...]:
+def _sorted_keys(keys: Iterable[Key]) -> tuple[Key, ...]:
     return tuple(sorted(keys))

@@ -17,20 +17,17 @@ from swarmbook.base.secrets import Secret
 from swarmbook.base.translate import foreign, words
 from swarmbook.base.wait import wait_for
 
-#: Seconds that the server's greeting, a statement or a COMMIT is waited for: the endpoint keeps a new client waiting
-#: for 10 s at most.
-PATIENCE_S = 15.0
-#: Seconds for TCP alone, which a node that is there accepts at once, writer or not: a node that is gone costs no more
-#: than this before the next address is tried. One packet may be lost: it is sent again after 1 s.
+#: Timeout for the server's greeting, a statement or a COMMIT. The endpoint holds a new client for up to 10 s.
+TIMEOUT_S = 15.0
+#: Timeout for the TCP connection, which a running node accepts at once. It limits the delay before the next address is
+#: tried, and allows for one lost packet, which is resent after 1 s.
 _CONNECT_S = 3
 
 
 class Failed(WorldError):
     """A statement failed, or the connection was lost.
 
-    Args:
-        what: As of every error.
-        number: The server's own number of the error; 0 where the server said nothing: the connection was lost.
+    ``number`` is the server's error number, or 0 if the connection was lost.
     """
 
     code = Code.DATABASE_FAILED
@@ -42,13 +39,7 @@ class Failed(WorldError):
 
 @dataclass(frozen=True)
 class Login:
-    """Who logs in.
-
-    Args:
-        user: Its name.
-        password: Its password.
-        database: Where it works.
-    """
+    """The workload's credentials and default database."""
 
     user: str
     password: Secret
@@ -56,162 +47,135 @@ class Login:
 
 
 class Connector(Protocol):
-    """One way to the database: an address of the endpoint, say."""
+    """One route to the database, such as one address of the endpoint."""
 
     @property
     def name(self) -> str:
-        """What it is called, for a person."""
+        """The route's name, for messages."""
 
     def open(self) -> Session:
-        """Log in by this way.
-
-        Raises:
-            SwarmbookError: It is closed just now.
-        """
+        """Open a session, or raise SwarmbookError if this route is currently unavailable."""
 
 
 class Session:
-    """One connection that is logged in; the adapter of PyMySQL.
-
-    Args:
-        connection: PyMySQL's.
-        where: What it leads to, for messages.
-    """
+    """An open PyMySQL connection, whose errors are raised as :class:`Failed`. ``where`` names it in messages."""
 
     def __init__(self, connection: Any, where: str) -> None:
         self._connection, self._where = connection, where
 
     def ask(self, sql: str, *values: object) -> list[tuple[Any, ...]]:
-        """Execute a statement and return its rows.
-
-        Raises:
-            Failed: It failed, or the connection was lost.
-        """
+        """Execute a statement and return its rows."""
         try:
             with self._connection.cursor() as cursor:
                 cursor.execute(sql, values or None)
                 return list(cursor.fetchall())
         except Exception as error:
-            raise _ours(error, "the database refused a statement, or the connection was lost", self._where) from None
+            raise _translate(
+                error, "the database refused a statement, or the connection was lost", self._where
+            ) from None
 
     def write(self, sql: str, rows: Sequence[Sequence[object]]) -> None:
-        """Execute a statement for each of several rows.
-
-        Raises:
-            Failed: It failed, or the connection was lost.
-        """
+        """Execute a statement for each of several rows."""
         try:
             with self._connection.cursor() as cursor:
                 cursor.executemany(sql, rows)
         except Exception as error:
-            raise _ours(error, "the database refused a statement, or the connection was lost", self._where) from None
+            raise _translate(
+                error, "the database refused a statement, or the connection was lost", self._where
+            ) from None
 
     def commit(self) -> None:
-        """End the transaction; when it returns, the database has acknowledged it.
-
-        Raises:
-            Failed: It was refused, or the connection was lost, and then it may have been done.
-        """
+        """Commit the transaction. If this fails with a lost connection, the transaction may still have committed."""
         try:
             self._connection.commit()
         except Exception as error:
-            raise _ours(error, "no COMMIT", self._where) from None
+            raise _translate(error, "no COMMIT", self._where) from None
 
     def close(self) -> None:
-        """Close it; a transaction that is open is rolled back by the server."""
-        with contextlib.suppress(Exception):  # of a connection that is lost already
+        """Close the connection. The server rolls back any open transaction."""
+        with contextlib.suppress(Exception):  # the connection may already be lost
             self._connection.close()
 
 
-def _ours(error: Exception, what: str, where: str) -> Exception:
+def _translate(error: Exception, what: str, where: str) -> Exception:
     if not foreign(error):
         return error
     number = error.args[0] if isinstance(error, pymysql.MySQLError) and error.args else 0
-    # The client's own numbers, from 2000 on, say that the connection was lost, and nothing of what the server did.
+    # Numbers from 2000 to 2999 are client errors, which reveal nothing about what the server did.
     server = number if isinstance(number, int) and not 2000 <= number < 3000 else 0
     return Failed(what, number=server, where=where, seen=words(error), next="swarmbook status PARAMS")
 
 
 def log_in(where: str, host: str, port: int, login: Login, context: ssl.SSLContext) -> Session:
-    """Log in over TLS.
-
-    Args:
-        where: What it leads to, for messages.
-        host: Name or address.
-        port: There.
-        login: Who logs in.
-        context: Holds the server's certificate to a name.
-
-    Raises:
-        Failed: It does not let us in.
-    """
+    """Log in over TLS, or raise :class:`Failed`. ``context`` verifies the server's certificate and name."""
     try:
         connection = pymysql.connect(
             host=host,
             port=port,
             user=login.user,
-            # PyMySQL would encode a text as Latin-1.
+            # PyMySQL would encode a str as Latin-1.
             password=login.password.reveal().encode(),
             database=login.database,
             ssl=context,
             connect_timeout=_CONNECT_S,
-            read_timeout=PATIENCE_S,
-            write_timeout=PATIENCE_S,
+            read_timeout=TIMEOUT_S,
+            write_timeout=TIMEOUT_S,
         )
     except Exception as error:
-        raise _ours(error, f"the application cannot log in to {where}", where) from None
+        raise _translate(error, f"the application cannot log in to {where}", where) from None
     return Session(connection, where)
 
 
 class Client:
-    """Who has a session while there is one to be had: opens another one by the next door when it was lost.
+    """Keeps a session open, and reconnects through the next connector when it is lost.
 
     Args:
-        doors: The ways; a client stays with one until that fails.
-        first: Number of the one that it begins with.
-        over: Set when no more is wanted.
-        met: Hears the name of the member that each new session leads to.
-        settings: Statements for each new session, before anything else.
+        connectors: The routes to the database. The client uses one until it fails.
+        first: The index of the connector to start with.
+        stop_event: Set when the workload stops.
+        on_connect: Called with the member's name for each new session.
+        settings: Statements to run first in each new session.
 
     Attributes:
-        member: What the session leads to, or the one before led to.
+        member: The member of the current or most recent session.
     """
 
     def __init__(
         self,
-        doors: Sequence[Connector],
+        connectors: Sequence[Connector],
         first: int,
-        over: threading.Event,
-        met: Callable[[str], None],
+        stop_event: threading.Event,
+        on_connect: Callable[[str], None],
         settings: Sequence[str] = (),
     ) -> None:
-        self._doors, self._at, self._over, self._met, self._settings = doors, first, over, met, settings
+        self._connectors, self._index, self._stop_event = connectors, first, stop_event
+        self._on_connect, self._settings = on_connect, settings
         self._session: Session | None = None
         self.member = ""
 
     @property
-    def over(self) -> bool:
-        """Whether no more is wanted."""
-        return self._over.is_set()
+    def stopping(self) -> bool:
+        """Whether the workload is stopping."""
+        return self._stop_event.is_set()
 
-    def rest(self, seconds: float) -> None:
-        """Rest for so long, or until no more is wanted."""
-        self._over.wait(max(0.0, seconds))
+    def sleep(self, seconds: float) -> None:
+        """Sleep for this long, or until the workload stops."""
+        self._stop_event.wait(max(0.0, seconds))
 
     def session(self) -> Session:
-        """Return the session; opened if there is none.
+        """Return the current session, opening one if needed.
 
         Raises:
-            SwarmbookError: No door opens, or no more is wanted.
+            SwarmbookError: No connector works, or the workload is stopping.
         """
         if self._session is None:
             self._session = self._open()
         return self._session
 
-    def lose(self) -> None:
-        """Close the session and go on to the next door."""
+    def fail_over(self) -> None:
+        """Close the session, and switch to the next connector."""
         self.close()
-        self._at += 1
+        self._index += 1
 
     def close(self) -> None:
         """Close the session."""
@@ -221,13 +185,13 @@ class Client:
 
     def _open(self) -> Session:
         def attempt() -> tuple[bool, Session | str]:
-            if self.over:
+            if self.stopping:
                 raise Failed(
                     "the application is shutting down", where="the application", seen="it was stopped", next="none"
                 )
-            door = self._doors[self._at % len(self._doors)]
+            connector = self._connectors[self._index % len(self._connectors)]
             try:
-                session = door.open()
+                session = connector.open()
                 try:
                     for setting in self._settings:
                         session.ask(setting)
@@ -237,21 +201,21 @@ class Client:
                     session.close()
                     raise
             except SwarmbookError as error:
-                self._at += 1
-                return False, f"{door.name}: {error.seen or error.what}"
+                self._index += 1
+                return False, f"{connector.name}: {error.seen or error.what}"
             self.member = member
-            self._met(member)
+            self._on_connect(member)
             return True, session
 
-        found = wait_for(
+        result = wait_for(
             "the database accepts a connection",
             attempt,
-            timeout_s=2 * PATIENCE_S,
-            where=", ".join(door.name for door in self._doors),
+            timeout_s=2 * TIMEOUT_S,
+            where=", ".join(connector.name for connector in self._connectors),
             next="swarmbook status PARAMS",
             first_s=0.05,
             slowest_s=0.5,
-            sleep=self.rest,
+            sleep=self.sleep,
         )
-        assert isinstance(found, Session)
-        return found
+        assert isinstance(result, Session)
+        return result

@@ -10,13 +10,13 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Commit:
-    """A transfer that was acknowledged.
+    """An acknowledged transfer.
 
     Args:
-        at: When, in seconds since the application began.
-        seconds: How long it took, a second try included.
-        again: Whether it took a second try.
-        member: Which member acknowledged it.
+        at: Its time, in seconds since the workload started.
+        seconds: Its latency, including any retry.
+        again: Whether it needed a retry.
+        member: The member that acknowledged it.
     """
 
     at: float
@@ -27,12 +27,12 @@ class Commit:
 
 @dataclass(frozen=True)
 class Read:
-    """A read.
+    """The result of one read.
 
     Args:
-        at: When, in seconds since the application began.
-        stale: Whether a transfer was missing that had been acknowledged before the read began.
-        total: What all accounts held together.
+        at: Its time, in seconds since the workload started.
+        stale: Whether it missed a transfer that was acknowledged before the read began.
+        total: The total of all balances.
     """
 
     at: float
@@ -42,16 +42,16 @@ class Read:
 
 @dataclass(frozen=True)
 class Counters:
-    """How far the application is.
+    """A snapshot of the workload's progress.
 
     Args:
-        seconds: Since it began.
-        commits: Acknowledged, in order.
-        reads: In order.
-        met: When, in seconds since it began, and which member a writer's new session led to.
-        failed: How many tries failed.
-        unknown: Transfers of which no one knows what became of them.
-        undone: Transfers that are known not to have been done.
+        seconds: The time since the workload started.
+        commits: The acknowledged transfers, in order.
+        reads: The reads, in order.
+        met: The time and the member of each new writer session.
+        failed: The number of failed attempts.
+        unknown: The number of transfers whose outcome is unknown.
+        undone: The number of transfers that are known not to have committed.
     """
 
     seconds: float
@@ -64,69 +64,65 @@ class Counters:
 
 
 class Tally:
-    """Counts; safe from several threads.
-
-    Args:
-        clock: Seconds, of which only differences count.
-    """
+    """Thread-safe counters for a running workload."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
-        self._clock, self._began, self._guard = clock, clock(), threading.Lock()
+        self._clock, self._started, self._lock = clock, clock(), threading.Lock()
         self._commits: list[Commit] = []
         self._reads: list[Read] = []
-        self._met: list[tuple[float, str]] = []
+        self._connections: list[tuple[float, str]] = []
         self._count = {"failed": 0, "unknown": 0, "undone": 0}
         self._latest: dict[int, int] = {}
 
     def now(self) -> float:
-        """Return the seconds since the application began."""
-        return self._clock() - self._began
+        """Return the seconds since the workload started."""
+        return self._clock() - self._started
 
     def begin(self) -> None:
-        """Begin to count the seconds: all have their sessions."""
-        with self._guard:
-            self._began = self._clock()
-            self._met = [(0.0, member) for _, member in self._met]
+        """Restart the clock, once all threads have connected."""
+        with self._lock:
+            self._started = self._clock()
+            self._connections = [(0.0, member) for _, member in self._connections]
 
     def committed(self, writer: int, number: int, commit: Commit) -> None:
         """Count a transfer that was acknowledged."""
-        with self._guard:
+        with self._lock:
             self._commits.append(commit)
             self._latest[writer] = number
 
     def read(self, read: Read) -> None:
         """Count a read."""
-        with self._guard:
+        with self._lock:
             self._reads.append(read)
 
     def met(self, member: str) -> None:
-        """Note which member a writer's new session leads to."""
-        with self._guard:
-            self._met.append((self.now(), member))
+        """Record the member that a writer's new session is connected to."""
+        with self._lock:
+            self._connections.append((self.now(), member))
 
     def failed(self) -> None:
-        """Count a try that failed."""
+        """Count a failed attempt."""
         self._add("failed")
 
     def unknown(self) -> None:
-        """Count a transfer of which no one knows what became of it."""
+        """Count a transfer whose outcome is unknown."""
         self._add("unknown")
 
     def undone(self) -> None:
-        """Count a transfer that is known not to have been done."""
+        """Count a transfer that is known not to have committed."""
         self._add("undone")
 
-    def _add(self, what: str) -> None:
-        with self._guard:
-            self._count[what] += 1
+    def _add(self, counter: str) -> None:
+        with self._lock:
+            self._count[counter] += 1
 
     def latest(self) -> dict[int, int]:
         """Return the number of the last transfer that was acknowledged, by writer."""
-        with self._guard:
+        with self._lock:
             return dict(self._latest)
 
     def seen(self) -> Counters:
-        """Return how far it is."""
-        with self._guard:
+        """Return a snapshot of the counters."""
+        with self._lock:
             commits = tuple(sorted(self._commits, key=lambda commit: commit.at))
-            return Counters(self.now(), commits, tuple(self._reads), tuple(self._met), **self._count)
+            return Counters(self.now(), commits, tuple(self._reads), tuple(self._connections), **self._count)

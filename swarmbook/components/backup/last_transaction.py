@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from swarmbook.components.backup.fetch import MOUNT_POINT, SMALL_ADDRESS_SPACE, container_command
-from swarmbook.components.galera.option_files import server
+from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 
@@ -27,5 +27,5 @@ def last_transaction(params: Params, name: str, folder: str, image: str, include
     ]  # fmt: skip
     return sh(
         "@!{run} 2>&1 </dev/null | sed -n 's/.*WSREP: Recovered position: *//p' | tail -n 1",
-        run=container_command(name, folder, image, "sh", ["-c", server(params, options, include)]),
+        run=container_command(name, folder, image, "sh", ["-c", temporary_server_script(params, options, include)]),
     )

@@ -8,7 +8,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.backup.fetch import BACKUP_SETTINGS, MOUNT_POINT, SMALL_ADDRESS_SPACE, container_command
-from swarmbook.components.galera.option_files import server
+from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe, line
@@ -42,7 +42,12 @@ def start_server(book: Book, host: Host, name: str, image: str, folder: str, opt
         "--innodb-buffer-pool-size=128M", "--event-scheduler=OFF", "--max-statement-time=0", SMALL_ADDRESS_SPACE,
     ]  # fmt: skip
     run = container_command(
-        name, folder, image, "sh", ["-c", server(book.params, [*common, *options], BACKUP_SETTINGS)], detach=True
+        name,
+        folder,
+        image,
+        "sh",
+        ["-c", temporary_server_script(book.params, [*common, *options], BACKUP_SETTINGS)],
+        detach=True,
     )
     host.run(sh("@!{run} >/dev/null", run=run))
     wait_for(

@@ -8,7 +8,7 @@ from typing import Any
 
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.endpoint.haproxy import published
+from swarmbook.components.endpoint.haproxy import published_port
 from swarmbook.components.galera.agents import AgentStatus, agents_of, writer_among
 from swarmbook.components.galera.members import ROLES, endpoint_name, member_name
 from swarmbook.model.node import Endpoint
@@ -17,17 +17,15 @@ from swarmbook.ssh.hosts import Host
 
 @dataclass(frozen=True)
 class Address:
-    """How an application reaches a role.
+    """The connection details of an endpoint role.
 
     Args:
-        host: Its name on the overlay; or, where it is published, an address that this computer reaches.
-        port: There.
-        network: The overlay on which the host's name is known; nothing where it is published.
-        others: More addresses, HOST:PORT, that lead to the same.
-        user: Who logs in; nothing where there is no mariadb_user.
-        database: Where.
-        ca: File of the authorities that the servers' certificates are verified against.
-        password_file: File with the user's password; nothing where it is kept elsewhere.
+        host: The overlay hostname, or an address reachable from this computer if the port is published.
+        network: The overlay network on which the hostname resolves. Empty if the port is published.
+        others: Alternative addresses, as HOST:PORT.
+        user: ``mariadb_user``, which may be empty.
+        ca: The CA file for verifying the servers' certificates.
+        password_file: The file with the user's password, or empty if swarmbook did not generate it.
     """
 
     host: str
@@ -40,97 +38,80 @@ class Address:
     password_file: str
 
     def to_json(self) -> dict[str, Any]:
-        """Return it as data for programs."""
+        """Return the fields as JSON-compatible data."""
         return {**asdict(self), "others": list(self.others)}
 
 
-def says_of(book: Book) -> dict[str, AgentStatus | SwarmbookError | None]:
-    """Ask every member's agent, and tolerate nodes that do not answer.
+def agent_statuses(book: Book) -> dict[str, AgentStatus | SwarmbookError | None]:
+    """Return each member's agent status by node, or the error if its node does not respond."""
 
-    Args:
-        book: The open book.
-    """
-
-    def one(host: Host) -> AgentStatus | SwarmbookError | None:
+    def query(host: Host) -> AgentStatus | SwarmbookError | None:
         try:
             return host.ask(agents_of(book.params, host.name), quiet=True)
         except SwarmbookError as error:
             return error
 
-    return dict(book.fleet.each(one, book.params.members()))
+    return dict(book.fleet.each(query, book.params.members()))
 
 
 def writer_now(book: Book) -> str:
-    """Return the member that is the writer now; nothing where there is none.
-
-    Args:
-        book: The open book.
+    """Return the name of the current writer, or an empty string if there is none.
 
     Raises:
-        WorldError: No member answers.
-        OutOfOrder: There is no endpoint.
+        WorldError: No member responds.
+        OutOfOrder: The endpoint is not deployed.
     """
-    found = says_of(book)
-    says = {node: one for node, one in found.items() if isinstance(one, AgentStatus)}
-    if not says:
+    results = agent_statuses(book)
+    agents = {node: agent for node, agent in results.items() if isinstance(agent, AgentStatus)}
+    if not agents:
         raise WorldError(
             "the endpoint's state is unknown, because no member responds",
-            where=", ".join(found),
+            where=", ".join(results),
             wanted="a running member",
-            seen="; ".join(f"{node}: {getattr(one, 'what', 'no member')}" for node, one in found.items()),
+            seen="; ".join(f"{node}: {getattr(agent, 'what', 'no member')}" for node, agent in results.items()),
             next="swarmbook status PARAMS",
         )
-    if not any(one.term for one in says.values()):
+    if not any(agent.term for agent in agents.values()):
         raise OutOfOrder(
             "the endpoint is not deployed; run notebook 20 first",
             where=f"cluster {book.cluster.name}",
             wanted="an elected writer and the HAProxy services",
             next="swarmbook run PARAMS --only 20",
         )
-    node = writer_among(book.params, says)
+    node = writer_among(book.params, agents)
     return member_name(book.params, node) if node else ""
 
 
 def ways(book: Book) -> tuple[str, Mapping[str, Address]]:
-    """Return the member that is the writer now, and the way to each role.
-
-    Args:
-        book: The open book.
-
-    Raises:
-        WorldError: No member answers.
-        OutOfOrder: There is no endpoint.
-    """
-    return writer_now(book), {role: _way(book, role) for role in ROLES}
+    """Return the current writer, as :func:`writer_now` does, and the connection details of each role."""
+    return writer_now(book), {role: _address_for(book, role) for role in ROLES}
 
 
-def ends(book: Book, role: str) -> Mapping[str, Endpoint]:
-    """Return where a role is reached from here without a tunnel, by node; nothing where it is not published.
-
-    Args:
-        book: The open book.
-        role: Writer or reader.
-    """
-    number = published(book.params, role)
-    found = {node.name: node.reach(number) for node in book.cluster.nodes if number and not node.tunnelled(number)}
-    # The loopback is named by no certificate, and localhost is.
-    return {name: Endpoint("localhost", end.port) if end.host == "127.0.0.1" else end for name, end in found.items()}
+def published_endpoints(book: Book, role: str) -> Mapping[str, Endpoint]:
+    """Return the addresses at which this computer reaches a role without a tunnel, by node. Empty if unpublished."""
+    port = published_port(book.params, role)
+    endpoints = {node.name: node.reach(port) for node in book.cluster.nodes if port and not node.tunnelled(port)}
+    # The certificates name localhost, but not 127.0.0.1.
+    return {
+        name: Endpoint("localhost", endpoint.port) if endpoint.host == "127.0.0.1" else endpoint
+        for name, endpoint in endpoints.items()
+    }
 
 
-def _way(book: Book, role: str) -> Address:
+def _address_for(book: Book, role: str) -> Address:
     params, folder = book.params, book.cluster.folder
-    there = list(ends(book, role).values())
-    first = there[0] if there else Endpoint(endpoint_name(params, role), 3306)
-    kept = folder / "secrets" / f"{params.mariadb_cluster_name}-password"
+    direct = list(published_endpoints(book, role).values())
+    first = direct[0] if direct else Endpoint(endpoint_name(params, role), 3306)
+    password_file = folder / "secrets" / f"{params.mariadb_cluster_name}-password"
     # "generate" is a secret reference, not a password.
-    ours = bool(params.mariadb_user) and params.mariadb_password == "generate"  # noqa: S105
+    generated = bool(params.mariadb_user) and params.mariadb_password == "generate"  # noqa: S105
     return Address(
         first.host,
         first.port,
-        "" if there else params.overlay_network,
-        tuple(str(end) for end in there[1:]),
+        "" if direct else params.overlay_network,
+        tuple(str(endpoint) for endpoint in direct[1:]),
         params.mariadb_user,
         params.mariadb_database,
         str(folder / "pki" / "database" / "ca.pem"),
-        str(kept) if ours else "",
+        str(password_file) if generated else "",
     )

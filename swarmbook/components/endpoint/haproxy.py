@@ -7,16 +7,16 @@ import math
 from swarmbook.components.galera.agents import AGENT_PORT
 from swarmbook.params import Params
 
-#: Places for members, a multiple of this many, three for each: one that starts again has another address, and takes
-#: another place until its last one is free. Members come and go, and the settings stay: HAProxy would have to be
-#: replaced for others, and that cuts every session.
-_PLACES = 24
+#: HAProxy gets three server slots per member, rounded up to a multiple of this. A restarted member has a new address,
+#: and needs another slot until its old one is released. Rounding keeps the configuration unchanged when members are
+#: added or removed, because replacing HAProxy closes every session.
+_SLOT_MULTIPLE = 24
 
-#: Milliseconds from one question to a member's agent to the next. Two answers that it is not right, or none, take it
-#: out. The agent delays an unchanged answer by up to 400 ms, which "timeout check" has to allow for.
-_INTER = {"writer": 100, "reader": 250}
+#: The interval between health checks. Two failed checks remove a member. The agent delays an unchanged response by up
+#: to 400 ms, which "timeout check" must allow for.
+_CHECK_INTERVAL_MS = {"writer": 100, "reader": 250}
 
-# Sources: https://docs.haproxy.org/3.0/configuration.html, by the keywords' names.
+# The keywords are documented at https://docs.haproxy.org/3.0/configuration.html.
 _CFG = """# The {role} of {cluster}: connections are passed on as they are, TLS included.
 global
     log stdout format raw local0 notice
@@ -82,23 +82,18 @@ backend members
 
 
 def haproxy_cfg(params: Params, role: str) -> str:
-    """Return the settings of the service that leads to a role.
-
-    Args:
-        params: The parameters.
-        role: ``writer`` or ``reader``.
-    """
+    """Return the HAProxy configuration for the role ``writer`` or ``reader``."""
     return _CFG.format(
         role=role,
         cluster=params.mariadb_cluster_name,
         balance="leastconn" if role == "reader" else "first",
         port=AGENT_PORT,
-        inter=_INTER[role],
+        inter=_CHECK_INTERVAL_MS[role],
         wanted="any" if role == "reader" else "one",
-        places=_PLACES * math.ceil(3 * len(params.members()) / _PLACES),
+        places=_SLOT_MULTIPLE * math.ceil(3 * len(params.members()) / _SLOT_MULTIPLE),
     )
 
 
-def published(params: Params, role: str) -> int:
-    """Return the port on every node that leads to a role; 0 where it is not published."""
+def published_port(params: Params, role: str) -> int:
+    """Return the port on which every node publishes a role, or 0 if it is not published."""
     return {"writer": params.endpoint_writer_port, "reader": params.endpoint_reader_port}[role]

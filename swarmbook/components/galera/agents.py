@@ -13,19 +13,19 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line, name, number
 
-#: Where a member's agent answers, on the overlay alone; ``agent.py`` of the galera image has the same.
+#: The port of a member's agent, reachable only on the overlay network. Must match ``swarmbook.agent.peers.PORT``.
 AGENT_PORT = 9200
 
 
 @dataclass(frozen=True)
 class Replica:
-    """How a member follows another cluster.
+    """The state of a standby's replica.
 
     Args:
-        state: ``runs``, ``connects``, ``no source`` or ``stopped``.
-        seconds: By how much it is behind, as far as it knows.
-        received: GTIDs up to which it has received.
-        error: What stopped it, or keeps it from connecting.
+        state: ``runs``, ``connects``, ``no source``, ``stopped`` or ``diverged``.
+        seconds: The replication lag, if it is known.
+        received: The GTID position received so far.
+        error: The last connection or apply error.
     """
 
     state: str
@@ -36,20 +36,19 @@ class Replica:
 
 @dataclass(frozen=True)
 class AgentStatus:
-    """What one member's agent says.
+    """The status that one member's agent reports.
 
     Args:
-        container: The member's.
-        writer: Its member is the writer, and open.
-        reader: Its member is Synced.
-        read_only: Its member is fenced.
-        state: wsrep's word.
-        term: Of the election; 0 where there is none.
-        writer_is: Name of the member that is the writer, as far as this one knows.
-        asked: Name of the member that is to be the next one; None where the agent is of a version that does not say.
-        follows: The cluster that is followed, so that no member is open; empty where none is.
-        replica: How it is followed, where this member does so.
-        full: Its server has reached ``max_connections``.
+        container: The member's container ID.
+        writer: The member is the writer and is writable.
+        reader: The member is Synced.
+        state: Its ``wsrep_local_state_comment``.
+        term: The election term, or 0 if election is disabled.
+        writer_is: The writer's name, as far as this member knows.
+        asked: The target of a requested switchover. None if the agent is too old to report it.
+        follows: The source cluster if this cluster is a standby, or else empty.
+        replica: The replica's state, if this member runs it.
+        full: The server has reached ``max_connections``.
     """
 
     container: str
@@ -66,7 +65,7 @@ class AgentStatus:
 
     @property
     def role(self) -> str:
-        """What its member is, in a word."""
+        """The member's role: ``replica``, ``writer``, ``reader`` or ``neither``."""
         if self.replica is not None:
             return "replica"
         return "writer" if self.writer else "reader" if self.reader else "neither"
@@ -79,26 +78,17 @@ docker exec "$c" curl -s -m 3 http://127.0.0.1:@{port}/ 2>/dev/null | as says"""
 
 
 def agents_of(params: Params, node: str) -> Probe[AgentStatus | None]:
-    """Ask the agent of a node's member; None where no member runs, or it has no agent.
-
-    Args:
-        params: The parameters.
-        node: The node's name.
-    """
-    return Probe(sh(_SCRIPT, running=of_service(service_name(params, node)), port=AGENT_PORT), read_says)
+    """Build a probe for the agent on a node. It gives None if no member runs there or it has no agent."""
+    return Probe(sh(_SCRIPT, running=of_service(service_name(params, node)), port=AGENT_PORT), parse_agent_status)
 
 
-def read_says(facts: Facts) -> AgentStatus | None:
-    """Read the facts of :func:`agents_of`.
-
-    Raises:
-        ValueError: A fact is not what it should be.
-    """
-    said = "".join(facts.get("says", ())).strip()
-    if not said:
+def parse_agent_status(facts: Facts) -> AgentStatus | None:
+    """Parse the output of :func:`agents_of`, or raise ValueError if it is malformed."""
+    output = "".join(facts.get("says", ())).strip()
+    if not output:
         return None
-    data = json.loads(said)
-    who, asked, standby = str(data["writer_is"]), data.get("asked"), data.get("standby")
+    data = json.loads(output)
+    writer_name, asked, standby = str(data["writer_is"]), data.get("asked"), data.get("standby")
     return AgentStatus(
         container_id("".join(facts["container"])),
         data["writer"] is True,
@@ -106,54 +96,45 @@ def read_says(facts: Facts) -> AgentStatus | None:
         data["read_only"] is not False,
         line(str(data["state"])),
         number(str(data["term"])),
-        name(who) if who else "",
+        name(writer_name) if writer_name else "",
         None if asked is None else name(str(asked)) if asked else "",
         line(str(standby["of"])) if standby else "",
-        _replica(standby) if standby and "state" in standby else None,
+        _parse_replica(standby) if standby and "state" in standby else None,
         data.get("full") is True,
     )
 
 
-def _replica(said: Mapping[str, object]) -> Replica:
-    seconds = said["seconds"]
+def _parse_replica(standby: Mapping[str, object]) -> Replica:
+    seconds = standby["seconds"]
     return Replica(
-        line(str(said["state"])),
+        line(str(standby["state"])),
         None if seconds is None else number(str(seconds)),
-        line(str(said["received"])),
-        line(str(said["error"])),
+        line(str(standby["received"])),
+        line(str(standby["error"])),
     )
 
 
-def ask_agents(book: Book, *, all_of_them: bool = True) -> Mapping[str, AgentStatus]:
-    """Ask the agents of all members, by node.
-
-    Args:
-        book: The open book.
-        all_of_them: Off to go on with those that answer, if any does.
+def ask_agents(book: Book, *, require_all: bool = True) -> Mapping[str, AgentStatus]:
+    """Return the status of each member's agent, by node.
 
     Raises:
-        OutOfOrder: A member does not run, or is of a version without an agent.
+        OutOfOrder: No agent responds, or ``require_all`` is set and at least one agent does not respond.
     """
-    found = book.fleet.each(
+    statuses = book.fleet.each(
         lambda host: host.ask(agents_of(book.params, host.name), quiet=True), book.ready(book.params.members())
     )
-    silent = [name for name, says in found.items() if says is None]
-    if len(silent) == len(found) or (silent and all_of_them):
+    unresponsive = [name for name, status in statuses.items() if status is None]
+    if len(unresponsive) == len(statuses) or (unresponsive and require_all):
         raise OutOfOrder(
-            f"no member agent responds on {', '.join(silent) or 'any node'}; run notebook 07 first",
-            where=", ".join(silent),
+            f"no member agent responds on {', '.join(unresponsive) or 'any node'}; run notebook 07 first",
+            where=", ".join(unresponsive),
             wanted="a member that runs this version's image on every node in galera_nodes",
             next="swarmbook run PARAMS --from 07",
         )
-    return {name: says for name, says in found.items() if says is not None}
+    return {name: status for name, status in statuses.items() if status is not None}
 
 
-def writer_among(params: Params, says: Mapping[str, AgentStatus]) -> str:
-    """Return the writer's node according to the latest known election, or an empty string if there is none.
-
-    Args:
-        params: The parameters.
-        says: What the agents say, by node.
-    """
-    newest = max(says.values(), key=lambda one: one.term)
-    return next((node for node in says if newest.term and member_name(params, node) == newest.writer_is), "")
+def writer_among(params: Params, agents: Mapping[str, AgentStatus]) -> str:
+    """Return the writer's node according to the latest known election, or an empty string if there is none."""
+    newest = max(agents.values(), key=lambda status: status.term)
+    return next((node for node in agents if newest.term and member_name(params, node) == newest.writer_is), "")

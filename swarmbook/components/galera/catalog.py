@@ -10,8 +10,8 @@ from typing import Any
 from swarmbook.components.galera.members import rows_of
 from swarmbook.ssh.probe import Probe, line
 
-#: A privilege on this database, which does not exist, marks the accounts of ``mariadb_users``. Unlike a list in the
-#: cluster's folder, the mark stays with its account through restores and replication.
+#: A privilege on this nonexistent database marks the accounts of ``mariadb_users``. Unlike a list in the cluster's
+#: folder, the marker stays with its account through restores and replication.
 MARKER = "swarmbook_declared"
 
 _FOLLOWING = "SELECT JSON_ARRAY('following', source, wanted) FROM swarmbook.following WHERE id = 1"
@@ -46,10 +46,7 @@ class Account:
     """An account on the server.
 
     Args:
-        user: Its user name.
-        host: Its host pattern.
         managed: It was created for ``mariadb_users``.
-        locked: It cannot log in.
         definer: A view, trigger, routine or event runs with its privileges.
     """
 
@@ -62,16 +59,14 @@ class Account:
 
 @dataclass(frozen=True)
 class Catalog:
-    """What a server has.
+    """A server's databases, accounts and grants.
 
     Args:
-        databases: All databases.
-        accounts: All accounts.
         grants: The privileges of the requested users, by user and database.
         other: The other kinds of privileges that these users have, such as ``roles``.
         lowercase: The server stores database names in lowercase.
         source: The cluster that this cluster replicates from, or did until a takeover.
-        following: It still does.
+        following: Whether this cluster still replicates from it.
     """
 
     databases: frozenset[str] = frozenset()
@@ -84,21 +79,16 @@ class Catalog:
 
 
 def catalog_of(service: str, users: Sequence[str]) -> Probe[Catalog | None]:
-    """Ask a member for its catalog. The answer is None if the member does not serve.
-
-    Args:
-        service: The member's service.
-        users: The users whose grants are read.
-    """
+    """Build a probe for a member's catalog, with the grants of ``users``. It gives None if the member is down."""
     query = _QUERY.format(
         users=", ".join(f"'{user}'" for user in users) or "NULL",
         grantees=", ".join(f"'''{user}''@''%'''" for user in users) or "NULL",
     )
     rows = rows_of(service, f"SET SESSION sql_mode = ''; {query}", lambda *row: row)
-    return Probe(rows.script, lambda facts: None if (found := rows.read(facts)) is None else _catalog(found))
+    return Probe(rows.script, lambda facts: None if (parsed := rows.read(facts)) is None else _parse_catalog(parsed))
 
 
-def _catalog(rows: Iterable[Sequence[Any]]) -> Catalog:
+def _parse_catalog(rows: Iterable[Sequence[Any]]) -> Catalog:
     """Parse the rows. Names that can be inserted into statements are validated."""
     kinds: dict[str, list[Sequence[Any]]] = {}
     for kind, *row in rows:
@@ -106,8 +96,8 @@ def _catalog(rows: Iterable[Sequence[Any]]) -> Catalog:
     definers = {name for (name,) in kinds.get("definer", ())}
     accounts = []
     for user, host, locked, marked in kinds["account"]:
-        managed = _true(marked) and host == "%" and bool(_USER.fullmatch(user))
-        accounts.append(Account(line(user), line(host), managed, _true(locked), f"{user}@{host}" in definers))
+        managed = _parse_bool(marked) and host == "%" and bool(_USER.fullmatch(user))
+        accounts.append(Account(line(user), line(host), managed, _parse_bool(locked), f"{user}@{host}" in definers))
     grants: dict[str, dict[str, frozenset[str]]] = {}
     other: dict[str, frozenset[str]] = {}
     others = list(kinds.get("other", ()))
@@ -119,13 +109,15 @@ def _catalog(rows: Iterable[Sequence[Any]]) -> Catalog:
             others.append((user, f"privileges on the pattern {pattern}"))
         elif (database := pattern.replace("\\", "")) != MARKER:
             grants.setdefault(line(user), {})[database] = privileges
-    for user, what in others:
-        other[line(user)] = other.get(line(user), frozenset()) | {line(what)}
+    for user, description in others:
+        other[line(user)] = other.get(line(user), frozenset()) | {line(description)}
     ((lowercase,),), ((source, following),) = kinds["lowercase"], kinds.get("following", [("", 0)])
     databases = frozenset(line(name) for (name,) in kinds["database"])
-    return Catalog(databases, tuple(accounts), grants, other, _true(lowercase), line(source), _true(following))
+    return Catalog(
+        databases, tuple(accounts), grants, other, _parse_bool(lowercase), line(source), _parse_bool(following)
+    )
 
 
-def _true(value: object) -> bool:
+def _parse_bool(value: object) -> bool:
     """Parse a condition. Depending on the query plan, JSON_ARRAY writes it as a boolean, a number or a string."""
     return str(value).lower() in ("1", "true")

@@ -1,4 +1,4 @@
-"""Compares the members' schemas and table contents.
+"""Compare the members' schemas and table contents.
 
 Real differences are distinguished from differences caused by concurrent DDL.
 """
@@ -20,8 +20,8 @@ from swarmbook.ssh.probe import line
 
 #: Seconds for which a comparison is repeated while DDL statements interfere with it.
 _RETRY_S = 60
-#: The number of objects that a check names.
-_NAMED = 10
+#: The maximum number of objects that a check lists.
+_MAX_LISTED = 10
 
 
 @dataclass(frozen=True)
@@ -47,60 +47,56 @@ class Comparison:
         return self.confirmed or self.suspects == frozenset()
 
     def add(self, readings: Mapping[str, Reading]) -> Comparison:
-        """Return the result after one more attempt.
-
-        Args:
-            readings: By node.
-        """
+        """Return the result after one more attempt, given its readings by node."""
         if any(each.error for each in readings.values()) or len({each.position for each in readings.values()}) > 1:
             return replace(self, readings=readings)
         names = {name for each in readings.values() for name in each.digests}
         suspects = frozenset(
             name
             for name in (names if self.suspects is None else self.suspects)
-            if len(found := {each.digests.get(name) for each in readings.values()}) > 1 or "" in found
+            if len(digests := {each.digests.get(name) for each in readings.values()}) > 1 or "" in digests
         )
         # Without a common snapshot, a statement may still be running that started before the attempt. A statement that
         # started before the previous attempt has finished, because every reading first waits for earlier commits.
         start = {
             node: each if each.position is not None else self.readings.get(node) for node, each in readings.items()
         }
-        quiet = all(
+        no_ddl = all(
             (first := start[node]) is not None and first.before == each.after for node, each in readings.items()
         )
-        return Comparison(readings, suspects, quiet)
+        return Comparison(readings, suspects, no_ddl)
 
     def check(self, node: str, name: str) -> Check:
-        """Report the objects in which a member differs from the majority. Without a majority, every member differs.
-
-        Args:
-            node: The member's node.
-            name: The name of the check.
-        """
-        wanted, own = "the same on all members", self.readings[node]
+        """Report the objects in which a member differs from the majority. Without a majority, every member differs."""
+        expected, reading = "the same on all members", self.readings[node]
         if not self.finished:
             errors = (f"{other}: {each.error}" for other, each in self.readings.items() if each.error)
-            why = own.error or next(errors, "DDL statements ran during every attempt")
-            which = f"; not confirmed: {_listed(sorted(self.suspects))}" if self.suspects else ""
-            return Check(node, name, wanted, f"could not be compared ({why}){which}", False)
-        found = []
+            why = reading.error or next(errors, "DDL statements ran during every attempt")
+            unconfirmed = f"; not confirmed: {_format_list(sorted(self.suspects))}" if self.suspects else ""
+            return Check(node, name, expected, f"could not be compared ({why}){unconfirmed}", False)
+        differences = []
         for suspect in sorted(self.suspects or ()):
-            usual, count = Counter(each.digests.get(suspect) for each in self.readings.values()).most_common(1)[0]
-            digest = own.digests.get(suspect)
+            majority, count = Counter(each.digests.get(suspect) for each in self.readings.values()).most_common(1)[0]
+            digest = reading.digests.get(suspect)
             if digest == "":
-                found.append(f"{suspect} cannot be read")
-            elif digest != usual or 2 * count <= len(self.readings):
-                found.append(
-                    f"{suspect} {'is missing' if digest is None else 'is extra' if usual is None else 'differs'}"
+                differences.append(f"{suspect} cannot be read")
+            elif digest != majority or 2 * count <= len(self.readings):
+                differences.append(
+                    f"{suspect} {'is missing' if digest is None else 'is extra' if majority is None else 'differs'}"
                 )
         return Check(
-            node, name, wanted, _listed(found) or wanted, not found, Code.MEMBERS_DIFFER if found else Code.CHECK_FAILED
+            node,
+            name,
+            expected,
+            _format_list(differences) or expected,
+            not differences,
+            Code.MEMBERS_DIFFER if differences else Code.CHECK_FAILED,
         )
 
 
-def _listed(items: list[str]) -> str:
-    more = [f"and {len(items) - _NAMED} more"] if len(items) > _NAMED else []
-    return ", ".join([*map(line, items[:_NAMED]), *more])
+def _format_list(items: list[str]) -> str:
+    more = [f"and {len(items) - _MAX_LISTED} more"] if len(items) > _MAX_LISTED else []
+    return ", ".join([*map(line, items[:_MAX_LISTED]), *more])
 
 
 def _compare(book: Book, name: str, read: Callable[[Collection[str]], Mapping[str, Reading]]) -> list[Check]:
@@ -118,19 +114,11 @@ def _compare(book: Book, name: str, read: Callable[[Collection[str]], Mapping[st
     return [result.check(node, name) for node in result.readings]
 
 
-def same_schemas(book: Book) -> list[Check]:
-    """Check that all members define the same databases, tables, views, sequences, triggers, routines and events.
-
-    Args:
-        book: The open book.
-    """
+def compare_schemas(book: Book) -> list[Check]:
+    """Check that all members define the same databases, tables, views, sequences, triggers, routines and events."""
     return _compare(book, "schema", lambda _: read_schemas(book))
 
 
-def same_contents(book: Book) -> list[Check]:
-    """Check that every InnoDB table has the same rows on all members.
-
-    Args:
-        book: The open book.
-    """
+def compare_contents(book: Book) -> list[Check]:
+    """Check that every InnoDB table has the same rows on all members."""
     return _compare(book, "table contents", lambda tables: read_contents(book, tables))

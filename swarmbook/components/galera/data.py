@@ -5,22 +5,22 @@ from __future__ import annotations
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 
-#: In a data folder outside the engine: holds the cluster's name, and says that the folder is the book's to remove.
+#: A file in a data folder outside Docker's volumes. It holds the cluster's name, and shows that swarmbook may remove
+#: the folder.
 MARK = ".swarmbook"
-#: In a data folder: a restore has put data in place, and no member has started on it yet. Holds the snapshot and the
-#: position.
+#: A file in the data folder that holds a restore's snapshot and position, until a member starts on the restored data.
 RESTORED = "restored"
-#: In a data folder: the GTIDs of the last transactions in what was restored there, behind which a standby goes on.
+#: A file in the data folder that holds the restored data's last GTIDs, after which a standby starts replicating.
 ORIGIN = "restored.origin"
 
 
 def volume_name(params: Params) -> str:
-    """Return the name of the volume that holds a member's data: each node has one of that name."""
+    """Return the name of a member's data volume, which is the same on every node."""
     return f"{params.mariadb_cluster_name}-data"
 
 
 def data_folder(params: Params) -> str:
-    """Return the folder in which a member's data lies on its node."""
+    """Return the path of a member's data folder on its node."""
     return (
         f"{params.mariadb_data_path}/{params.mariadb_cluster_name}"
         if params.mariadb_data_path
@@ -28,13 +28,8 @@ def data_folder(params: Params) -> str:
     )
 
 
-def folder_made(params: Params, label: str) -> Script:
-    """Build the command that makes a data folder, or the volume that holds it.
-
-    Args:
-        params: The parameters.
-        label: ``KEY=CLUSTER``, by which the volume is known as the cluster's.
-    """
+def create_folder_command(params: Params, label: str) -> Script:
+    """Build the command that creates the data folder or its volume. ``label`` has the form ``KEY=CLUSTER``."""
     folder = data_folder(params)
     if params.mariadb_data_path:
         return sh(

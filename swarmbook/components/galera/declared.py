@@ -28,15 +28,14 @@ ACTIONS = (
 _SYSTEM_DATABASES = {"information_schema", "mysql", "performance_schema", "swarmbook", "sys"}
 #: The accounts that MariaDB and swarmbook's other steps create.
 _SYSTEM_ACCOUNTS = re.compile(r"(root|mysql|mariadb\.sys)@localhost|(swarmbook(_\w+)?|standby_\d+)@%")
-_LISTED = 20
+_MAX_LISTED = 20
 
 
 @dataclass(frozen=True)
 class Declared:
-    """What the parameters declare.
+    """The databases, users and grants that the parameters declare.
 
     Args:
-        databases: The databases.
         logins: The accounts that have a password, by user.
         grants: Their privileges, by user and database.
         application: ``mariadb_user``. Only its privileges on declared databases are managed.
@@ -69,10 +68,10 @@ def declared_by(book: Book, catalog: Catalog) -> Declared:
         if standby and user != params.mariadb_user:
             continue
         name = password_name(params, user)
-        now = password_hash(plugin, book.cluster.secret(name, reference))
-        hashes = frozenset({now, *(password_hash(plugin, earlier) for earlier in book.cluster.earlier(name))})
+        current_hash = password_hash(plugin, book.cluster.secret(name, reference))
+        hashes = frozenset({current_hash, *(password_hash(plugin, earlier) for earlier in book.cluster.earlier(name))})
         # Clients still have the earlier password, and some try only the first hash.
-        logins[user] = Login(hashes, plugin, schema=None, last=now)
+        logins[user] = Login(hashes, plugin, schema=None, last=current_hash)
 
     def stored(database: str) -> str:
         return database.lower() if catalog.lowercase else database
@@ -84,31 +83,28 @@ def declared_by(book: Book, catalog: Catalog) -> Declared:
     if params.mariadb_user:
         database = stored(params.mariadb_database)
         # Without declarations, privileges that an operator narrowed by hand must not be widened again.
-        held = None if params.mariadb_grants else catalog.grants.get(params.mariadb_user, {}).get(database)
-        grants[params.mariadb_user].setdefault(database, held if held and held < PRIVILEGES else frozenset({ALL}))
+        granted = None if params.mariadb_grants else catalog.grants.get(params.mariadb_user, {}).get(database)
+        grants[params.mariadb_user].setdefault(
+            database, granted if granted and granted < PRIVILEGES else frozenset({ALL})
+        )
     databases = tuple(dict.fromkeys(map(stored, databases_of(params))))
     return Declared(databases, logins, grants, params.mariadb_user, params.mariadb_admin, standby)
 
 
-def plan_declared(wanted: Declared, catalog: Catalog, logins: Mapping[str, Login]) -> list[Change]:
-    """Plan everything except passwords.
-
-    Args:
-        wanted: The declarations.
-        catalog: What the server has.
-        logins: The declared accounts that exist.
+def plan_declared(declared: Declared, catalog: Catalog, logins: Mapping[str, Login]) -> list[Change]:
+    """Plan all changes except passwords. ``logins`` holds the declared accounts that already exist.
 
     Raises:
-        UsageError: A declared user exists, with another password, and swarmbook did not create it.
+        UsageError: A declared user exists with another password, and swarmbook did not create it.
     """
-    if wanted.standby:
+    if declared.standby:
         return []
-    changes = [_change(Action.CREATE_DATABASE, name) for name in wanted.databases if name not in catalog.databases]
+    changes = [_change(Action.CREATE_DATABASE, name) for name in declared.databases if name not in catalog.databases]
     managed = {account.user for account in catalog.accounts if account.managed}
-    for user in wanted.grants:
-        own = _plan_grants(user, wanted, catalog)
-        if user != wanted.application and user not in managed:
-            if user in logins and not logins[user].hashes & wanted.logins[user].hashes:
+    for user in declared.grants:
+        user_changes = _plan_grants(user, declared, catalog)
+        if user != declared.application and user not in managed:
+            if user in logins and not logins[user].hashes & declared.logins[user].hashes:
                 raise UsageError(
                     f"the account {user}@% already exists, and swarmbook did not create it; no account was changed",
                     where="mariadb_users",
@@ -117,48 +113,48 @@ def plan_declared(wanted: Declared, catalog: Catalog, logins: Mapping[str, Login
                     next=f"choose another name, or declare the current password as {user}=env:NAME, or drop the "
                     "account; then: swarmbook run PARAMS --from 07",
                 )
-            own.insert(0, _change(Action.MARK_LOGIN, user))
-        changes += own
+            user_changes.insert(0, _change(Action.MARK_LOGIN, user))
+        changes += user_changes
     # Dropping a definer would break its views, and fail every write that fires one of its triggers.
     return changes + [
         _change(Action.LOCK_LOGIN if account.definer else Action.DROP_USER, account.user)
-        for account in _removed(wanted, catalog)
+        for account in _removed(declared, catalog)
     ]
 
 
-def _change(action: Action, *things: str) -> Change:
-    return Change("cluster", action, things)
+def _change(action: Action, *details: str) -> Change:
+    return Change("cluster", action, details)
 
 
-def _actual(user: str, wanted: Declared, catalog: Catalog) -> tuple[dict[str, frozenset[str]], list[str]]:
+def _actual(user: str, declared: Declared, catalog: Catalog) -> tuple[dict[str, frozenset[str]], list[str]]:
     """Return a user's managed privileges by database, and the other kinds of privileges that it must not have."""
     grants = dict(catalog.grants.get(user, {}))
-    if user == wanted.application:
-        return {database: grants[database] for database in wanted.databases if database in grants}, []
+    if user == declared.application:
+        return {database: grants[database] for database in declared.databases if database in grants}, []
     return grants, sorted(catalog.other.get(user, ()))
 
 
-def _plan_grants(user: str, wanted: Declared, catalog: Catalog) -> list[Change]:
-    actual, other = _actual(user, wanted, catalog)
+def _plan_grants(user: str, declared: Declared, catalog: Catalog) -> list[Change]:
+    actual, other = _actual(user, declared, catalog)
     changes = [_change(Action.RESET_GRANTS, user, *other)] if other else []
     actual = {} if other else actual
-    for database in sorted({*wanted.grants[user], *actual}):
-        expected, has = wanted.grants[user].get(database, frozenset()), actual.get(database, frozenset())
+    for database in sorted({*declared.grants[user], *actual}):
+        expected, current = declared.grants[user].get(database, frozenset()), actual.get(database, frozenset())
         if ALL in expected:  # later series have more privileges than PRIVILEGES lists
-            has = expected if has >= PRIVILEGES else frozenset()
-        for action, privileges in ((Action.GRANT, expected - has), (Action.REVOKE, has - expected)):
+            current = expected if current >= PRIVILEGES else frozenset()
+        for action, privileges in ((Action.GRANT, expected - current), (Action.REVOKE, current - expected)):
             if privileges:
                 changes.append(_change(action, user, database, *sorted(privileges)))
     return changes
 
 
-def _removed(wanted: Declared, catalog: Catalog) -> list[Account]:
+def _removed(declared: Declared, catalog: Catalog) -> list[Account]:
     """List the accounts that are no longer declared, and still have to be dropped or locked."""
     return [
         account
         for account in catalog.accounts
         if account.managed
-        and account.user not in (*wanted.grants, wanted.admin)
+        and account.user not in (*declared.grants, declared.admin)
         and not (account.definer and account.locked)
     ]
 
@@ -184,34 +180,36 @@ def _pattern(database: str) -> str:
     return "`" + database.replace("_", "\\_") + "`.*"
 
 
-def declared_checks(wanted: Declared, catalog: Catalog) -> list[Check]:
+def declared_checks(declared: Declared, catalog: Catalog) -> list[Check]:
     """Report drift in everything except passwords, and list the accounts and databases that are not declared."""
-    if wanted.standby:
+    if declared.standby:
         return [Check("cluster", "declared databases, users and grants", "-", "managed by the standby's source", True)]
     rows = [
         equal("cluster", f"database {name}", "exists", "exists" if name in catalog.databases else "missing")
-        for name in wanted.databases
+        for name in declared.databases
     ]
-    for user, expected in wanted.grants.items():
-        actual = _described(*_actual(user, wanted, catalog))
-        ok = not _plan_grants(user, wanted, catalog)
-        rows.append(Check("cluster", f"grants of {user}", _described(expected), actual, ok))
-    if removed := _removed(wanted, catalog):
-        rows.append(equal("cluster", "accounts removed from mariadb_users", "none", _listed(a.user for a in removed)))
-    known = {f"{user}@%" for user in (*wanted.grants, wanted.admin, *(account.user for account in removed))}
+    for user, expected in declared.grants.items():
+        actual = _describe_grants(*_actual(user, declared, catalog))
+        ok = not _plan_grants(user, declared, catalog)
+        rows.append(Check("cluster", f"grants of {user}", _describe_grants(expected), actual, ok))
+    if removed := _removed(declared, catalog):
+        rows.append(
+            equal("cluster", "accounts removed from mariadb_users", "none", _format_list(a.user for a in removed))
+        )
+    known = {f"{user}@%" for user in (*declared.grants, declared.admin, *(account.user for account in removed))}
     accounts = [
         name + " (locked)" * account.locked
         for account in catalog.accounts
         if (name := f"{account.user}@{account.host}") not in known and not _SYSTEM_ACCOUNTS.fullmatch(name)
     ]
-    databases = sorted(catalog.databases - _SYSTEM_DATABASES - set(wanted.databases))
-    for what, names in (("accounts", accounts), ("databases", databases)):
+    databases = sorted(catalog.databases - _SYSTEM_DATABASES - set(declared.databases))
+    for kind, names in (("accounts", accounts), ("databases", databases)):
         if names:
-            rows.append(Check("cluster", f"undeclared {what}, left unchanged", "-", _listed(names), True))
+            rows.append(Check("cluster", f"undeclared {kind}, left unchanged", "-", _format_list(names), True))
     return rows
 
 
-def _described(grants: Mapping[str, frozenset[str]], other: Sequence[str] = ()) -> str:
+def _describe_grants(grants: Mapping[str, frozenset[str]], other: Sequence[str] = ()) -> str:
     parts = [
         f"{ALL if privileges >= PRIVILEGES else ', '.join(sorted(privileges))} on {database}"
         for database, privileges in sorted(grants.items())
@@ -220,6 +218,8 @@ def _described(grants: Mapping[str, frozenset[str]], other: Sequence[str] = ()) 
     return "; ".join([*parts, *other]) or "none"
 
 
-def _listed(names: Iterable[str]) -> str:
-    found = list(names)
-    return ", ".join(found[:_LISTED]) + (f" and {len(found) - _LISTED} more" if len(found) > _LISTED else "")
+def _format_list(names: Iterable[str]) -> str:
+    items = list(names)
+    return ", ".join(items[:_MAX_LISTED]) + (
+        f" and {len(items) - _MAX_LISTED} more" if len(items) > _MAX_LISTED else ""
+    )

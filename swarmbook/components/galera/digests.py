@@ -24,7 +24,7 @@ TIMED_OUT = "timed out"
 #: Seconds in which all members have to reach the barrier.
 _BARRIER_S = 60
 #: If more tables than this have to be read again, all are: their names are passed on a command line.
-_MOST_SELECTED = 200
+_MAX_SELECTED = 200
 
 # The inner timeout ends the client, which would outlive `docker exec`.
 _CLIENT = """c=$(@!{running} -q | head -n 1)
@@ -185,7 +185,7 @@ exit $code"""
 
 @dataclass(frozen=True)
 class Reading:
-    """What one member reported in one attempt.
+    """One member's result in one comparison attempt.
 
     Args:
         digests: By object, such as ``table app.orders``. The digest is empty if the object could not be read.
@@ -203,15 +203,7 @@ class Reading:
 
 
 def parse(output: Output, node: str) -> Reading:
-    """Parse the output of a member's client.
-
-    Args:
-        output: One JSON array per line.
-        node: The member's node, for the error message.
-
-    Raises:
-        Refused: The output has another format.
-    """
+    """Parse a member's output, which has one JSON array per line. Raise Refused if it has another format."""
     digests: dict[str, str] = {}
     numbers: dict[str, int] = {}
     with understood(node):
@@ -237,30 +229,24 @@ def _run(book: Book, node: str, work: Script, timeout_s: float) -> Output:
     return book.fleet[node].run(script, check=False, timeout_s=timeout_s)
 
 
-def _on_all(book: Book, statements: str, nodes: Collection[str]) -> dict[str, Output]:
+def _run_on_all(book: Book, statements: str, nodes: Collection[str]) -> dict[str, Output]:
     work = sh(_STATEMENTS, statements=statements)
     return book.fleet.each(lambda host: _run(book, host.name, work, book.params.wait_timeout), nodes)
 
 
 def read_schemas(book: Book) -> dict[str, Reading]:
-    """Read a digest of every object's definition on every member.
-
-    Args:
-        book: The open book.
-    """
-    return {node: parse(output, node) for node, output in _on_all(book, _SCHEMA, book.params.members()).items()}
+    """Read a digest of every object's definition on every member."""
+    return {node: parse(output, node) for node, output in _run_on_all(book, _SCHEMA, book.params.members()).items()}
 
 
 def read_contents(book: Book, objects: Collection[str]) -> dict[str, Reading]:
     """Read a digest of the rows of every InnoDB table on every member, from snapshots at the same position.
 
-    Args:
-        book: The open book.
-        objects: The tables to read, as a previous reading named them; empty for all tables.
+    ``objects`` limits the reading to these tables, named as in a previous reading. If it is empty, all are read.
     """
     params, nodes = book.params, book.params.members()
     barrier, seconds = f"barrier_{secrets.token_hex(8)}", round(scaled(_BARRIER_S, params.wait_timeout))
-    selected = ",".join(name.encode().hex().upper() for name in objects) if len(objects) <= _MOST_SELECTED else ""
+    selected = ",".join(name.encode().hex().upper() for name in objects) if len(objects) <= _MAX_SELECTED else ""
 
     def wait(condition: str, limit_s: int) -> str:
         return _WAIT.format(condition=condition.format(barrier=barrier), seconds=limit_s)
@@ -278,12 +264,14 @@ def read_contents(book: Book, objects: Collection[str]) -> dict[str, Reading]:
 
     def work(node: str) -> Reading:
         if not node:
-            _on_all(book, wait(_LOCKED, seconds), nodes)
-            _on_all(book, _DROP.format(barrier=barrier), nodes[:1])
+            _run_on_all(book, wait(_LOCKED, seconds), nodes)
+            _run_on_all(book, _DROP.format(barrier=barrier), nodes[:1])
             return Reading()
-        found = parse(_run(book, node, contents, params.verify_timeout), node)
+        reading = parse(_run(book, node, contents, params.verify_timeout), node)
         return (
-            found if found.error or found.position is not None else replace(found, error="missed the common snapshot")
+            reading
+            if reading.error or reading.position is not None
+            else replace(reading, error="missed the common snapshot")
         )
 
     readings = fan_out(work, {**{node: node for node in nodes}, "the barrier": ""}, len(nodes) + 1)

@@ -11,11 +11,7 @@ from swarmbook.ssh.probe import Facts, Probe, names
 
 
 def forked_in(folder: str) -> Probe[tuple[str, ...] | None]:
-    """List the diverged data directories on a node; None if the folder cannot be read.
-
-    Args:
-        folder: A member's data folder on its node.
-    """
+    """Build a probe that lists the diverged data directories in a data folder. It gives None if that is unreadable."""
     script = sh(
         """all=$(ls -1 @{folder} 2>/dev/null) || exit 0
 echo "$all" | grep '^forked-[A-Za-z0-9_.:-]*$' | as forked""",
@@ -28,16 +24,15 @@ echo "$all" | grep '^forked-[A-Za-z0-9_.:-]*$' | as forked""",
     return Probe(script, read)
 
 
-def forked_rows(folder: str, found: Mapping[str, Sequence[str] | None]) -> list[Check]:
-    """Check that no member has a diverged data directory, which may hold the only copy of acknowledged commits.
-
-    Args:
-        folder: The members' data folder.
-        found: The result of :func:`forked_in`, by node.
-    """
+def diverged_datadir_checks(folder: str, by_node: Mapping[str, Sequence[str] | None]) -> list[Check]:
+    """Check that no member has a diverged data directory, which may hold the only copy of acknowledged commits."""
     rows = []
-    for node, kept in found.items():
-        seen = f"{folder} cannot be read" if kept is None else ", ".join(f"{folder}/{each}" for each in kept) or "none"
-        code = Code.DIVERGED_DATA if kept else Code.CHECK_FAILED
-        rows.append(Check(node, "diverged data directories", "none", seen, seen == "none", code))
+    for node, datadirs in by_node.items():
+        actual = (
+            f"{folder} cannot be read"
+            if datadirs is None
+            else ", ".join(f"{folder}/{each}" for each in datadirs) or "none"
+        )
+        code = Code.DIVERGED_DATA if datadirs else Code.CHECK_FAILED
+        rows.append(Check(node, "diverged data directories", "none", actual, actual == "none", code))
     return rows

@@ -11,42 +11,32 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import of_service, service_name
 from swarmbook.ssh.commands import sh
 
-#: What a first start that failed has said, beside its data; ``logs.sh`` reads it.
+#: The log of a failed first start, stored next to the data. ``logs.sh`` reads it.
 FAILED_LOG = "failed-start.log"
-#: Characters of a log that an error carries.
-LAST_WORDS = 4000
-#: In the words of a member that finds a founding half made.
-_REFUSES = "an earlier bootstrap did not finish"
+#: The maximum number of log characters to include in an error.
+MAX_LOG_CHARS = 4000
+#: The message of a member that finds an unfinished bootstrap.
+_UNFINISHED_BOOTSTRAP = "an earlier bootstrap did not finish"
 
 
-def keep_log(book: Book, name: str) -> None:
-    """Keep a member's log beside its data: its containers go with its service, and what they said would go with them.
-
-    Args:
-        book: The open book.
-        name: The member's node.
-    """
+def save_log(book: Book, name: str) -> None:
+    """Save the log of the member on a node next to its data, because removing the service deletes its containers."""
     script = sh(
         "umask 077; for c in $(@!{all} -aq | tac); do docker logs -t --tail 400 $c; done > @{file} 2>&1",
         all=of_service(service_name(book.params, name)),
         file=f"{data_folder(book.params)}/{FAILED_LOG}",
     )
-    with contextlib.suppress(SwarmbookError):  # what is raised already says more than this could
+    with contextlib.suppress(SwarmbookError):  # the error that is already being raised is more useful
         book.fleet[name].run(script, check=False, quiet=True)
 
 
-def last_words(book: Book, name: str) -> str:
-    """Return the last lines that matter of a member's log, of the container that ended last and says why.
+def exit_reason(book: Book, name: str) -> str:
+    """Return the relevant last log lines of the most recently exited container on a node.
 
-    One that finds a founding half made refuses to start, and only points at it: the reason is in the log of the one
-    before.
-
-    Args:
-        book: The open book.
-        name: The member's node.
+    A container that only reports an unfinished bootstrap is skipped, because the cause is in an earlier log.
     """
     service = service_name(book.params, name)
-    # The newest may be the next try, which has said nothing yet.
+    # Prefer exited containers, because the newest container may be a retry with an empty log.
     script = sh(
         """ended=$(@!{ended} -aq); [ -n "$ended" ] || ended=$(@!{all} -aq | head -n 1)
 for c in $ended; do
@@ -58,7 +48,7 @@ printf '%s\\n' "$said"
         ended=of_service(service, "status=exited"),
         all=of_service(service),
         lines=r"ERROR|galera:|\.sql|\.sh",
-        refuses=_REFUSES,
+        refuses=_UNFINISHED_BOOTSTRAP,
     )
-    said = mask(book.fleet[name].run(script, check=False).stdout.strip())
-    return said[-LAST_WORDS:] or "nothing in its log"
+    output = mask(book.fleet[name].run(script, check=False).stdout.strip())
+    return output[-MAX_LOG_CHARS:] or "nothing in its log"

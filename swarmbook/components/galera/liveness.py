@@ -11,18 +11,18 @@ from swarmbook.components.galera.probe import Wsrep, read_wsrep
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
-#: Share of a moment in which flow control may hold writers back.
-MOST_PAUSED = 0.1
+#: The largest acceptable fraction of time for which flow control pauses writes.
+MAX_PAUSED_FRACTION = 0.1
 
 
 @dataclass(frozen=True)
 class Liveness:
-    """A member at this moment.
+    """A member's current state.
 
     Args:
-        container: Id of its container; nothing while none runs.
-        healthy: Whether its healthcheck says so; names resolve only to healthy members.
-        wsrep: What wsrep says; None where it does not answer, or was not asked.
+        container: Its container ID, or empty if no container is running.
+        healthy: Whether its health check passes. Docker's DNS returns only healthy members.
+        wsrep: Its Galera status, or None if the server did not respond or was not queried.
     """
 
     container: str = ""
@@ -31,24 +31,20 @@ class Liveness:
 
     @property
     def synced(self) -> bool:
-        """Whether it serves, and may donate."""
+        """Whether the member serves and can be a donor."""
         return self.healthy and self.wsrep is not None and self.wsrep.serves
 
     @property
     def state(self) -> str:
-        """wsrep's word for how it is, or what can be seen from outside while it says nothing."""
+        """The Galera state, or the container's state if the server does not respond."""
         return (self.wsrep.state if self.wsrep else "") or ("starting" if self.container else "not running")
 
 
 def pulse_of(service: str, *, flow: bool = False) -> Probe[Liveness]:
-    """Ask how a member is at this moment.
+    """Build a probe for the liveness of a member's service. ``flow`` adds a half-second flow control sample.
 
-    What wsrep says is asked of healthy members only: to ask takes a process in the container, a tenth of a second of a
-    core, and those that start have none to spare.
-
-    Args:
-        service: The full name of its service.
-        flow: Look at its flow control, too; that takes half a second.
+    Only healthy members are queried for their Galera status. Each query costs 0.1 s of CPU time in the container, which
+    would slow down a starting member.
     """
     script = sh(
         """found=$(@!{running} --format '{{.ID}} {{.Status}}' | head -n 1)
@@ -67,33 +63,24 @@ case $found in *"(healthy)"*) docker exec "${found%% *}" galera-status @{flow} 2
     return Probe(script, read)
 
 
-def pulses(book: Book, names: Iterable[str], *, flow: bool = False) -> dict[str, Liveness]:
-    """Ask several members how they are at this moment.
-
-    Args:
-        book: The open book.
-        names: Their nodes.
-        flow: Look at their flow control, too.
-    """
+def probe_liveness(book: Book, names: Iterable[str], *, flow: bool = False) -> dict[str, Liveness]:
+    """Return the liveness of the members on these nodes."""
     return book.fleet.each(
         lambda host: host.ask(pulse_of(service_name(book.params, host.name), flow=flow), quiet=True), names
     )
 
 
 def at_ease(book: Book, names: Sequence[str], size: int | None) -> tuple[bool, str]:
-    """Tell whether members are all Synced, count as many as they should, and hold no writer back; and what is seen.
+    """Tell whether these members are all Synced and free of flow control, and describe any that are not.
 
-    Args:
-        book: The open book.
-        names: Their nodes.
-        size: What each should count; None where that is not to be looked at.
+    If ``size`` is given, each member must also report that cluster size.
     """
-    members = pulses(book, names, flow=True)
-    seen = []
+    members = probe_liveness(book, names, flow=True)
+    problems = []
     for name, member in members.items():
         wsrep = member.wsrep
         if not member.synced or wsrep is None or size not in (None, wsrep.size):
-            seen.append(f"{name}: {member.state}, cluster size {wsrep.size if wsrep else 0}")
-        elif wsrep.paused > MOST_PAUSED:
-            seen.append(f"{name}: flow control pauses writes {wsrep.paused:.0%} of the time")
-    return not seen, "; ".join(seen)
+            problems.append(f"{name}: {member.state}, cluster size {wsrep.size if wsrep else 0}")
+        elif wsrep.paused > MAX_PAUSED_FRACTION:
+            problems.append(f"{name}: flow control pauses writes {wsrep.paused:.0%} of the time")
+    return not problems, "; ".join(problems)

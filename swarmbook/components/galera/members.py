@@ -12,14 +12,14 @@ from swarmbook.ssh.probe import Facts, Probe, container_id
 
 Row = TypeVar("Row")
 
-#: What an application wants of the endpoint: the one member that takes writes, or any that is Synced.
+#: The endpoint's roles: the one member that accepts writes, or any Synced member.
 ROLES = ("writer", "reader")
-#: The services that watch: Prometheus, what it asks on each node, and what asks the members for it.
+#: The monitoring services: Prometheus and its exporters for the nodes and the members.
 WATCHERS = ("prometheus", "node-exporter", "mysqld-exporter")
 
 
 def member_name(params: Params, node: str) -> str:
-    """Return the name of a node's member: its alias on the overlay, its ``wsrep_node_name``, its certificate's name."""
+    """Return the name of a node's member. It is also its overlay alias, ``wsrep_node_name`` and certificate name."""
     return f"{params.mariadb_cluster_name}-{node}"
 
 
@@ -29,59 +29,42 @@ def service_name(params: Params, node: str) -> str:
 
 
 def endpoint_name(params: Params, role: str) -> str:
-    """Return the name under which applications on the overlay find a role: ``galera-writer``, say.
-
-    Args:
-        params: The parameters.
-        role: One of :data:`ROLES`.
-    """
+    """Return the overlay hostname of a role in :data:`ROLES`, such as ``galera-writer``."""
     return f"{params.mariadb_cluster_name}-{role}"
 
 
 def endpoint_stack(params: Params) -> str:
-    """Return the name of the stack of the endpoint's services: the members' own stack holds members alone."""
+    """Return the name of the endpoint's stack, which is separate from the members' stack."""
     return f"{params.mariadb_cluster_name}-endpoint"
 
 
 def endpoint_service(params: Params, role: str) -> str:
-    """Return the full name of the swarm service that leads to a role."""
+    """Return the full name of the swarm service for an endpoint role."""
     return f"{endpoint_stack(params)}_{role}"
 
 
 def watch_stack(params: Params) -> str:
-    """Return the name of the stack of what watches: Prometheus and the exporters. Its data's volume begins with it."""
+    """Return the name of the monitoring stack, which is also the prefix of its data volume."""
     return f"{params.mariadb_cluster_name}-watch"
 
 
 def watch_service(params: Params, part: str) -> str:
-    """Return the full name of a swarm service that watches; the overlay knows it by that name.
-
-    Args:
-        params: The parameters.
-        part: One of :data:`WATCHERS`.
-    """
+    """Return the full name of a monitoring service in :data:`WATCHERS`. It is also its overlay hostname."""
     return f"{watch_stack(params)}_{part}"
 
 
-def of_service(service: str, *more: str) -> Script:
-    """Build the ``docker ps`` for the containers of a service.
-
-    Args:
-        service: Its full name.
-        more: More filters, ``status=exited`` say.
-    """
+def of_service(service: str, *extra_filters: str) -> Script:
+    """Build a ``docker ps`` command for a service's containers, with extra filters such as ``status=exited``."""
     filters = [
-        word for value in (f"label=com.docker.swarm.service.name={service}", *more) for word in ("--filter", value)
+        argument
+        for value in (f"label=com.docker.swarm.service.name={service}", *extra_filters)
+        for argument in ("--filter", value)
     ]
     return sh("docker ps --no-trunc @{filters}", filters=filters)
 
 
 def running_of(service: str) -> Probe[tuple[str, ...]]:
-    """Ask for the ids of a service's containers that run.
-
-    Args:
-        service: Its full name.
-    """
+    """Build a probe for the IDs of a service's running containers."""
     return Probe(
         sh("@!{running} -q | as running", running=of_service(service)),
         lambda facts: tuple(container_id(line) for line in facts["running"] if line),
@@ -94,12 +77,9 @@ docker exec "$c" mariadb --batch --raw --skip-column-names --default-character-s
 
 
 def rows_of(service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Row, ...] | None]:
-    """Run a query on a member as root. The answer is None if the member does not run or the query fails.
+    """Build a probe that runs a query on a member as root. It gives None if the member is down or the query fails.
 
-    Args:
-        service: The member's service.
-        query: A SELECT statement whose only column is a JSON array.
-        row: Converts the elements of one array.
+    The query must select a single JSON array per row. ``row`` converts the elements of each array.
     """
 
     def read(facts: Facts) -> tuple[Row, ...] | None:
@@ -109,11 +89,6 @@ def rows_of(service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Ro
     return Probe(sh(_ROWS, running=of_service(service), query=f"{query}; SELECT 'whole'"), read)
 
 
-def statement(container: str, sql: str) -> Script:
-    """Build the command that has a member's server run SQL, as root by its socket; nothing in it is a secret.
-
-    Args:
-        container: The member's.
-        sql: The statements.
-    """
+def sql_command(container: str, sql: str) -> Script:
+    """Build the command that runs SQL as root in a member's container. The SQL must not contain secrets."""
     return sh("docker exec @{container} mariadb -e @{sql}", container=container, sql=sql)

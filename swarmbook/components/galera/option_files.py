@@ -32,21 +32,18 @@ _MAX_LINE = 4094
 _MAX_TOTAL = 64 << 10
 
 
-def own_settings(params: Params) -> dict[str, str]:
+def custom_settings(params: Params) -> dict[str, str]:
     """Return the option file lines of each setting, by the name that the server uses.
 
-    Args:
-        params: The parameters.
-
     Raises:
-        UsageError: A file cannot be read, or a setting is refused.
+        UsageError: A file cannot be read, or a setting is not allowed.
     """
-    given: dict[str, list[str]] = {}
+    by_name: dict[str, list[str]] = {}
     for entry in params.mariadb_settings:
         if entry.startswith(_FILE):
-            options = _read(Path(entry[len(_FILE) :]).expanduser(), params)
+            options = _read_option_file(Path(entry[len(_FILE) :]).expanduser(), params)
         elif refused := refusals([entry]):
-            raise _refused("mariadb_settings", refused)
+            raise _settings_error("mariadb_settings", refused)
         else:
             name, _, value = (part.strip() for part in entry.partition("="))
             options = [f"{name}={value}" if value or normal(name) in _EMPTY else name]
@@ -54,24 +51,23 @@ def own_settings(params: Params) -> dict[str, str]:
             name = option.partition("=")[0]
             key = name if name.lower().startswith("maximum") else normal(name).removeprefix("skip_")
             if _CUMULATIVE.fullmatch(key):
-                given.setdefault(key, []).append(option)
+                by_name.setdefault(key, []).append(option)
             else:  # the last value wins, however its name is written
-                given[key] = [option]
-    settings = {key: "\n".join(lines) for key, lines in given.items()}
+                by_name[key] = [option]
+    settings = {key: "\n".join(lines) for key, lines in by_name.items()}
     if sum(len(lines.encode()) for lines in settings.values()) > _MAX_TOTAL:
-        raise _refused("mariadb_settings", [f"the settings are larger than {_MAX_TOTAL >> 10} KiB in total"])
+        raise _settings_error("mariadb_settings", [f"the settings are larger than {_MAX_TOTAL >> 10} KiB in total"])
     return settings
 
 
-def server(params: Params, options: Sequence[str], include: str = "") -> Script:
-    """Build the script that runs a temporary server with the operator's settings, in a container of the members' image.
+def temporary_server_script(params: Params, options: Sequence[str], include: str = "") -> Script:
+    """Build the script that runs a temporary server with the operator's settings, in the members' image.
 
     Args:
-        params: The parameters.
         options: Command-line options, which override all settings.
         include: An option file that overrides the operator's settings.
     """
-    lines = ["[mariadbd]", *own_settings(params).values(), *([f"!include {include}"] if include else [])]
+    lines = ["[mariadbd]", *custom_settings(params).values(), *([f"!include {include}"] if include else [])]
     return sh(
         "printf '%s\\n' @{lines} > /tmp/own.cnf; exec mariadbd --defaults-file=/tmp/own.cnf @{options}",
         lines=lines,
@@ -79,41 +75,43 @@ def server(params: Params, options: Sequence[str], include: str = "") -> Script:
     )
 
 
-def _read(file: Path, params: Params) -> list[str]:
+def _read_option_file(file: Path, params: Params) -> list[str]:
     """Return the options that the server would read from a file, with their quotes and escapes unchanged."""
     with border("the file of server settings cannot be read", next="correct mariadb_settings in the parameters"):
         try:
             text = read_input(file)
         except BadInput as error:
-            raise _refused(str(file), [str(error)]) from None
-    options, wrong = [], {}
+            raise _settings_error(str(file), [str(error)]) from None
+    options, errors = [], {}
     group, applies, has_server_group = None, False, False
     for number, raw in enumerate(text.split("\n"), 1):
         line = raw.strip()
         if not line or line[0] in "#;":
             continue
         if line[0] == "!":
-            wrong[number] = "an option file cannot include other files; list each file in mariadb_settings"
+            errors[number] = "an option file cannot include other files; list each file in mariadb_settings"
         elif line[0] == "[":
             group = line[1:].partition("]")[0].rstrip().lower()
-            known = _GROUPS.fullmatch(group.lstrip())
-            applies = known is not None and (not known["series"] or known["series"] == params.mariadb_version)
-            has_server_group |= known is not None
-            if "]" not in line or (known and group[0].isspace()):
-                wrong[number] = "MariaDB does not recognize this group; write it as [NAME], without spaces"
+            match = _GROUPS.fullmatch(group.lstrip())
+            applies = match is not None and (not match["series"] or match["series"] == params.mariadb_version)
+            has_server_group |= match is not None
+            if "]" not in line or (match and group[0].isspace()):
+                errors[number] = "MariaDB does not recognize this group; write it as [NAME], without spaces"
         elif group is None:
-            wrong[number] = "the option is in no group; add the line [mariadbd] above it"
+            errors[number] = "the option is in no group; add the line [mariadbd] above it"
         elif applies:
             name, equals, value = (part.strip() for part in _CODE.findall(line)[0].partition("="))
             if group == "client-server" and name in ("port", "socket"):
                 continue  # these connect local clients to the server, which the container does itself
             options.append(f"{name}{equals}{value}")
             if why := _why_refused(name, options[-1]):
-                wrong[number] = why
-    if wrong:
-        raise _refused(f"{file}, line {min(wrong)}", [f"line {number}: {why}" for number, why in wrong.items()])
+                errors[number] = why
+    if errors:
+        raise _settings_error(
+            f"{file}, line {min(errors)}", [f"line {number}: {why}" for number, why in errors.items()]
+        )
     if group is not None and not has_server_group:
-        raise _refused(str(file), [f"the server reads no group of this file; the last group is [{group}]"])
+        raise _settings_error(str(file), [f"the server reads no group of this file; the last group is [{group}]"])
     return options
 
 
@@ -127,7 +125,7 @@ def _why_refused(name: str, option: str) -> str:
     return "".join(refusals([option]))
 
 
-def _refused(where: str, refused: list[str]) -> UsageError:
+def _settings_error(where: str, refused: list[str]) -> UsageError:
     return UsageError(
         "these server settings are not allowed",
         where=where,

@@ -11,13 +11,8 @@ from swarmbook.state.cluster import Cluster
 _FILE = "positions.json"
 
 
-def kept_positions(cluster: Cluster, database: str) -> dict[str, tuple[str, int]]:
-    """Return uuid and seqno of each member, by node; none where none were kept.
-
-    Args:
-        cluster: The cluster.
-        database: The parameter ``mariadb_cluster_name``.
-    """
+def load_positions(cluster: Cluster, database: str) -> dict[str, tuple[str, int]]:
+    """Return each member's saved UUID and seqno by node. ``database`` is the parameter ``mariadb_cluster_name``."""
     try:
         data = json.loads((cluster.folder / _FILE).read_text(encoding="utf-8"))
         return {str(name): (str(uuid), int(seqno)) for name, (uuid, seqno) in data.get(database, {}).items()}
@@ -25,14 +20,8 @@ def kept_positions(cluster: Cluster, database: str) -> dict[str, tuple[str, int]
         return {}
 
 
-def keep_positions(cluster: Cluster, database: str, positions: Mapping[str, tuple[str, int]]) -> None:
-    """Write how far the members have got.
-
-    Args:
-        cluster: The cluster.
-        database: The parameter ``mariadb_cluster_name``.
-        positions: Of all that serve: uuid and seqno, by node.
-    """
+def save_positions(cluster: Cluster, database: str, positions: Mapping[str, tuple[str, int]]) -> None:
+    """Save the UUID and seqno of the serving members, by node."""
     try:
         data = dict(json.loads((cluster.folder / _FILE).read_text(encoding="utf-8")))
     except (OSError, ValueError, TypeError):
@@ -41,13 +30,8 @@ def keep_positions(cluster: Cluster, database: str, positions: Mapping[str, tupl
 
 
 def forget_positions(cluster: Cluster, database: str = "") -> None:
-    """Forget the positions of a database that was deliberately removed or replaced.
-
-    Args:
-        cluster: The cluster.
-        database: The parameter ``mariadb_cluster_name``; all databases by default.
-    """
+    """Delete the saved positions of a database that was deliberately removed or replaced, or of all databases."""
     if not database:
         (cluster.folder / _FILE).unlink(missing_ok=True)
-    elif kept_positions(cluster, database):
-        keep_positions(cluster, database, {})
+    elif load_positions(cluster, database):
+        save_positions(cluster, database, {})

@@ -22,28 +22,28 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line, number, word
 
-__all__ = ["Galera", "Member", "Position", "Wsrep", "found_on", "nobody_serves", "read_wsrep"]
+__all__ = ["Galera", "Member", "Position", "Wsrep", "found_on", "no_serving_member_error", "read_wsrep"]
 
-#: Lines at the head of a member's log that tell how it got its data, and when.
+#: Log lines that show how and when a member got its data.
 _MILESTONES = "galera: (bootstrapping|joining|copied the data|resuming|continuing|founding|got the data|going on)|mariabackup [SI]ST completed on joiner|Synchronized with group"
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-#: More containers of one service than this are no answer.
-_MOST_CONTAINERS = 200
+#: Output with more containers for one service is rejected as invalid.
+_MAX_CONTAINERS = 200
 
 
 @dataclass(frozen=True)
 class Wsrep:
-    """What a member says of itself and of its cluster (wsrep_local_state_comment, wsrep_cluster_status, and so on).
+    """A member's Galera status.
 
     Args:
-        state: Its state.
-        component: The state of the component that it is in.
-        ready: Whether it takes statements.
-        size: How many members the component has.
-        uuid: Of the cluster's state.
+        state: ``wsrep_local_state_comment``.
+        component: ``wsrep_cluster_status``.
+        ready: Whether it accepts statements.
+        size: The number of members in its component.
+        uuid: The cluster's state UUID.
         series: MariaDB's series, such as ``11.8``.
-        writer: Whether applications write to it.
-        paused: Share of a moment in which its flow control held writers back, where that was asked.
+        writer: Whether it is the elected writer.
+        paused: The fraction of time for which flow control paused writes, if that was sampled.
     """
 
     state: str
@@ -57,34 +57,34 @@ class Wsrep:
 
     @property
     def serves(self) -> bool:
-        """Whether it takes statements, in step with the primary component."""
+        """Whether the member is Synced and ready in a primary component."""
         state, component = GaleraState.read(self.state), Component.read(self.component)
         return (state, component, self.ready) == (GaleraState.SYNCED, Component.PRIMARY, True)
 
 
 @dataclass(frozen=True)
 class Member:
-    """One member as it is.
+    """The observed state of one member.
 
     Args:
-        image: Whether its node has the image.
-        folder: Whether its data folder is there.
-        data: Whether a datadir is there.
-        mark: The bootstrap mark, put there by us: the next start bootstraps.
-        used: The mark was used up by a start.
+        image: Its node has the image.
+        folder: Its data folder exists.
+        data: It has a datadir.
+        mark: The bootstrap marker exists, so the next start bootstraps a cluster.
+        used: A start has consumed the bootstrap marker.
         bootstrapped: The bootstrap was completed.
-        restored: The snapshot from which a restore has put its data in place, until a member has started on it.
-        listed: The configured members, as its data folder lists them.
-        waiting: Why it cannot continue by itself after an outage; usually empty.
-        position: From grastate.dat, with the seqno -1 unless the server stopped cleanly; None if there is no such file.
-        spec: Hash on its service, or nothing when there is no service.
-        running: Whether its container runs.
-        healthy: Whether its healthcheck says so; names resolve only to healthy members.
-        ended: Ids of its containers that have ended; the swarm keeps some, also of long ago.
-        port_taken: Who listens on its published port, when it is not itself.
-        wsrep: What wsrep says; None while it does not answer.
-        script: How far the initial script has got that it runs.
-        transfer: How it last got its data, such as ``IST``, and in how many seconds; or nothing.
+        restored: The snapshot that a restore installed, until a member has started on it.
+        listed: The configured members, as listed in its data folder.
+        waiting: Why it cannot resume after an outage. Usually empty.
+        position: The position in grastate.dat, or None without that file. The seqno is -1 after an unclean stop.
+        spec: The specification hash on its service, or empty if there is no service.
+        running: Its container is running.
+        healthy: Its health check passes. Docker's DNS returns only healthy members.
+        ended: The IDs of its exited containers, including old ones that Swarm still keeps.
+        port_taken: The other process that listens on its published port, if any.
+        wsrep: Its Galera status, or None if the server does not respond.
+        script: The progress of the running init script.
+        transfer: The method and duration of its last state transfer, if known.
     """
 
     image: bool = False
@@ -108,7 +108,7 @@ class Member:
 
     @property
     def state(self) -> str:
-        """wsrep's word for how it is, or what can be seen from outside while it says nothing."""
+        """The startup progress or Galera state, or the container's state if the server does not respond."""
         if self.script is not None:
             return str(self.script)
         return (
@@ -117,23 +117,23 @@ class Member:
 
     @property
     def synced(self) -> bool:
-        """Whether it serves, and may donate."""
+        """Whether the member serves and can be a donor."""
         return self.healthy and self.wsrep is not None and self.wsrep.serves
 
 
 @dataclass(frozen=True)
 class Galera:
-    """The cluster as it is.
+    """The observed state of the Galera cluster.
 
     Args:
-        members: By node.
-        secrets: Names of the swarm's secrets.
-        configs: Names of the swarm's configs.
-        token: Whether Consul has the members' token; None where Consul could not be asked.
-        strays: Nodes with a member that the parameters do not name.
-        left_out: Nodes with a member that the run goes on without.
+        members: The members, by node.
+        secrets: The names of the swarm's secrets.
+        configs: The names of the swarm's configs.
+        token: Whether Consul has the members' token, or None if Consul did not respond.
+        strays: Nodes that run a member but are not listed in the parameters.
+        left_out: Nodes that have a member but are excluded from this run.
         served: An earlier run saw this database serving.
-        machines: The nodes' resources; empty without automatic sizing.
+        machines: The nodes' resources. Empty without automatic sizing.
     """
 
     members: Mapping[str, Member]
@@ -147,18 +147,19 @@ class Galera:
 
     @property
     def founder(self) -> str:
-        """The node of the member that founded the cluster, or began to; else of the first, which would.
+        """The node that bootstrapped the cluster or began to. For a new cluster, it is the first node.
 
-        Nothing where it may be one that is left out; nor where members serve and none of them founded: it has left
-        since.
+        It is empty if that node may be excluded from this run, or has left a cluster that is serving.
         """
-        began = (name for name, member in self.members.items() if member.bootstrapped or member.used or member.restored)
-        past = self.left_out or any(member.synced for member in self.members.values())
-        return next(began, "" if past else next(iter(self.members)))
+        candidates = (
+            name for name, member in self.members.items() if member.bootstrapped or member.used or member.restored
+        )
+        ran_before = self.left_out or any(member.synced for member in self.members.values())
+        return next(candidates, "" if ran_before else next(iter(self.members)))
 
 
-def nobody_serves(members: Mapping[str, Member]) -> WorldError:
-    """Build the error for data without a member in service: it carries the positions that a person needs to decide."""
+def no_serving_member_error(members: Mapping[str, Member]) -> WorldError:
+    """Build the error for a cluster with data but no serving member. It lists every member's position."""
     positions = "\n".join(
         f"{name}: {member.position or 'no position'}, {'running' if member.running else 'stopped'}"
         for name, member in members.items()
@@ -173,7 +174,7 @@ def nobody_serves(members: Mapping[str, Member]) -> WorldError:
     )
 
 
-#: The log comes after the state: if a member is found Synced, its log says how it got there.
+#: The log is read after the status, so that it always includes how a Synced member got its data.
 _SCRIPT = """
 d=@{folder}
 { [ -d "$d" ] && echo folder; [ -d "$d/data/mysql" ] || [ -e "$d/data/ibdata1" ] && echo data
@@ -194,21 +195,19 @@ docker logs --timestamps "$c" 2>&1 | head -n 800 | grep -E @{milestones} | cut -
 
 
 def found_on(params: Params, node: str, *, image: bool = True, spec: str = "", port: bool = True) -> Probe[Member]:
-    """Ask how the member on a node is.
+    """Build a probe for the state of the member on a node.
 
     Args:
-        params: The parameters.
-        node: The node's name.
-        image: Whether its engine has the image: that is known from its API.
-        spec: Hash on its service, likewise.
-        port: Look who listens on the published port, too.
+        image: Whether the node has the image. Copied to the result.
+        spec: The specification hash on its service. Copied to the result.
+        port: Whether to check for another process on the published port.
     """
     service = service_name(params, node)
     script = sh(
         _SCRIPT,
         folder=data_folder(params),
         containers=of_service(service),
-        # Only 07 declares the port, which is 0 where none is wanted.
+        # Only phase 07 declares the port. It is 0 if the port is not published.
         holder=holder(params.mariadb_port, service) if port and params.mariadb_port else sh("true"),
         milestones=_MILESTONES,
     )
@@ -216,23 +215,19 @@ def found_on(params: Params, node: str, *, image: bool = True, spec: str = "", p
 
 
 def read_member(facts: Facts, *, image: bool, spec: str) -> Member:
-    """Read a member from the facts of :func:`found_on`.
-
-    Raises:
-        ValueError: A fact is not what it should be.
-    """
-    there = set(facts["there"])
+    """Parse the output of :func:`found_on`, or raise ValueError if it is malformed."""
+    files = set(facts["there"])
     ended = frozenset(container_id(line) for line in facts["ended"] if line)
-    if len(ended) > _MOST_CONTAINERS:
+    if len(ended) > _MAX_CONTAINERS:
         raise ValueError(f"{len(ended)} containers")
     running = "running" in facts
     return Member(
         image=image,
-        folder="folder" in there,
-        data="data" in there,
-        mark="bootstrap" in there,
-        used="bootstrap.used" in there,
-        bootstrapped="bootstrapped" in there,
+        folder="folder" in files,
+        data="data" in files,
+        mark="bootstrap" in files,
+        used="bootstrap.used" in files,
+        bootstrapped="bootstrapped" in files,
         restored=word("".join(facts.get("restored", ()))),
         listed=tuple(word(each) for each in facts.get("listed", ()) if each),
         waiting=_waiting("".join(facts.get("wsrep", ()))),
@@ -259,11 +254,7 @@ def _position(lines: Sequence[str]) -> Position | None:
 
 
 def read_wsrep(text: str) -> Wsrep | None:
-    """Read what ``galera-status`` says; None where the server did not answer it.
-
-    Raises:
-        ValueError: It is not what it should be.
-    """
+    """Parse the output of ``galera-status``, or return None if the server did not respond."""
     if not text.startswith("{"):
         return None
     data: dict[str, Any] = json.loads(text)
@@ -293,25 +284,29 @@ def _script(lines: Sequence[str]) -> Progress | None:
 
 
 def _transfer(log: Sequence[str]) -> str:
-    """Say how a member got its data, and how long that took, by the milestones in its log."""
-    own = [at for at, line in enumerate(log) if "galera: " in line]
-    # A founder is Synced twice: by itself, and with those that begin together with it.
-    end = next((line for line in log[own[-1] :] if "Synchronized with group" in line), None) if own else None
+    """Describe how a member got its data and how long that took, from the milestones in its log."""
+    supervisor_lines = [index for index, line in enumerate(log) if "galera: " in line]
+    # Use the last start: the bootstrapping member is Synced once alone, and again with the other members.
+    end = (
+        next((line for line in log[supervisor_lines[-1] :] if "Synchronized with group" in line), None)
+        if supervisor_lines
+        else None
+    )
     if end is None:
         return ""
-    start = log[own[0]]
-    begun, done = (datetime.fromisoformat(line[:26] + "+00:00") for line in (start, end))
-    # The server itself says "SST received" in both cases: the script that was asked to transfer knows what it did.
+    start = log[supervisor_lines[0]]
+    started, synced = (datetime.fromisoformat(line[:26] + "+00:00") for line in (start, end))
+    # The server logs "SST received" for both SST and IST, so use the transfer script's message.
     method = "its own data"
-    for words, name in (
+    for marker, name in (
         ("SST completed", "SST by mariadb-backup"),
         ("IST completed", "IST"),
         ("founding", "bootstrap"),
         ("got the data", "a copy of the founder's"),
-        # The two above are the words of release 0.1.0.
+        # The two markers above are from release 0.1.0.
         ("bootstrapping", "bootstrap"),
         ("copied the data", "a copy of the founder's"),
     ):
-        if any(words in line for line in log):
+        if any(marker in line for line in log):
             method = name
-    return f"{method}, {(done - begun).total_seconds():.1f} s"
+    return f"{method}, {(synced - started).total_seconds():.1f} s"

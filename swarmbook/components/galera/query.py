@@ -47,7 +47,7 @@ def query(
 
 def _writer(book: Book) -> str:
     """Return the writer's node. Without the endpoint, every member accepts writes, and the first Synced one is used."""
-    reports = ask_agents(book, all_of_them=False)
+    reports = ask_agents(book, require_all=False)
     elected = any(report.term for report in reports.values())
     synced = (node for node, report in reports.items() if report.reader)
     if node := writer_among(book.params, reports) if elected else next(synced, ""):
@@ -63,7 +63,7 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
             f"the member on {host.name} is not running", where=host.name, next="swarmbook status PARAMS",
             code=Code.MEMBER_DOWN
         )  # fmt: skip
-    timeout_s, began, failure = book.params.wait_timeout, time.monotonic(), "interrupted"
+    timeout_s, started, failure = book.params.wait_timeout, time.monotonic(), "interrupted"
     connection = pymysql.connect(
         user="root", autocommit=True, ssl_disabled=True, defer_connect=True,
         read_timeout=timeout_s, write_timeout=timeout_s,
@@ -81,7 +81,7 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
             if cursor.fetchall()[0][0] or read_only:
                 cursor.execute("SET SESSION TRANSACTION READ ONLY")
             try:
-                text = cursor.mogrify(statement, _revealed(args))
+                text = cursor.mogrify(statement, _reveal_secrets(args))
             except (TypeError, ValueError, LookupError, pymysql.ProgrammingError) as error:
                 raise UsageError(
                     "the arguments do not match the statement's placeholders",
@@ -101,16 +101,16 @@ def _query(book: Book, host: Host, statement: str, args: Any, read_only: bool) -
                 raise
             finally:
                 command = f"mariadb --execute={typed(mask(text))}   # in the container of {service}"
-                book.transcript.record(host.name, command, int(bool(failure)), time.monotonic() - began, failure)
+                book.transcript.record(host.name, command, int(bool(failure)), time.monotonic() - started, failure)
             if cursor.description is None:
                 return pandas.DataFrame({"rows_affected": [cursor.rowcount]})
             return pandas.DataFrame(list(cursor.fetchall()), columns=[column[0] for column in cursor.description])
 
 
-def _revealed(args: Any) -> Any:
+def _reveal_secrets(args: Any) -> Any:
     """Replace each secret among a statement's arguments with its value."""
     if isinstance(args, Mapping):
-        return {name: _revealed(value) for name, value in args.items()}
+        return {name: _reveal_secrets(value) for name, value in args.items()}
     if isinstance(args, (list, tuple)):
-        return [_revealed(value) for value in args]
+        return [_reveal_secrets(value) for value in args]
     return args.reveal() if isinstance(args, Secret) else args

@@ -19,14 +19,16 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import many
 
-#: What is run: SQL, packed or not, and scripts for bash. In any case of letters.
+#: The supported extensions, matched case-insensitively: SQL (plain or compressed) and bash scripts.
 KINDS = (".sql", ".sql.gz", ".sql.xz", ".sql.zst", ".sql.bz2", ".sh")
-#: What MariaDB's client reads from another file: ``source NAME`` or ``\\. NAME`` at the beginning of a statement.
+#: Matches the client's include commands at the start of a statement: ``source NAME`` or ``\\. NAME``.
 _SOURCE = re.compile(rb"^\s*(?:source|\\\.)\s+(\S.*?)\s*;?\s*$", re.IGNORECASE)
-#: A line after which the next one begins a statement.
-_ENDS = re.compile(rb"(?:^\s*(?:--.*|#.*|/\*.*\*/\s*;?|delimiter\s.*)?|;\s*(?:--.*)?|\$\$|//)\s*$", re.IGNORECASE)
-#: A line that is longer is data.
-_LONGEST = 4096
+#: Matches a line after which a new statement begins.
+_STATEMENT_END = re.compile(
+    rb"(?:^\s*(?:--.*|#.*|/\*.*\*/\s*;?|delimiter\s.*)?|;\s*(?:--.*)?|\$\$|//)\s*$", re.IGNORECASE
+)
+#: Longer lines are treated as data.
+_MAX_LINE = 4096
 _OPENERS: Mapping[str, Callable[[Path], Any]] = {
     ".sql": lambda path: path.open("rb"),
     ".sql.gz": gzip.GzipFile,
@@ -57,16 +59,16 @@ _REASONS = {
     ".sql.lz4": "unsupported compression format: use gz, xz, zst or bz2",
     ".dump": "not used by any script: rename it to .sql, or source it from a script",
 }
-_OTHERWISE = "not a script, and not used by any script"
+_DEFAULT_REASON = "not a script, and not used by any script"
 
 
 @dataclass(frozen=True)
 class Scripts:
-    """What goes to the founder.
+    """The init scripts to upload to the bootstrap node.
 
     Args:
-        files: All files, scripts and what they read, in the order of their names.
-        run: Names of those that are run, in their order.
+        files: The scripts and the files that they read, sorted by name.
+        run: The names of the scripts to run, in order.
     """
 
     files: tuple[Path, ...] = ()
@@ -75,14 +77,13 @@ class Scripts:
 
 @dataclass(frozen=True)
 class Progress:
-    """How far the script that runs has got.
+    """The progress of the running init script.
 
     Args:
-        name: The script.
-        read: Bytes of it that were read.
-        size: All of its bytes.
-        seconds: Since it began.
-        statement: First words of the statement that the server works on; its values stay there.
+        read: The number of bytes read so far.
+        size: The script's size in bytes.
+        seconds: The elapsed time.
+        statement: The first words of the current statement. Its values never leave the server.
     """
 
     name: str
@@ -92,61 +93,61 @@ class Progress:
     statement: str = ""
 
     def __str__(self) -> str:
-        at = f", at {self.statement}" if self.statement else ""
-        share = f"{self.read / 1e6:,.1f} of {self.size / 1e6:,.1f} MB, " if self.read else ""
-        return f"runs {self.name}: {share}{self.seconds} s{at}"
+        current = f", at {self.statement}" if self.statement else ""
+        progress = f"{self.read / 1e6:,.1f} of {self.size / 1e6:,.1f} MB, " if self.read else ""
+        return f"runs {self.name}: {progress}{self.seconds} s{current}"
 
 
 def initial_scripts(folder: str, *, look: bool = True) -> Scripts:
-    """Look at every entry of the folder of initial scripts.
+    """Validate the init scripts directory, and return its scripts.
 
     Args:
-        folder: ``mariadb_init_scripts``; empty: there is none.
-        look: Look into the folder; else only whether it is there.
+        folder: ``mariadb_init_scripts``, which may be empty.
+        look: If false, only check that the directory exists.
 
     Raises:
-        UsageError: The folder is not there, or an entry cannot be loaded; names each with the reason.
+        UsageError: The directory is missing, or some entries cannot be loaded. The error lists them with reasons.
     """
     if not folder:
         return Scripts()
-    at = Path(folder).expanduser()
-    if not at.is_dir():
+    directory = Path(folder).expanduser()
+    if not directory.is_dir():
         raise UsageError(
             "the init scripts directory does not exist",
-            where=str(at.resolve()),
-            wanted=f"a directory that contains {_in_words()}",
+            where=str(directory.resolve()),
+            wanted=f"a directory that contains {_supported_patterns()}",
             next="correct mariadb_init_scripts in the parameters",
             code=Code.INIT_SCRIPTS_NOT_THERE,
         )
     if not look:
         return Scripts()
     try:
-        entries = sorted(at.iterdir(), key=lambda path: path.name)
-        wrong, scripts = _looked_at(entries)
+        entries = sorted(directory.iterdir(), key=lambda path: path.name)
+        problems, scripts = _classify(entries)
     except OSError as error:
         raise UsageError(
             "the init scripts directory cannot be read",
-            where=str(error.filename or at.resolve()),
+            where=str(error.filename or directory.resolve()),
             seen=str(error.strerror or error),
             next="make it readable, or correct mariadb_init_scripts in the parameters",
             code=Code.INIT_SCRIPTS_REFUSED,
         ) from None
-    if not scripts.run and not wrong:
-        wrong = {".": f"contains no scripts; expected {_in_words()}"}
-    if wrong:
+    if not scripts.run and not problems:
+        problems = {".": f"contains no scripts; expected {_supported_patterns()}"}
+    if problems:
         raise UsageError(
-            f"{many(len(wrong), 'entry', 'entries')} in the init scripts directory cannot be loaded, "
+            f"{many(len(problems), 'entry', 'entries')} in the init scripts directory cannot be loaded, "
             "and init scripts run only once; the cluster was not bootstrapped",
-            where=str(at.resolve()),
-            wanted=f"{_in_words()}, and the files that these scripts read",
-            seen="\n".join(f"{name}: {why}" for name, why in wrong.items()),
+            where=str(directory.resolve()),
+            wanted=f"{_supported_patterns()}, and the files that these scripts read",
+            seen="\n".join(f"{name}: {why}" for name, why in problems.items()),
             next="correct the listed entries, or move them out of the directory",
             code=Code.INIT_SCRIPTS_REFUSED,
         )
     return scripts
 
 
-def _in_words() -> str:
+def _supported_patterns() -> str:
     return ", ".join(f"*{kind}" for kind in KINDS)
 
 
@@ -154,44 +155,46 @@ def _kind(name: str) -> str:
     return next((kind for kind in sorted(KINDS, key=len, reverse=True) if name.lower().endswith(kind)), "")
 
 
-def _looked_at(entries: Sequence[Path]) -> tuple[dict[str, str], Scripts]:
-    """Sort the entries into scripts, what these read, and what is wrong with the others."""
-    wrong = {path.name: why for path in entries if (why := _no_file(path))}
-    files = [path for path in entries if path.name not in wrong]
+def _classify(entries: Sequence[Path]) -> tuple[dict[str, str], Scripts]:
+    """Return the problem with each unusable entry, and the usable scripts with the files that they read."""
+    problems = {path.name: why for path in entries if (why := _file_problem(path))}
+    files = [path for path in entries if path.name not in problems]
     scripts = [path for path in files if _kind(path.name)]
     others = {path.name: path for path in files if not _kind(path.name)}
     read: set[str] = set()
     for path in scripts:
         try:
-            if why := _cannot_run(path):
-                wrong[path.name] = why
+            if why := _content_problem(path):
+                problems[path.name] = why
                 continue
-            for name in _reads(path, others):
+            for name in _referenced_files(path, others):
                 if name in others or name in {each.name for each in scripts}:
                     read.add(name)
                 else:
-                    wrong[path.name] = (
+                    problems[path.name] = (
                         f"reads {name}, which is not in the directory; a script cannot read files outside it"
                     )
         except (OSError, EOFError, lzma.LZMAError, zlib.error, zstandard.ZstdError) as error:
             if isinstance(error, OSError) and error.filename:
                 raise
-            wrong[path.name] = f"cannot be decompressed: {error}"
-    wrong |= {name: _why(name) for name in others if name not in read}
-    kept = tuple(path for path in files if path.name not in wrong)
-    return wrong, Scripts(kept, tuple(path.name for path in kept if path in scripts and path.name not in read))
+            problems[path.name] = f"cannot be decompressed: {error}"
+    problems |= {name: _rejection_reason(name) for name in others if name not in read}
+    accepted = tuple(path for path in files if path.name not in problems)
+    return problems, Scripts(
+        accepted, tuple(path.name for path in accepted if path in scripts and path.name not in read)
+    )
 
 
-def _cannot_run(path: Path) -> str:
+def _content_problem(path: Path) -> str:
     kind = _kind(path.name)
     with _OPENERS.get(kind, _OPENERS[".sql"])(path) as content:
         start = content.read(8)
     if not start and kind not in (".sql", ".sh"):  # the usual result of a failed `mariadb-dump | gzip`
         return "empty: create the compressed file again"
-    return next((why for marks, why in _NOT_TEXT.items() if start.startswith(marks)), "")
+    return next((why for signatures, why in _NOT_TEXT.items() if start.startswith(signatures)), "")
 
 
-def _no_file(path: Path) -> str:
+def _file_problem(path: Path) -> str:
     if path.is_dir():
         return "a directory: scripts in subdirectories are not run"
     if path.is_symlink() and not path.exists():
@@ -203,25 +206,25 @@ def _no_file(path: Path) -> str:
     return ""
 
 
-def _why(name: str) -> str:
+def _rejection_reason(name: str) -> str:
     endings = sorted(_REASONS, key=len, reverse=True)
-    return next((_REASONS[ending] for ending in endings if name.lower().endswith(ending)), _OTHERWISE)
+    return next((_REASONS[ending] for ending in endings if name.lower().endswith(ending)), _DEFAULT_REASON)
 
 
-def _reads(path: Path, others: Iterable[str]) -> Iterator[str]:
-    """List the files that a script reads: those that SQL sources, and those whose names a script for bash holds."""
+def _referenced_files(path: Path, others: Iterable[str]) -> Iterator[str]:
+    """Yield the files that an SQL script sources, or whose names appear in a bash script."""
     kind = _kind(path.name)
     if kind == ".sh":
         text = path.read_bytes()
         yield from (name for name in others if name.encode() in text)
         return
     with _OPENERS[kind](path) as lines:
-        begins = True
-        while line := lines.readline(_LONGEST):
-            whole = line.endswith(b"\n") or len(line) < _LONGEST
-            if begins and whole and (found := _SOURCE.match(line)):
-                name = found[1].decode(errors="replace").strip("'\"")
+        at_statement_start = True
+        while line := lines.readline(_MAX_LINE):
+            complete_line = line.endswith(b"\n") or len(line) < _MAX_LINE
+            if at_statement_start and complete_line and (match := _SOURCE.match(line)):
+                name = match[1].decode(errors="replace").strip("'\"")
                 yield name.removeprefix("./")
                 continue
             if line.strip():
-                begins = whole and bool(_ENDS.search(line))
+                at_statement_start = complete_line and bool(_STATEMENT_END.search(line))

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.components.galera.exit_log import LAST_WORDS
-from swarmbook.components.galera.option_files import own_settings, server
+from swarmbook.components.galera.exit_log import MAX_LOG_CHARS
+from swarmbook.components.galera.option_files import custom_settings, temporary_server_script
 from swarmbook.components.galera.replication_source import gtid_number
 from swarmbook.components.galera.sizing import Sizes
 from swarmbook.components.galera.sql import VERIFY_SCHEMA
@@ -13,12 +13,12 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 
-#: What is written at most into one binary log before the next one is begun.
+#: The size at which a binary log is rotated.
 _LOG_SIZE = "64M"
 _DAY = 86_400
-#: A replica starts where the agent starts it. What belongs to one cluster alone does not come from the other. Logins
-#: do: a filter for them holds on the member with the replica alone, since Galera has brought the statement to the
-#: others before it is asked (seen).
+#: Only the agent starts the replica. The cluster's own schemas are not replicated from the source. Accounts are
+#: replicated: in tests, a filter for them applied only on the replica's member, because Galera distributes the
+#: statement before the filter is evaluated.
 _STANDBY = (
     "skip_slave_start=ON",
     "relay_log=relay",
@@ -26,77 +26,65 @@ _STANDBY = (
 )
 
 
-def try_settings(host: Host, image: str, params: Params) -> None:
-    """Have a server read its settings, before a member is started with them.
-
-    Args:
-        host: Where that is tried.
-        image: The members'.
-        params: The parameters.
-
-    Raises:
-        UsageError: It does not know one, or not its value.
-    """
-    tried = host.run(
+def validate_settings(host: Host, image: str, params: Params) -> None:
+    """Run a temporary server on a host to parse the settings, and raise UsageError if it rejects any."""
+    result = host.run(
         sh(
             "docker run --rm --network none --entrypoint sh @{image} -c @{server} 2>&1 >/dev/null",
             image=image,
-            server=server(params, [f"--innodb-buffer-pool-size={params.mariadb_buffer_pool}", "--verbose", "--help"]),
+            server=temporary_server_script(
+                params, [f"--innodb-buffer-pool-size={params.mariadb_buffer_pool}", "--verbose", "--help"]
+            ),
         ),
         check=False,
     )
-    wrong = [each for each in tried.stdout.splitlines() if "[ERROR]" in each or "[Warning] option" in each]
-    if not tried.ok or wrong:
+    errors = [each for each in result.stdout.splitlines() if "[ERROR]" in each or "[Warning] option" in each]
+    if not result.ok or errors:
         raise UsageError(
             "the server rejects these settings; no member was changed",
             where=host.name,
             wanted="settings and values that MariaDB supports",
-            seen="\n".join(wrong) or tried.stdout.strip()[-LAST_WORDS:] or f"exit {tried.exit}",
+            seen="\n".join(errors) or result.stdout.strip()[-MAX_LOG_CHARS:] or f"exit {result.exit}",
             next="correct mariadb_settings in the parameters",
             code=Code.SETTINGS_REFUSED,
         )
 
 
 def settings_of(params: Params, *, utf8mb4: bool = False, sizes: Sizes | None = None) -> str:
-    """Return the option file that each server reads beside its own.
+    """Return the option file that each server includes in its generated configuration.
 
     Args:
-        params: The parameters.
         utf8mb4: Whether to default to utf8mb4, which MariaDB 10.11 does not do by itself.
         sizes: The member's automatic sizes. Explicit settings take precedence.
 
     Raises:
-        UsageError: A file that is named cannot be read, or a setting in it may not be given; names it with its line.
+        UsageError: An option file cannot be read, or contains a setting that is not allowed.
     """
     lines = [f"innodb_buffer_pool_size={params.mariadb_buffer_pool}", *binlog_settings(params)]
-    own = own_settings(params)
+    custom = custom_settings(params)
     if sizes is not None:  # the operator's settings follow, and the server uses the last value
         if params.mariadb_buffer_pool == Params.model_fields["mariadb_buffer_pool"].default:
             lines[0] = f"innodb_buffer_pool_size={sizes.buffer_pool_mb}M"
         lines += [f"innodb_log_file_size={sizes.redo_log_mb}M", f"wsrep_slave_threads={sizes.applier_threads}"]
-    if utf8mb4 and not own.keys() & {"character_set_server", "collation_server"}:
+    if utf8mb4 and not custom.keys() & {"character_set_server", "collation_server"}:
         lines.append("character_set_server=utf8mb4")
-    lines += own.values()
+    lines += custom.values()
     return "[mariadbd]\n" + "".join(f"{line}\n" for line in lines)
 
 
 def binlog_settings(params: Params) -> list[str]:
-    """Return the settings by which each member writes a binary log; nothing where none is wanted.
-
-    Args:
-        params: The parameters.
-    """
+    """Return the settings for the members' binary logs, or an empty list if binary logging is off."""
     if not params.mariadb_binlog_days:
         return []
     number = gtid_number(params)
     return [
         "log_bin=binlog",
         "log_slave_updates=ON",
-        # A transaction is durable when both logs have it: with 0, a power cut of all loses what was committed.
+        # A transaction is durable only once both logs have it. With 0, a power cut on all nodes loses commits.
         "sync_binlog=1",
         f"max_binlog_size={_LOG_SIZE}",
         f"binlog_expire_logs_seconds={params.mariadb_binlog_days * _DAY}",
-        # Since 11.4 logs are kept until a replica has read them, and there is none.
+        # Since 11.4, logs are otherwise kept until a replica has read them, and there may be no replica.
         "loose_slave_connections_needed_for_purge=0",
         "wsrep_gtid_mode=ON",
         f"wsrep_gtid_domain_id={number}",

@@ -78,7 +78,7 @@ df -Pk "$d" | awk 'NR == 2 { print $2 }' | as disk
 
 
 def machine_of(params: Params) -> Probe[Machine]:
-    """Ask a node for its resources. The data directory does not have to exist yet."""
+    """Build a probe for a node's resources. The data directory does not have to exist yet."""
 
     def read(facts: Facts) -> Machine:
         memory_kb, cores, disk_kb = (number(facts[name][0]) for name in ("memory", "cores", "disk"))

@@ -25,24 +25,23 @@ from swarmbook.params import Params
 from swarmbook.state.pki import KeyUsage, Purpose
 
 _DATA = "/var/lib/galera"
-#: Where 04 puts the CA of Consul's agents, for all that ask the agent of their node.
+#: Where phase 04 puts Consul's CA certificate for the clients on a node.
 _CONSUL_CA = "/etc/swarmbook/consul/public"
 
 
 @dataclass(frozen=True)
 class GaleraStack:
-    """All that the swarm has to be given.
+    """The complete specification of the members' stack.
 
     Args:
-        params: The parameters that it follows from.
-        cluster: Name of the book's cluster.
-        services: A service per node, with labels.
-        secrets: Content by full name; never shown.
+        cluster: The swarmbook cluster's name.
+        services: The service definition for each node, with labels.
+        secrets: The secrets' contents, by full name.
         settings: The swarm configs with server settings, by name. Members of the same size share a config.
-        externals: Names of secrets that each service uses, by node.
-        founding: What the bootstrap mark holds; the founder's service alone is given it.
-        replacing: Whose authorities are being replaced, and go on by themselves.
-        scripts: What the founder runs once.
+        externals: The names of the secrets that each service uses, by node.
+        founding: The token in the bootstrap marker. Only the bootstrap node's service receives it.
+        replacing: The purposes whose CAs are being rotated.
+        scripts: The init scripts that the bootstrap node runs once.
     """
 
     params: Params
@@ -57,13 +56,12 @@ class GaleraStack:
 
 
 def certificate_names(params: Params, node: Node, nodes: Sequence[Node]) -> list[str]:
-    """List the names by which clients know a member: its own, the database's, and those by which outsiders reach it.
+    """List the names and addresses that a member's server certificate must cover.
 
-    ``localhost`` stands for the database at the near end of a tunnel: every member holds all of it, so a client that
-    does not name a member means any. A published endpoint forwards from every node to every member, so the certificate
-    then names all nodes.
+    ``localhost`` is included for clients that connect through a tunnel. A published endpoint forwards from every node
+    to every member, so the certificate then names all nodes.
     """
-    entrances = nodes if params.endpoint_writer_port or params.endpoint_reader_port else [node]
+    entry_nodes = nodes if params.endpoint_writer_port or params.endpoint_reader_port else [node]
     cluster = params.mariadb_cluster_name
     names = [
         member_name(params, node.name),
@@ -74,42 +72,40 @@ def certificate_names(params: Params, node: Node, nodes: Sequence[Node]) -> list
             for role in ROLES
             for name in (endpoint_name(params, role), f"{endpoint_name(params, role)}.service.consul")
         ),
-        *(name for each in entrances for name in (each.name, each.private_address)),
-        *(each.public_address for each in entrances if not ip_address(each.public_address).is_loopback),
+        *(name for each in entry_nodes for name in (each.name, each.private_address)),
+        *(each.public_address for each in entry_nodes if not ip_address(each.public_address).is_loopback),
         "localhost",
     ]
     return list(dict.fromkeys(names))
 
 
-#: What each member has of its own.
-_OWN = ("cert.pem", "key.pem", "server_cert.pem", "server_key.pem")
+#: The secrets that differ for each member.
+_MEMBER_FILES = ("cert.pem", "key.pem", "server_cert.pem", "server_key.pem")
 
 
-def _base(owner: str, target: str) -> str:
+def _secret_base(owner: str, target: str) -> str:
     return f"{owner}-{target.replace('_', '-').replace('.', '-')}"
 
 
 def own_secrets(params: Params, node: str) -> frozenset[str]:
-    """Return the names, without hash, of the swarm secrets that the member on a node alone uses.
+    """Return the names, without their hashes, of the swarm secrets that only this node's member uses.
 
     Example:
         >>> sorted(own_secrets(Params(), "sw1"))[:2]
         ['galera-sw1-cert-pem', 'galera-sw1-key-pem']
     """
-    return frozenset(_base(member_name(params, node), target) for target in _OWN)
+    return frozenset(_secret_base(member_name(params, node), target) for target in _MEMBER_FILES)
 
 
 def parts(
     book: Book, founder: str | None = None, configs: Iterable[str] = (), machines: Mapping[str, Machine] | None = None
 ) -> GaleraStack:
-    """Build everything that members need, for every member of the parameters.
+    """Build the services, secrets and configs for all members.
 
     Args:
-        book: The open book.
-        founder: The node of the member that founded the cluster, or is to; the first by default; nothing
-            where no one is.
-        configs: The names of the swarm's configs.
-        machines: The resources of the nodes that exist, for automatic sizing.
+        founder: The bootstrap node, or an empty string for none. Defaults to the first node.
+        configs: The names of the swarm's existing configs.
+        machines: The resources of the existing nodes, for automatic sizing.
     """
     params, cluster = book.params, book.params.mariadb_cluster_name
     image = image_of(book, "galera")
@@ -121,25 +117,25 @@ def parts(
         **source_secrets(book),
     }
     # A database that version 0.1.0 created keeps its default character set. Its configs have shorter names.
-    old = any(re.fullmatch(f"{cluster}-settings-[0-9a-f]{{10}}", name) for name in configs)
+    legacy = any(re.fullmatch(f"{cluster}-settings-[0-9a-f]{{10}}", name) for name in configs)
     all_settings: dict[str, str] = {}
     contents: dict[str, bytes] = {}
     services, externals = {}, {}
     nodes = {node.name: node for node in book.nodes}
     salt = stack.salt_of(book.cluster)
     founder = params.members()[0] if founder is None else founder
-    # Of this cluster and this node: a mark that another cluster, or another order of the members, has left does not
-    # fit.
+    # The token is specific to this cluster and node, so a marker left by another cluster or an earlier node order does
+    # not match.
     founding = stack.secret_name(salt, f"{cluster}-founding", founder)
     for name in params.members():
         member = member_name(params, name)
         sizes = None
         if params.mariadb_sizing == "auto":
             sizes = sizes_for((machines or {}).get(name, Machine()), len({*params.nodes, *params.without}))
-        settings = settings_of(params, utf8mb4=not old, sizes=sizes)
-        settings_name = f"{cluster}-settings-{hashlib.sha256(settings.encode()).hexdigest()[: 10 if old else 12]}"
+        settings = settings_of(params, utf8mb4=not legacy, sizes=sizes)
+        settings_name = f"{cluster}-settings-{hashlib.sha256(settings.encode()).hexdigest()[: 10 if legacy else 12]}"
         all_settings[settings_name] = settings
-        # A donor checks the joiner by this name, so a member has no other.
+        # A donor verifies the joiner by this name, so the certificate has no other.
         peer = book.leaf(Purpose.REPLICATION, member, [member], KeyUsage.PEER)
         server = book.leaf(
             Purpose.DATABASE, member, certificate_names(params, nodes[name], book.cluster.nodes), KeyUsage.SERVER
@@ -154,15 +150,15 @@ def parts(
         names = {}
         for target, content in files.items():
             owner = cluster if target in shared else member
-            names[target] = stack.secret_name(salt, _base(owner, target), content)
+            names[target] = stack.secret_name(salt, _secret_base(owner, target), content)
             contents[names[target]] = content
         services[name] = stack.stamp(
             book.cluster.name,
             _service(params, nodes[name], image, names, settings_name, founding if name == founder else "", sizes),
         )
         externals[name] = tuple(names.values())
-    going_on = replacing(book, Purpose.REPLICATION, Purpose.DATABASE)
-    return GaleraStack(params, book.cluster.name, services, contents, all_settings, externals, founding, going_on)
+    rotating_cas = replacing(book, Purpose.REPLICATION, Purpose.DATABASE)
+    return GaleraStack(params, book.cluster.name, services, contents, all_settings, externals, founding, rotating_cas)
 
 
 def _service(
@@ -177,7 +173,7 @@ def _service(
         "GALERA_CLUSTER": cluster,
         "GALERA_MEMBER": member,
         "GALERA_SUBNET": params.overlay_subnet,
-        # One alias for all members: with dnsrr it resolves to those that are healthy, which is whom a joiner may ask.
+        # All members share this alias. With dnsrr, it resolves to the healthy members that a joiner can contact.
         "GALERA_PEERS": cluster,
         "GALERA_DATABASE": params.mariadb_database,
         "GALERA_USER": params.mariadb_user,
@@ -203,16 +199,16 @@ def _service(
             # The announcer reads it for each call, so a member need not restart when Consul's CA is replaced.
             {"type": "bind", "source": _CONSUL_CA, "target": "/etc/swarmbook/consul-ca", "read_only": True},
         ],
-        # The entrypoint is root, to read secrets and to drop to the user of the server, which keeps nothing of these.
+        # The entrypoint runs as root to read secrets and switch users. The server keeps none of these capabilities.
         "read_only": True,
         "cap_drop": ["ALL"],
         "cap_add": ["CHOWN", "DAC_OVERRIDE", "FOWNER", "KILL", "SETGID", "SETUID"],
-        # mariadbd flushes its buffer pool before it ends; killed half way it would have to recover, and could not join
-        # by IST.
+        # mariadbd flushes its buffer pool on shutdown. If killed meanwhile, it would need crash recovery and could not
+        # rejoin by IST.
         "stop_grace_period": "180s",
         "healthcheck": {
             "test": ["CMD", "galera-health"],
-            # Each costs a process in the container: fifteen members and fifteen agents that are asked every 5 s take a
+            # Each check starts a process in the container. Checking fifteen members and fifteen agents every 5 s used a
             # sixth of two cores.
             "interval": "30s",
             # A member that is only slow must not be killed. Galera evicts one that hangs much sooner anyway.
@@ -224,12 +220,12 @@ def _service(
         "deploy": {
             "mode": "replicated",
             "replicas": 1,
-            # A virtual IP would need IPVS, which drops connections idle for 15 minutes (moby 31208, 37466), and members
-            # ask for each other by address.
+            # A virtual IP would need IPVS, which drops connections that are idle for 15 minutes (moby 31208, 37466).
+            # Members also need each other's real addresses.
             "endpoint_mode": "dnsrr",
             "placement": {"constraints": [f"node.labels.name == {node.name}"]},
             "restart_policy": {"condition": "any", "delay": "5s"},
-            # The book itself waits until the member is Synced; the swarm need not watch it for 5 s after that.
+            # swarmbook waits until the member is Synced, so Swarm's default 5 s of monitoring is unnecessary.
             "update_config": {"parallelism": 1, "order": "stop-first", "failure_action": "pause", "monitor": "1s"},
         },
     }
@@ -240,23 +236,20 @@ def _service(
     return service
 
 
-def document(made: GaleraStack, names: Iterable[str] | None = None) -> dict[str, Any]:
-    """Build the stack file for some of the members, or all.
-
-    Args:
-        made: What :func:`parts` gave.
-        names: Nodes of the members to name; all by default.
-    """
-    params = made.params
-    names = list(made.services if names is None else names)
-    used = sorted({secret for name in names for secret in made.externals[name]})
-    whole: dict[str, Any] = {
+def document(galera_stack: GaleraStack, names: Iterable[str] | None = None) -> dict[str, Any]:
+    """Build the stack file for the members on the nodes ``names``, or for all members."""
+    params = galera_stack.params
+    names = list(galera_stack.services if names is None else names)
+    used = sorted({secret for name in names for secret in galera_stack.externals[name]})
+    stack_file: dict[str, Any] = {
         "version": "3.12",
-        "services": {name: dict(made.services[name]) for name in names},
+        "services": {name: dict(galera_stack.services[name]) for name in names},
         "networks": {"overlay": {"external": True, "name": params.overlay_network}},
         "secrets": {name: {"external": True} for name in used},
-        "configs": {each["source"]: {"external": True} for name in names for each in made.services[name]["configs"]},
+        "configs": {
+            each["source"]: {"external": True} for name in names for each in galera_stack.services[name]["configs"]
+        },
     }
     if not params.mariadb_data_path:
-        whole["volumes"] = {"data": {"external": True, "name": volume_name(params)}}
-    return whole
+        stack_file["volumes"] = {"data": {"external": True, "name": volume_name(params)}}
+    return stack_file

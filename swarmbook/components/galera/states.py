@@ -16,20 +16,26 @@ from swarmbook.render.drawing import states
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
 
-#: Seconds since 1970, and a state.
-Moment = tuple[float, str]
-#: Galera's words for a node's states (https://galeracluster.com/library/documentation/node-states.html). Before these a
-#: member starts, and a founder starts once more, together with the others.
-_WORDS = {"JOINER": "Joiner", "JOINED": "Joined", "SYNCED": "Synced", "DONOR/DESYNCED": "Donor", "CLOSED": "starting"}
-#: Of a log, how much before the step began: clocks differ a little, and the state that it began with is asked for, too.
-_BEFORE_S = 120
+#: A Unix timestamp and a state.
+StateChange = tuple[float, str]
+#: Display names for Galera's node states (https://galeracluster.com/library/documentation/node-states.html). A member
+#: is "starting" before these, and the bootstrap node again when it restarts with the others.
+_STATE_NAMES = {
+    "JOINER": "Joiner",
+    "JOINED": "Joined",
+    "SYNCED": "Synced",
+    "DONOR/DESYNCED": "Donor",
+    "CLOSED": "starting",
+}
+#: Seconds of log to read from before the step began, to allow for clock skew and to find the initial state.
+_LOG_MARGIN_S = 120
 
 
 @contextlib.contextmanager
-def states_shown(book: Book) -> Iterator[None]:
-    """Draw a lane for each member in the end, of what ``book.samples`` got meanwhile; also when it ends badly."""
+def show_state_timeline(book: Book) -> Iterator[None]:
+    """Draw a timeline of the members' states from ``book.samples`` when the context exits, even after an error."""
     book.samples.clear()
-    interrupted = True  # who wants to stop does not want to wait for nodes
+    interrupted = True  # after Ctrl-C, do not wait for the nodes
     try:
         yield
         interrupted = False
@@ -38,28 +44,30 @@ def states_shown(book: Book) -> Iterator[None]:
         raise
     finally:
         if book.samples:
-            shifts = {} if interrupted else _ask(book, time.time() - book.samples[0][0] + _BEFORE_S)
+            shifts = {} if interrupted else _logged_changes(book, time.time() - book.samples[0][0] + _LOG_MARGIN_S)
             show_picture(
-                states(course(book.samples, shifts), "Member states during startup"), "member states during startup"
+                states(timeline(book.samples, shifts), "Member states during startup"), "member states during startup"
             )
 
 
-def _ask(book: Book, since: float) -> Mapping[str, Sequence[Moment]]:
-    """Ask for what each member's log says.
+def _logged_changes(book: Book, since: float) -> Mapping[str, Sequence[StateChange]]:
+    """Read the state changes from each member's log.
 
-    Return nothing when a node does not answer: the step's table, or its error, says that.
+    Return an empty result if a node does not respond. The step's own result reports that.
     """
     try:
         return book.fleet.each(
-            lambda host: host.ask(_shifts(service_name(book.params, host.name), since), quiet=True, timeout_s=10),
+            lambda host: host.ask(
+                _state_changes_probe(service_name(book.params, host.name), since), quiet=True, timeout_s=10
+            ),
             book.params.members(),
         )
     except SwarmbookError:
         return {}
 
 
-def _shifts(service: str, since: float) -> Probe[Sequence[Moment]]:
-    """Ask for Galera's own words on a member's states, of the last seconds."""
+def _state_changes_probe(service: str, since: float) -> Probe[Sequence[StateChange]]:
+    """Build a probe for the state changes that a member logged in the last ``since`` seconds."""
     script = sh(
         "for c in $(@!{running} -q); do docker logs --timestamps --since @{since} $c 2>&1 | sed -nE @{shift}; done | as shifts",
         running=of_service(service),
@@ -69,46 +77,48 @@ def _shifts(service: str, since: float) -> Probe[Sequence[Moment]]:
     return Probe(script, lambda facts: read_shifts("\n".join(facts["shifts"])))
 
 
-def read_shifts(output: str) -> list[Moment]:
-    """Read when a member came to which state, from lines of a timestamp of Docker's and a word of Galera's."""
-    found = []
+def read_shifts(output: str) -> list[StateChange]:
+    """Parse state changes from lines that hold a Docker timestamp and a Galera state."""
+    changes = []
     for line in output.splitlines():
-        at, _, word = line.partition(" ")
-        if word in _WORDS:
-            found.append((datetime.fromisoformat(at[:26].rstrip("Z") + "+00:00").timestamp(), _WORDS[word]))
-    return found
+        timestamp, _, galera_state = line.partition(" ")
+        if galera_state in _STATE_NAMES:
+            changes.append(
+                (datetime.fromisoformat(timestamp[:26].rstrip("Z") + "+00:00").timestamp(), _STATE_NAMES[galera_state])
+            )
+    return changes
 
 
-def course(
-    samples: Sequence[tuple[float, str, str]], shifts: Mapping[str, Sequence[Moment]]
+def timeline(
+    samples: Sequence[tuple[float, str, str]], shifts: Mapping[str, Sequence[StateChange]]
 ) -> list[tuple[float, str, str]]:
-    """List every member's states in the order of time, by seconds since the first sample.
+    """Merge sampled and logged states into one timeline, in seconds since the first sample.
 
     Args:
-        samples: Seconds since 1970, member, state: as seen from outside, a little late, and blind while a member
-            receives its data.
-        shifts: What each member's log says. From its first word on it is believed; before that, what was seen.
+        samples: Unix timestamp, member and state, from polling. Samples lag, and are missing during a state transfer.
+        shifts: The state changes in each member's log. They replace the samples from the first change on.
     """
-    began = samples[0][0]
+    started = samples[0][0]
     lanes: list[tuple[float, str, str]] = []
     for name in dict.fromkeys([*shifts, *(name for _, name, _ in samples)]):
         logged = sorted(shifts.get(name, ()))
-        earlier = [state for at, state in logged if at < began]
-        later = [(at, state) for at, state in logged if at >= began]
-        seen = [(at, state) for at, member, state in samples if member == name]
-        if not seen and not logged:
+        earlier = [state for timestamp, state in logged if timestamp < started]
+        later = [(timestamp, state) for timestamp, state in logged if timestamp >= started]
+        sampled = [(timestamp, state) for timestamp, member, state in samples if member == name]
+        if not sampled and not logged:
             continue
         if earlier:
-            seen = [(began, earlier[-1])]
-        elif not seen:  # no wait, and nothing earlier in its log: it was in service all the time
-            seen = [(began, "Synced")]
+            sampled = [(started, earlier[-1])]
+        elif not sampled:  # without samples or earlier changes, it was serving from the start
+            sampled = [(started, "Synced")]
         first = later[0][0] if later else math.inf
         lanes += [
-            (at - began, name, state) for at, state in [*(moment for moment in seen if moment[0] < first), *later]
+            (timestamp - started, name, state)
+            for timestamp, state in [*(change for change in sampled if change[0] < first), *later]
         ]
     lanes.sort(key=lambda lane: lane[0])
-    at, name, state = lanes[-1]
+    timestamp, name, state = lanes[-1]
     return [
         *lanes,
-        (max(at, samples[-1][0] - began), name, state),
-    ]  # what holds at the last moment, holds until the step's end
+        (max(timestamp, samples[-1][0] - started), name, state),
+    ]  # extend the last state to the end of the step

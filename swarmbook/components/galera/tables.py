@@ -1,4 +1,4 @@
-"""Finds the tables that Galera does not replicate, and those without a primary key."""
+"""Find the tables that Galera does not replicate, and those without a primary key."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from swarmbook.ssh.probe import Probe, line
 NEW, KEPT = "__swarmbook", "__unreplicated"
 #: Reported as the engine of a table whose conversion has not finished.
 CONVERTING = "conversion not finished"
-#: The number of tables that are read, and the number that a check names.
-_MOST, _NAMED = 200, 10
+#: The maximum numbers of tables to read, and to list in a check.
+_MAX_TABLES, _MAX_LISTED = 200, 10
 _QUERY = f"""SELECT JSON_ARRAY(t.TABLE_SCHEMA, t.TABLE_NAME, COALESCE(t.ENGINE, 'broken'), t.TABLE_TYPE = 'BASE TABLE' AND NOT EXISTS (
   SELECT 1 FROM information_schema.TRIGGERS WHERE BINARY TRIGGER_SCHEMA = t.TABLE_SCHEMA AND BINARY EVENT_OBJECT_TABLE = t.TABLE_NAME))
 FROM information_schema.TABLES t LEFT JOIN information_schema.TABLE_CONSTRAINTS k
   ON BINARY k.TABLE_SCHEMA = t.TABLE_SCHEMA AND BINARY k.TABLE_NAME = t.TABLE_NAME AND k.CONSTRAINT_TYPE = 'PRIMARY KEY'
 WHERE t.TABLE_TYPE NOT IN ('VIEW', 'SEQUENCE') AND t.TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys')
   AND (COALESCE(t.ENGINE, '') <> 'InnoDB' OR k.CONSTRAINT_NAME IS NULL OR t.TABLE_NAME RLIKE '{NEW}$')
-ORDER BY t.TABLE_NAME NOT RLIKE '{NEW}$', t.ENGINE <=> 'InnoDB' OR t.TABLE_NAME RLIKE '{KEPT}$', 1 LIMIT {_MOST}"""  # noqa: S608 - constants
+ORDER BY t.TABLE_NAME NOT RLIKE '{NEW}$', t.ENGINE <=> 'InnoDB' OR t.TABLE_NAME RLIKE '{KEPT}$', 1 LIMIT {_MAX_TABLES}"""  # noqa: S608 - constants
 
 
 @dataclass(frozen=True)
@@ -30,9 +30,7 @@ class Table:
     """A table that is not replicated, or has no primary key.
 
     Args:
-        database: Its database.
-        table: Its name.
-        engine: Its storage engine, or ``CONVERTING``. An InnoDB table has no primary key.
+        engine: Its storage engine, or ``CONVERTING``. An InnoDB table is listed because it has no primary key.
         plain: Whether it has neither triggers nor system versioning.
     """
 
@@ -53,11 +51,7 @@ class Table:
 
 
 def tables_of(service: str) -> Probe[tuple[Table, ...] | None]:
-    """Ask a member for such tables. The answer is None if the member does not serve.
-
-    Args:
-        service: The member's service.
-    """
+    """Build a probe for unreplicated tables and tables without a primary key. It gives None if the member is down."""
     return rows_of(service, _QUERY, _table)
 
 
@@ -68,26 +62,25 @@ def _table(database: object, table: object, engine: object, plain: object) -> Ta
     return Table(schema, name, line(str(engine)), bool(plain))
 
 
-def _listed(tables: Sequence[Table], more: str) -> str:
-    others = [f"and {len(tables) - _NAMED}{more} others"] if len(tables) > _NAMED else []
-    return ", ".join([*(f"{table.name} ({table.why})" for table in tables[:_NAMED]), *others])
+def _format_list(tables: Sequence[Table], more: str) -> str:
+    others = [f"and {len(tables) - _MAX_LISTED}{more} others"] if len(tables) > _MAX_LISTED else []
+    return ", ".join([*(f"{table.name} ({table.why})" for table in tables[:_MAX_LISTED]), *others])
 
 
-def replicated(found: tuple[Table, ...] | None, known: Collection[str], *, one_writer: bool) -> Check:
+def check_replicated(tables: tuple[Table, ...] | None, accepted: Collection[str], *, one_writer: bool) -> Check:
     """Check that every table is replicated safely.
 
     Args:
-        found: The answer of :func:`tables_of`.
-        known: ``mariadb_unreplicated``.
-        one_writer: Whether at most one member accepts writes. A table without a primary key is then reported, but
-            passes.
+        tables: The result of :func:`tables_of`.
+        accepted: The tables in ``mariadb_unreplicated``.
+        one_writer: Whether at most one member accepts writes. A table without a primary key then passes with a note.
     """
-    wanted = "none, or listed in mariadb_unreplicated"
-    what = "tables that are not replicated, or lack a primary key"
-    if found is None:
-        return Check("cluster", what, wanted, "no member answered", False)
-    safe = [t for t in found if t.name in known or t.table.endswith(KEPT) or (one_writer and t.engine == "InnoDB")]
-    bad = [table for table in found if table not in safe]
-    more = " or more" if len(found) == _MOST else ""
-    seen = (_listed(bad, more) or "none") + (f"; accepted: {_listed(safe, more)}" if safe else "")
-    return Check("cluster", what, wanted, seen, not bad, Code.TABLES_NOT_REPLICATED if bad else Code.CHECK_FAILED)
+    expected = "none, or listed in mariadb_unreplicated"
+    title = "tables that are not replicated, or lack a primary key"
+    if tables is None:
+        return Check("cluster", title, expected, "no member answered", False)
+    safe = [t for t in tables if t.name in accepted or t.table.endswith(KEPT) or (one_writer and t.engine == "InnoDB")]
+    bad = [table for table in tables if table not in safe]
+    more = " or more" if len(tables) == _MAX_TABLES else ""
+    actual = (_format_list(bad, more) or "none") + (f"; accepted: {_format_list(safe, more)}" if safe else "")
+    return Check("cluster", title, expected, actual, not bad, Code.TABLES_NOT_REPLICATED if bad else Code.CHECK_FAILED)

@@ -1,6 +1,6 @@
 """The expected and actual database accounts.
 
-Root has no login over the network: it is let in by its member's socket alone.
+Root has no network login. It can connect only through a member's Unix socket.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line
 
 ED25519, NATIVE = "ed25519", "mysql_native_password"
-#: The server's word for a login that has to show a certificate of just one subject; 0 is one that needs no TLS.
-_SUBJECT = 3
-#: MariaDB's own: no password has this hash.
-_NONE = "invalid"
+#: The ssl_type of an account that requires a specific certificate subject. 0 means that TLS is optional.
+_SSL_TYPE_SUBJECT = 3
+#: MariaDB's placeholder hash, which matches no password.
+_INVALID_HASH = "invalid"
 
 
 @dataclass(frozen=True)
@@ -33,14 +33,14 @@ class Login:
     """One account ``NAME@'%'``.
 
     Args:
-        hashes: Of the passwords that let it in, any of them; empty where a certificate does.
-        last: The one among them that a server tries last: a client that tries once is let in by another. Not read back.
-        plugin: How passwords are hashed; empty where a certificate lets it in.
-        subject: Of the certificate that it has to show; empty where TLS is enough.
-        tls: Whether it is let in over TLS alone.
-        locked: Whether nothing lets it in.
-        schema: The schema in which it may do everything; empty: everywhere; None: its grants are left unchanged.
-            Not read back.
+        hashes: The hashes of the accepted passwords. Empty for certificate authentication.
+        last: The hash that the server should try last, because some clients try only the first. Not read back.
+        plugin: The authentication plugin. Empty for certificate authentication.
+        subject: The required certificate subject, or empty if any TLS connection is accepted.
+        tls: Whether TLS is required.
+        locked: Whether the account cannot log in at all.
+        schema: The schema in which it has all privileges. Empty means all schemas, and None leaves its grants
+            unchanged. Not read back.
     """
 
     hashes: frozenset[str] = field(default=frozenset(), repr=False)
@@ -53,7 +53,7 @@ class Login:
 
     @property
     def words(self) -> str:
-        """What lets it in, for a person."""
+        """A description of the account's authentication method."""
         if self.locked:
             return "nothing"
         if self.subject:
@@ -62,33 +62,31 @@ class Login:
 
 
 def password_hash(plugin: str, password: Secret) -> str:
-    """Return what the server keeps of a password, so that the password itself is sent nowhere.
+    """Hash a password as the server would, so that the password itself is never sent.
 
-    Sources: https://mariadb.com/kb/en/authentication-plugin-ed25519/ (the public key of the key pair whose secret is
-    the password) and https://mariadb.com/kb/en/authentication-plugin-mysql_native_password/ (SHA-1, twice).
-
-    Args:
-        plugin: ``ed25519`` or ``mysql_native_password``.
-        password: The password.
+    For ``ed25519``, the hash is the public key derived from the password
+    (https://mariadb.com/kb/en/authentication-plugin-ed25519/). For ``mysql_native_password``, it is SHA-1 applied twice
+    (https://mariadb.com/kb/en/authentication-plugin-mysql_native_password/).
     """
     data = password.reveal().encode()
     if plugin == ED25519:
         public = crypto_scalarmult_ed25519_base(hashlib.sha512(data).digest()[:32])
-        made = base64.b64encode(public).decode().rstrip("=")
+        hashed = base64.b64encode(public).decode().rstrip("=")
     else:
-        made = "*" + hashlib.sha1(hashlib.sha1(data).digest()).hexdigest().upper()  # noqa: S324 - the protocol's
-    register(made)
-    return made
+        # Required by the protocol.
+        hashed = "*" + hashlib.sha1(hashlib.sha1(data).digest()).hexdigest().upper()  # noqa: S324
+    register(hashed)
+    return hashed
 
 
 @dataclass(frozen=True)
 class Logins:
-    """What a member says.
+    """The accounts read from one member.
 
     Args:
-        container: The member's.
-        there: The logins that were asked for, as far as there are any.
-        node: Where the member runs.
+        container: The member's container ID.
+        there: The requested accounts that exist, by name.
+        node: The member's node.
         catalog: Its databases, accounts and grants.
     """
 
@@ -98,7 +96,7 @@ class Logins:
     catalog: Catalog = field(default_factory=Catalog)
 
 
-# -- what is there -----------------------------------------------------------------------------------------------------
+# -- reading accounts --------------------------------------------------------------------------------------------------
 
 _NAME = re.compile("[a-z][a-z0-9_]{0,31}")
 _QUERY = (
@@ -114,29 +112,22 @@ docker exec "$c" mariadb --batch --raw --skip-column-names -e @{query} 2>/dev/nu
 
 
 def logins_of(service: str, names: Iterable[str], subject: str) -> Probe[Logins | None]:
-    """Ask a member for some logins; None where it does not serve.
+    """Build a probe for the accounts with these names, and those whose certificate subject starts with ``subject``.
 
-    Args:
-        service: The member's service.
-        names: Of the logins.
-        subject: Beginning of the subjects of certificates by which others are let in that are asked for as well.
+    It gives None if the member does not serve.
     """
     query = _QUERY.replace("NAMES", ", ".join(f"'{name}'" for name in names)).replace("SUBJECT", subject)
     return Probe(sh(_SCRIPT, running=of_service(service), query=query), read_logins)
 
 
 def read_logins(facts: Facts) -> Logins | None:
-    """Read the facts of :func:`logins_of`.
-
-    Raises:
-        ValueError: A fact is not what it should be.
-    """
-    said = [each for each in facts.get("logins", ()) if each]
-    if said[-1:] != ["whole"]:
+    """Parse the output of :func:`logins_of`, or raise ValueError if it is malformed."""
+    lines = [each for each in facts.get("logins", ()) if each]
+    if lines[-1:] != ["whole"]:
         return None
-    rows = [json.loads(each) for each in said[:-1]]
-    found = {_name(str(row["name"])): _login(row["priv"]) for row in rows}
-    return Logins(container_id("".join(facts["container"])), found)
+    rows = [json.loads(each) for each in lines[:-1]]
+    logins = {_name(str(row["name"])): _login(row["priv"]) for row in rows}
+    return Logins(container_id("".join(facts["container"])), logins)
 
 
 def _name(text: str) -> str:
@@ -150,56 +141,53 @@ def _name(text: str) -> str:
 
 
 def _login(priv: Mapping[str, Any]) -> Login:
-    ways = [way or priv for way in priv.get("auth_or", [priv])]
-    plugins = {line(str(way.get("plugin", NATIVE))) for way in ways}
-    hashes = {str(way.get("authentication_string", "")) for way in ways} - {""}
+    methods = [method or priv for method in priv.get("auth_or", [priv])]
+    plugins = {line(str(method.get("plugin", NATIVE))) for method in methods}
+    hashes = {str(method.get("authentication_string", "")) for method in methods} - {""}
     for each in hashes:
         register(each)
     kind = int(priv.get("ssl_type", 0))
     return Login(
         frozenset(hashes),
         " or ".join(sorted(plugins)) if hashes else "",
-        line(str(priv.get("x509_subject", ""))) if kind == _SUBJECT else "",
+        line(str(priv.get("x509_subject", ""))) if kind == _SSL_TYPE_SUBJECT else "",
         tls=kind > 0,
-        locked=priv.get("account_locked") is True or hashes == {_NONE},
+        locked=priv.get("account_locked") is True or hashes == {_INVALID_HASH},
     )
 
 
-# -- what makes it so --------------------------------------------------------------------------------------------------
+# -- changing accounts -------------------------------------------------------------------------------------------------
 
 
-def statements(logins: Mapping[str, Login], gone: Sequence[str]) -> str:
-    """Build the SQL that makes logins, or makes them what they should be, and removes others.
+def account_statements(logins: Mapping[str, Login], to_drop: Sequence[str]) -> str:
+    """Build the SQL that creates or updates ``logins`` and drops ``to_drop``.
 
-    Args:
-        logins: By name; names, schemas and subjects are of parameters that hold no quote.
-        gone: Names of those to be removed.
+    Names, schemas and subjects come from parameters that cannot contain quotes.
     """
-    made = [f"DROP USER IF EXISTS '{name}'@'%';" for name in gone]
+    sql = [f"DROP USER IF EXISTS '{name}'@'%';" for name in to_drop]
     for name, login in logins.items():
-        ways = " OR ".join(
+        methods = " OR ".join(
             f"{login.plugin} USING '{each}'" for each in sorted(login.hashes, key=lambda h: (h == login.last, h))
         )
-        by = f"IDENTIFIED VIA {ways} REQUIRE SSL" if ways else f"IDENTIFIED BY '' REQUIRE SUBJECT '{login.subject}'"
-        made += [
-            f"CREATE USER IF NOT EXISTS '{name}'@'%' {by};",
-            f"ALTER USER '{name}'@'%' {by} ACCOUNT UNLOCK;",
+        authentication = (
+            f"IDENTIFIED VIA {methods} REQUIRE SSL"
+            if methods
+            else f"IDENTIFIED BY '' REQUIRE SUBJECT '{login.subject}'"
+        )
+        sql += [
+            f"CREATE USER IF NOT EXISTS '{name}'@'%' {authentication};",
+            f"ALTER USER '{name}'@'%' {authentication} ACCOUNT UNLOCK;",
         ]
         if login.schema is not None:
-            where = "`" + login.schema.replace("_", "\\_") + "`.*" if login.schema else "*.*"  # a wildcard in a grant
-            made.append(
-                f"GRANT ALL PRIVILEGES ON {where} TO '{name}'@'%'{'' if login.schema else ' WITH GRANT OPTION'};"
+            scope = "`" + login.schema.replace("_", "\\_") + "`.*" if login.schema else "*.*"  # a wildcard in a grant
+            sql.append(
+                f"GRANT ALL PRIVILEGES ON {scope} TO '{name}'@'%'{'' if login.schema else ' WITH GRANT OPTION'};"
             )
-    return "\n".join([*made, ""])
+    return "\n".join([*sql, ""])
 
 
-def applied(container: str, file: str) -> Script:
-    """Build the command that has a member's server read a file of SQL, as root by its socket.
-
-    Args:
-        container: The member's.
-        file: On its node; it is removed, whatever becomes of it.
-    """
+def run_sql_file_command(container: str, file: str) -> Script:
+    """Build the command that runs an SQL file from the node as root in a member's container, and then deletes it."""
     return sh(
         "trap 'rm -f '@{file} EXIT; docker exec -i @{container} mariadb < @{file}", container=container, file=file
     )

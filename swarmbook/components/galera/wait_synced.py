@@ -11,7 +11,7 @@ from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.consul.api import ConsulApi, api
-from swarmbook.components.galera.exit_log import last_words
+from swarmbook.components.galera.exit_log import exit_reason
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.galera.probe import Member, found_on
 from swarmbook.components.swarm.updates import Updates
@@ -19,40 +19,32 @@ from swarmbook.docker.api import Engine
 from swarmbook.params import Params
 from swarmbook.ssh.probe import understood
 
-#: A member may fail to join and be started again: its donor was busy, say. More often than this is no bad luck.
-_STARTS = 4
-#: Seconds after which members that are awaited are asked though nothing calls for it.
-_ASKED_S = 10.0
-#: ... or, if that is more, this many times what the last one took: on a busy computer it is not we who keep it busy.
-_ASKED_TIMES = 5
-#: Longest rest of the members, in seconds, while Consul says that they have come.
-_REST_S = 3.0
-#: Seconds by which Consul may hear of a member before its engine calls it healthy.
-_AHEAD_S = 3.0
+#: The number of failed starts after which a join has failed. Fewer are tolerated, as with a busy donor.
+_MAX_STARTS = 4
+#: Seconds after which the members are probed even if nothing has changed.
+_PROBE_INTERVAL_S = 10.0
+#: The interval is at least this multiple of the last probe's duration, to limit the load on a busy computer.
+_PROBE_COST_FACTOR = 5
+#: The longest pause between probes while Consul reports the members as healthy, in seconds.
+_MAX_BACKOFF_S = 3.0
+#: Seconds by which Consul may report a member as healthy before Docker does.
+_CONSUL_LEAD_S = 3.0
 
 
 def ask_members(book: Book, params: Params, names: Iterable[str]) -> dict[str, Member]:
-    """Ask how members are now, once their image and service are known to be there.
-
-    Args:
-        book: The open book.
-        params: Those that the members are made by.
-        names: Their nodes.
-    """
+    """Probe the members on these nodes, whose images and services must already exist."""
     return book.fleet.each(lambda host: host.ask(found_on(params, host.name), quiet=True), names)
 
 
 class SyncWait:
-    """Members that are awaited.
+    """Waits until some members are Synced.
 
     Args:
-        book: The open book.
-        params: Those that the members are made by.
-        manager: A manager's name.
-        seen: The members as they were before.
-        names: The nodes of those that are awaited.
-        founder: The node of the one that founds the cluster: until it has, its first end is a failure.
-        updating: The swarm replaces their containers: the old ones may still answer.
+        manager: The name of a manager node.
+        before: The members' states before the wait.
+        names: The nodes to wait for.
+        founder: The bootstrap node. Until it has bootstrapped, a single exit counts as a failure.
+        updating: Swarm is replacing the containers, so old containers may still respond.
     """
 
     def __init__(
@@ -60,104 +52,99 @@ class SyncWait:
         book: Book,
         params: Params,
         manager: str,
-        seen: Mapping[str, Member],
+        before: Mapping[str, Member],
         names: list[str],
         *,
         founder: str = "",
         updating: bool = False,
     ) -> None:
-        self._book, self._params, self._manager, self._seen = book, params, manager, seen
+        self._book, self._params, self._manager, self._before = book, params, manager, before
         self._names, self._founder = names, founder
         self._updates = Updates() if updating else None
-        self._began = time.monotonic()
-        self._due, self._rested = self._began + _ASKED_S, self._began
-        self._wrong_since = math.inf
-        self._members: dict[str, Member] = {}  # as they were when they were last asked
+        self._started = time.monotonic()
+        self._next_probe, self._backoff_until = self._started + _PROBE_INTERVAL_S, self._started
+        self._consul_ahead_since = math.inf
+        self._members: dict[str, Member] = {}  # the results of the last probe
         self._states = dict.fromkeys(names, "starting")
         self._engine, self._consul = book.engine(manager), api(book, manager)
         self._failures = _failures(self._engine, params.mariadb_cluster_name)
 
     def wait(self) -> Mapping[str, Member]:
-        """Wait until all are Synced.
-
-        Returns:
-            How they are then, by node.
+        """Wait until all the members are Synced, and return their states by node.
 
         Raises:
-            WorldError: One does not bootstrap or join; carries the last words of its log.
-            WaitTimeout: It takes too long.
+            WorldError: A member fails to bootstrap or join. The error includes the end of its log.
+            WaitTimeout: The wait exceeds ``wait_timeout``.
         """
         name = self._names[0]
         while True:
             try:
                 wait_for(
                     "every member is Synced",
-                    self._settled,
+                    self._poll,
                     timeout_s=self._params.wait_timeout,
                     where=", ".join(self._names),
                     next=f"swarmbook ssh {name} docker service logs --tail 40 {service_name(self._params, name)}",
                     slowest_s=0.2,
-                    rest_s=0,  # only asking the members is dear, and _settled sees to their rest
+                    rest_s=0,  # only probing the members is expensive, and _poll() limits that
                 )
             except WaitTimeout:
-                # Initial scripts run once: one that is at work is not ended, however long it takes. It shows how far it
-                # is.
+                # Init scripts run only once, so keep waiting while one is running. Its progress is displayed.
                 if not any(member.script for member in self._members.values()):
                     raise
             else:
                 return self._members
 
-    def _settled(self) -> tuple[bool, str]:
+    def _poll(self) -> tuple[bool, str]:
         book, cluster = self._book, self._params.mariadb_cluster_name
         rolling: Mapping[str, str] = {}
         if self._updates is not None:
             rolling = self._updates.late(self._engine.stack_services(cluster), self._names)
         failures = _failures(self._engine, cluster)
-        called_for = failures != self._failures or time.monotonic() > self._due
+        must_probe = failures != self._failures or time.monotonic() > self._next_probe
         self._failures = failures
-        felt: Mapping[str, Member] = {}
-        # To ask a member takes a process in its container, and keeps it from getting there: first Consul, whom they
-        # tell.
-        rested = time.monotonic() >= self._rested
-        if called_for or (rested and not rolling and _announced(self._consul, cluster, self._names)):
-            begun = time.monotonic()
-            felt = self._look()
-            # Consul is often a moment ahead. If it stays wrong or silent, the members rest as long as each look on its
-            # word took.
-            if not called_for:
+        probed: Mapping[str, Member] = {}
+        # A probe starts a process in each member's container and slows its startup, so check Consul first.
+        backoff_over = time.monotonic() >= self._backoff_until
+        if must_probe or (backoff_over and not rolling and _healthy_in_consul(self._consul, cluster, self._names)):
+            probe_started = time.monotonic()
+            probed = self._probe_members()
+            # Consul is often slightly ahead. If it stays wrong or unresponsive, pause for as long as each probe took.
+            if not must_probe:
                 now = time.monotonic()
-                self._wrong_since = min(self._wrong_since, now)
-                if begun - self._wrong_since > _AHEAD_S:
-                    self._rested = now + min(now - begun, _REST_S)
-        self._states.update({name: member.state for name, member in felt.items()})
+                self._consul_ahead_since = min(self._consul_ahead_since, now)
+                if probe_started - self._consul_ahead_since > _CONSUL_LEAD_S:
+                    self._backoff_until = now + min(now - probe_started, _MAX_BACKOFF_S)
+        self._states.update({name: member.state for name, member in probed.items()})
         book.samples += [(time.time(), name, state) for name, state in self._states.items()]
-        late = [name for name in self._names if name not in felt or not felt[name].synced or name in rolling]
-        words = [
-            f"{name}: {self._states[name]}" + (f", update {rolling[name]}" if name in rolling else "") for name in late
+        pending = [name for name in self._names if name not in probed or not probed[name].synced or name in rolling]
+        details = [
+            f"{name}: {self._states[name]}" + (f", update {rolling[name]}" if name in rolling else "")
+            for name in pending
         ]
-        return not late, f"{'; '.join(words)} after {time.monotonic() - self._began:.0f} s"
+        return not pending, f"{'; '.join(details)} after {time.monotonic() - self._started:.0f} s"
 
-    def _look(self) -> Mapping[str, Member]:
-        """Ask the members themselves, and see whether one fails."""
-        begun = time.monotonic()
+    def _probe_members(self) -> Mapping[str, Member]:
+        """Probe the members, and raise an error if one has failed too often."""
+        probe_started = time.monotonic()
         self._members.update(ask_members(self._book, self._params, self._names))
         now = time.monotonic()
-        self._due = max(begun + _ASKED_S, now + _ASKED_TIMES * (now - begun))
+        self._next_probe = max(probe_started + _PROBE_INTERVAL_S, now + _PROBE_COST_FACTOR * (now - probe_started))
         for name, member in self._members.items():
-            half_made = name == self._founder and not member.bootstrapped
-            if len(member.ended - self._seen[name].ended) >= (1 if half_made else _STARTS):
-                raise self._failed(name, half_made)
+            bootstrapping = name == self._founder and not member.bootstrapped
+            if len(member.ended - self._before[name].ended) >= (1 if bootstrapping else _MAX_STARTS):
+                raise self._start_error(name, bootstrapping)
         return self._members
 
-    def _failed(self, name: str, half_made: bool) -> WorldError:
-        hint = "" if half_made else "; also check the donor's log"
+    def _start_error(self, name: str, bootstrapping: bool) -> WorldError:
+        hint = "" if bootstrapping else "; also check the donor's log"
         return WorldError(
-            f"the member on {name} failed to {'bootstrap' if half_made else 'join'}",
+            f"the member on {name} failed to {'bootstrap' if bootstrapping else 'join'}",
             where=f"{name}: service {service_name(self._params, name)}",
             wanted="Synced",
-            seen=last_words(self._book, name),
+            seen=exit_reason(self._book, name),
             next=f"fix what the log reports, then: swarmbook run PARAMS --from {self._book.phase}{hint}",
-            code=Code.FOUNDING_FAILED if half_made else None,
+            code=Code.FOUNDING_FAILED if bootstrapping else None,
         )
 
 
@@ -172,15 +159,17 @@ def _failures(manager: Engine, stack: str) -> frozenset[str]:
         return frozenset()
 
 
-def _announced(consul: ConsulApi, service: str, names: Iterable[str]) -> bool:
+def _healthy_in_consul(consul: ConsulApi, service: str, names: Iterable[str]) -> bool:
     """Tell whether the members are healthy according to Consul.
 
     Returns True if Consul does not respond, so that the caller queries the members directly.
     """
     try:
-        found = consul.get(f"health/service/{service}")
+        entries = consul.get(f"health/service/{service}")
         with understood(consul.name):
-            well = {each["Node"]["Node"] for each in found if all(c["Status"] == "passing" for c in each["Checks"])}
+            healthy = {
+                each["Node"]["Node"] for each in entries if all(c["Status"] == "passing" for c in each["Checks"])
+            }
     except WorldError:
         return True
-    return well >= set(names)
+    return healthy >= set(names)

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from swarmbook.base.errors import UsageError
 from swarmbook.base.secrets import password
 from swarmbook.book.book import Book
-from swarmbook.components.endpoint.addresses import ends
+from swarmbook.components.endpoint.addresses import published_endpoints
 from swarmbook.components.galera.members import endpoint_name, endpoint_service, member_name, service_name
 from swarmbook.components.galera.sql import place_of
 from swarmbook.model.node import Endpoint
@@ -18,19 +18,12 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import Purpose
 from swarmbook.workload.session import Failed, Login, Session, log_in
 
-#: Seconds that a node is asked for where a container is.
-_ASK_S = 10.0
+#: Timeout for looking up a container's address on a node, in seconds.
+_LOOKUP_TIMEOUT_S = 10.0
 
 
 def login_of(book: Book) -> Login:
-    """Return who the application is.
-
-    Args:
-        book: The open book.
-
-    Raises:
-        UsageError: The cluster has no user for applications.
-    """
+    """Return the workload's login, or raise UsageError if the cluster has no application user."""
     params = book.params
     if not params.mariadb_user:
         raise UsageError(
@@ -46,63 +39,50 @@ def login_of(book: Book) -> Login:
     )
 
 
-class Direct:
-    """An address that this computer reaches by itself.
+class DirectConnector:
+    """Connects to a published port of a node. ``context`` verifies the certificate against that address."""
 
-    Args:
-        name: Of the node.
-        end: The address.
-        login: Who logs in.
-        context: Holds the server's certificate to the name of the address.
-    """
-
-    def __init__(self, name: str, end: Endpoint, login: Login, context: NamedContext) -> None:
-        self.name, self._end, self._login, self._context = name, end, login, context
+    def __init__(self, name: str, endpoint: Endpoint, login: Login, context: NamedContext) -> None:
+        self.name, self._endpoint, self._login, self._context = name, endpoint, login, context
 
     def open(self) -> Session:
-        """Log in by it."""
-        return log_in(f"{self.name} ({self._end})", self._end.host, self._end.port, self._login, self._context)
+        """Open a session."""
+        return log_in(
+            f"{self.name} ({self._endpoint})", self._endpoint.host, self._endpoint.port, self._login, self._context
+        )
 
 
 class ThroughSsh:
-    """A container of a node, reached through the cluster's own SSH.
+    """Connects to a service's container on a node through an SSH tunnel.
 
-    Args:
-        host: The node.
-        service: Whose container.
-        login: Who logs in.
-        context: Holds the server's certificate to the name that the service has for applications.
+    ``context`` verifies the certificate against the name that applications use for the service.
     """
 
     def __init__(self, host: Host, service: str, login: Login, context: NamedContext) -> None:
         self.name = host.name
         self._host, self._service, self._login, self._context = host, service, login, context
-        self._guard = threading.Lock()
-        self._open = contextlib.ExitStack()
+        self._lock = threading.Lock()
+        self._tunnel = contextlib.ExitStack()
         self._port = 0
 
     def open(self) -> Session:
-        """Log in; the container is looked for where it was last, and where that fails, the next time looked for again.
-
-        Raises:
-            SwarmbookError: It cannot be reached, or no such container runs.
-        """
+        """Open a session through the tunnel. After a failure, the next call looks up the container again."""
         try:
-            return log_in(f"{self.name} through SSH", "127.0.0.1", self._local(), self._login, self._context)
+            return log_in(f"{self.name} through SSH", "127.0.0.1", self._local_port(), self._login, self._context)
         except Failed:
-            with self._guard:
-                self._forget()
+            with self._lock:
+                self._close_tunnel()
             raise
 
     def close(self) -> None:
-        """Listen no more."""
-        with self._guard:
-            self._forget()
+        """Close the tunnel."""
+        with self._lock:
+            self._close_tunnel()
 
-    def _local(self) -> int:
-        """Return the port of this computer that leads to the container."""
-        # One asks a node that may be gone, and keeps only itself waiting.
-        if not self._guard.acquire(blocking=False):
+    def _local_port(self) -> int:
+        """Return the tunnel's local port, opening the tunnel if needed."""
+        # The node may be down, so only one thread waits for the lookup and the others fail at once.
+        if not self._lock.acquire(blocking=False):
             raise Failed(
                 "another connection is already looking up the container",
                 where=self.name,
@@ -111,46 +91,37 @@ class ThroughSsh:
             )
         try:
             if not self._port:
-                place = self._host.ask(place_of(self._service), timeout_s=_ASK_S, quiet=True)
-                if not place.address:
+                container = self._host.ask(place_of(self._service), timeout_s=_LOOKUP_TIMEOUT_S, quiet=True)
+                if not container.address:
                     raise Failed(
                         f"no container of {self._service} is running on {self.name}",
                         where=self.name,
-                        seen=place.ended or "none",
+                        seen=container.ended or "none",
                         next="swarmbook status PARAMS",
                     )
-                self._port = self._open.enter_context(self._host.forward(place.address, 3306))
+                self._port = self._tunnel.enter_context(self._host.forward(container.address, 3306))
             return self._port
         finally:
-            self._guard.release()
+            self._lock.release()
 
-    def _forget(self) -> None:
+    def _close_tunnel(self) -> None:
         self._port = 0
-        self._open.close()
+        self._tunnel.close()
 
 
-def of_role(book: Book, role: str) -> list[Direct | ThroughSsh]:
-    """Return the doors to a role, one on each node: by its published port, or else through SSH.
-
-    Args:
-        book: The open book.
-        role: Writer or reader.
-    """
+def of_role(book: Book, role: str) -> list[DirectConnector | ThroughSsh]:
+    """Return one connector per node for a role. They use the published port if there is one, or else SSH."""
     login, context = login_of(book), _contexts(book)
-    found = ends(book, role)
-    if found:
-        return [Direct(node, end, login, context(end.host)) for node, end in found.items()]
-    named = context(endpoint_name(book.params, role))
+    endpoints = published_endpoints(book, role)
+    if endpoints:
+        return [DirectConnector(node, endpoint, login, context(endpoint.host)) for node, endpoint in endpoints.items()]
+    tls_context = context(endpoint_name(book.params, role))
     service = endpoint_service(book.params, role)
-    return [ThroughSsh(book.fleet[node], service, login, named) for node in book.ready()]
+    return [ThroughSsh(book.fleet[node], service, login, tls_context) for node in book.ready()]
 
 
 def of_members(book: Book) -> Mapping[str, ThroughSsh]:
-    """Return the door to each member by itself, by node.
-
-    Args:
-        book: The open book.
-    """
+    """Return a connector to each member that bypasses the endpoint, by node."""
     login, context, params = login_of(book), _contexts(book), book.params
     return {
         node: ThroughSsh(book.fleet[node], service_name(params, node), login, context(member_name(params, node)))

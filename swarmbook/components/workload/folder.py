@@ -18,37 +18,30 @@ FIGURES = "figures.json"
 _REMOVED = "tables-removed"
 
 
-def _of(cluster: str) -> Path:
+def _cluster_folder(cluster: str) -> Path:
     return home() / "use" / cluster
 
 
-def made(cluster: str) -> Path:
-    """Make a folder for an application that begins now.
-
-    Args:
-        cluster: The cluster's name.
-    """
-    return new_folder(_of(cluster))
+def create_run_folder(cluster: str) -> Path:
+    """Create the folder for a new workload run."""
+    return new_folder(_cluster_folder(cluster))
 
 
 def last(cluster: str) -> Path:
-    """Return the folder of the application that ran last.
-
-    Args:
-        cluster: The cluster's name.
+    """Return the folder of the last completed run.
 
     Raises:
-        OutOfOrder: None has run to its end.
+        OutOfOrder: No run has completed, or its tables have been removed.
     """
-    found = sorted(path.parent for path in _of(cluster).glob(f"*/{FIGURES}"))
-    if not found:
+    folders = sorted(path.parent for path in _cluster_folder(cluster).glob(f"*/{FIGURES}"))
+    if not folders:
         raise OutOfOrder(
             "the sample application has not run on this cluster, so there are no commits to verify",
-            where=str(_of(cluster)),
+            where=str(_cluster_folder(cluster)),
             wanted="the journals of a sample application run",
             next="run the previous cell, or: swarmbook use PARAMS",
         )
-    latest = max(found, key=lambda folder: ((folder / FIGURES).stat().st_mtime_ns, folder.name))
+    latest = max(folders, key=lambda folder: ((folder / FIGURES).stat().st_mtime_ns, folder.name))
     if (latest / _REMOVED).exists():
         raise OutOfOrder(
             "the sample application's tables have already been removed, so its commits cannot be verified",
@@ -64,28 +57,21 @@ def mark_removed(cluster: str) -> None:
         (last(cluster) / _REMOVED).touch()
 
 
-def keep_figures(folder: Path, figures: dict[str, Any]) -> None:
-    """Keep the figures beside the journals."""
+def save_figures(folder: Path, figures: dict[str, Any]) -> None:
+    """Save the figures next to the journals."""
     write_atomic(folder / FIGURES, json.dumps(figures, indent=2) + "\n")
 
 
-def figures_of(folder: Path) -> dict[str, Any]:
-    """Read them back."""
-    found: dict[str, Any] = json.loads((folder / FIGURES).read_text(encoding="utf-8"))
-    return found
+def load_figures(folder: Path) -> dict[str, Any]:
+    """Load the figures that :func:`save_figures` saved."""
+    figures: dict[str, Any] = json.loads((folder / FIGURES).read_text(encoding="utf-8"))
+    return figures
 
 
 @contextlib.contextmanager
 def claimed(cluster: str) -> Iterator[None]:
-    """Hold the application's tables, of which a cluster has one set: by a file's lock, which goes with this process.
-
-    Args:
-        cluster: The cluster's name.
-
-    Raises:
-        LockHeld: Another application of this computer is at work there.
-    """
-    folder = _of(cluster)
+    """Allow one workload per cluster from this computer, or raise LockHeld. The lock ends with the process."""
+    folder = _cluster_folder(cluster)
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / "lock").open("a") as file:
         try:

@@ -16,7 +16,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import writer_now
 from swarmbook.components.galera.members import member_name
 from swarmbook.components.workload.connections import of_members, of_role
-from swarmbook.components.workload.folder import figures_of, keep_figures, made, mark_removed
+from swarmbook.components.workload.folder import create_run_folder, load_figures, mark_removed, save_figures
 from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.render.load import load, milliseconds
 from swarmbook.workload import accounts
@@ -28,36 +28,30 @@ from swarmbook.workload.oracle import Verdict, judge
 from swarmbook.workload.session import Client, Connector, Session
 from swarmbook.workload.tally import Counters
 
-#: Seconds that a member which was lost meanwhile is waited for before it is asked.
-_BACK_S = 90.0
+#: Seconds to wait for a member that went down during the run.
+_RETRY_TIMEOUT_S = 90.0
 T = TypeVar("T")
 
 
 @dataclass(frozen=True)
 class WorkloadResult:
-    """An application that has come to its end.
-
-    Args:
-        folder: Where its journals lie.
-        seen: What it did.
-        figures: What was measured.
-    """
+    """A completed workload run: its journal folder, its counters (``seen``) and its figures."""
 
     folder: Path
     seen: Counters
     figures: Figures
 
 
-def with_retries(door: Connector, ask: Callable[[Session], T]) -> T:
+def with_retries(connector: Connector, ask: Callable[[Session], T]) -> T:
     """Run a query through a connector, and retry if the connection is lost or refused.
 
     Raises:
-        WaitTimeout: No try came to its end; carries what the last one met.
+        WaitTimeout: No attempt succeeded. The error includes the last failure.
     """
 
     def attempt() -> tuple[bool, T | str]:
         try:
-            session = door.open()
+            session = connector.open()
             try:
                 return True, ask(session)
             finally:
@@ -65,113 +59,98 @@ def with_retries(door: Connector, ask: Callable[[Session], T]) -> T:
         except SwarmbookError as error:
             return False, error.seen or error.what
 
-    found = wait_for(
-        f"{door.name} responds",
+    result = wait_for(
+        f"{connector.name} responds",
         attempt,
-        timeout_s=_BACK_S,
-        where=door.name,
+        timeout_s=_RETRY_TIMEOUT_S,
+        where=connector.name,
         next="swarmbook status PARAMS",
         first_s=0.2,
     )
-    return cast("T", found)
+    return cast("T", result)
 
 
 def run_it(
     book: Book,
     seconds: float,
-    heard: Callable[[Counters], None],
+    on_progress: Callable[[Counters], None],
     *,
     stoppable: bool,
     enough: Callable[[], bool] = lambda: False,
 ) -> WorkloadResult:
-    """Run the application: make its tables, let it work, keep its figures.
+    """Create the workload's tables, run it for up to ``seconds``, and save its figures.
 
     Args:
-        book: The open book.
-        seconds: For how long at most.
-        heard: Hears how far it is, about once a second.
-        stoppable: Whether an interrupt ends it well, before its time.
-        enough: Whether it may end before its time.
+        on_progress: Receives the counters about once a second.
+        stoppable: Whether Ctrl-C ends the run normally instead of aborting it.
+        enough: Ends the run early when it returns true.
 
     Raises:
-        OutOfOrder: There is no endpoint.
-        LockHeld: Another one is at work.
+        OutOfOrder: The endpoint is not deployed.
     """
     writer_now(book)
-    folder = made(book.cluster.name)
+    folder = create_run_folder(book.cluster.name)
     application = Application(of_role(book, "writer"), of_role(book, "reader"), folder, book.params.use_connections)
     try:
         application.prepare()
         with application:
             try:
-                application.go_on(seconds, heard, enough=enough)
+                application.run_for(seconds, on_progress, enough=enough)
             except KeyboardInterrupt:
                 if not stoppable:
                     raise
     except BaseException:
-        with contextlib.suppress(SwarmbookError):  # what stays there, the next one removes
+        with contextlib.suppress(SwarmbookError):  # the next run drops any leftover tables
             clean(book)
         raise
-    seen = application.seen()
-    found = figures(seen)
-    keep_figures(folder, found.to_json())
-    return WorkloadResult(folder, seen, found)
+    counters = application.seen()
+    measured = figures(counters)
+    save_figures(folder, measured.to_json())
+    return WorkloadResult(folder, counters, measured)
 
 
-def picture(seen: Counters, last_s: float = 0.0, title: str = "Commits per second and latency") -> str:
-    """Draw what an application did.
-
-    Args:
-        seen: What it did.
-        last_s: Only so many seconds of it, the last ones; 0: all.
-        title: Of the picture.
-    """
-    begin = max(0.0, seen.seconds - last_s) if last_s else 0.0
-    wide, found = columns(seen.commits, begin, seen.seconds)
-    drawn = [(each.begin, each.per_second, each.median_s, each.slowest_s) for each in found]
-    met = list(writers(seen.met))
+def picture(counters: Counters, last_s: float = 0.0, title: str = "Commits per second and latency") -> str:
+    """Draw a run's throughput and latency. If ``last_s`` is not 0, draw only the last ``last_s`` seconds."""
+    begin = max(0.0, counters.seconds - last_s) if last_s else 0.0
+    width, intervals = columns(counters.commits, begin, counters.seconds)
+    points = [(each.begin, each.per_second, each.median_s, each.slowest_s) for each in intervals]
+    changes = list(writers(counters.met))
     shown = [
-        (max(at, begin), member) for number, (at, member) in enumerate(met) if at >= begin or number == len(met) - 1
+        (max(at, begin), member)
+        for number, (at, member) in enumerate(changes)
+        if at >= begin or number == len(changes) - 1
     ]
-    return load(drawn, wide, gaps(seen.commits, seen.seconds), shown, title)
+    return load(points, width, gaps(counters.commits, counters.seconds), shown, title)
 
 
-def figures_table(found: Figures) -> Table:
-    """Put the figures into a table."""
+def figures_table(measured: Figures) -> Table:
+    """Return the figures as a table."""
     return Table(
         ["figure", "value"],
         [
-            ["time", f"{found.seconds:.1f} s"],
-            ["commits acknowledged", f"{found.acknowledged}, {found.per_second:.1f} per second"],
-            ["acknowledged after a retry", found.again],
-            ["failed after a retry", found.undone],
-            ["outcome unknown", found.unknown],
-            ["median latency", milliseconds(found.median_s)],
-            ["95th percentile latency", milliseconds(found.p95_s)],
-            ["99th percentile latency", milliseconds(found.p99_s)],
-            ["maximum latency", milliseconds(found.slowest_s)],
-            ["longest time without a commit", f"{found.gap_s:.2f} s, starting at {found.gap_at:.1f} s"],
-            ["writers", ", then ".join(f"{member} (from {at:.1f} s)" for at, member in found.writers) or "none"],
-            ["reads", found.reads],
-            ["stale reads", found.stale],
+            ["time", f"{measured.seconds:.1f} s"],
+            ["commits acknowledged", f"{measured.acknowledged}, {measured.per_second:.1f} per second"],
+            ["acknowledged after a retry", measured.again],
+            ["failed after a retry", measured.undone],
+            ["outcome unknown", measured.unknown],
+            ["median latency", milliseconds(measured.median_s)],
+            ["95th percentile latency", milliseconds(measured.p95_s)],
+            ["99th percentile latency", milliseconds(measured.p99_s)],
+            ["maximum latency", milliseconds(measured.slowest_s)],
+            ["longest time without a commit", f"{measured.gap_s:.2f} s, starting at {measured.gap_at:.1f} s"],
+            ["writers", ", then ".join(f"{member} (from {at:.1f} s)" for at, member in measured.writers) or "none"],
+            ["reads", measured.reads],
+            ["stale reads", measured.stale],
         ],
     )
 
 
 def held(book: Book, folder: Path) -> CheckTable:
-    """Hold the journals in a folder against every member.
-
-    Args:
-        book: The open book.
-        folder: Of an application that has come to its end.
-
-    Raises:
-        WorldError: A journal does not hold together.
-    """
-    kept, measured = journals(folder), figures_of(folder)
-    acknowledged = sum(len(journal.acknowledged) for journal in kept)
-    doors = of_members(book)
-    verdicts = book.fleet.each(lambda host: _of_member(doors[host.name], kept), doors)
+    """Compare a completed run's journals with every member, or raise WorldError if a journal is corrupt."""
+    all_journals, measured = journals(folder), load_figures(folder)
+    acknowledged = sum(len(journal.acknowledged) for journal in all_journals)
+    connectors = of_members(book)
+    verdicts = book.fleet.each(lambda host: _verify_member(connectors[host.name], all_journals), connectors)
     rows = [
         Check("application", "commits acknowledged", "some", str(acknowledged), acknowledged > 0),
         equal(
@@ -187,52 +166,48 @@ def _totals(reads: int, wrong: int) -> str:
     return f"a different total in {wrong} of {many(reads, 'read')}" if wrong else f"{TOTAL}"
 
 
-def _of_member(door: Connector, kept: Sequence[Journal]) -> Verdict | str:
-    """Ask a member, as soon as it is back; and say why it does not answer."""
+def _verify_member(connector: Connector, all_journals: Sequence[Journal]) -> Verdict | str:
+    """Compare the journals with one member, retrying while it is down. Return the reason if it stays down."""
     try:
-        return with_retries(door, lambda session: judge(kept, accounts.read_bank(session)))
+        return with_retries(connector, lambda session: judge(all_journals, accounts.read_bank(session)))
     except SwarmbookError as error:
         return error.seen or error.what
 
 
-def _rows(member: str, acknowledged: int, found: Verdict | str) -> list[Check]:
-    all_there = f"{acknowledged}, each once"
-    if isinstance(found, str):
-        return [equal(member, "commits acknowledged, and there", all_there, f"no answer: {found}")]
-    unknown = found.unknown_there + found.unknown_not
-    seen = [
-        *_keys("missing", found.lost),
-        *_keys("duplicated", found.twice),
-        *_keys("present, but never sent with these values", found.strange),
+def _rows(member: str, acknowledged: int, verdict: Verdict | str) -> list[Check]:
+    expected = f"{acknowledged}, each once"
+    if isinstance(verdict, str):
+        return [equal(member, "commits acknowledged, and there", expected, f"no answer: {verdict}")]
+    unknown = verdict.unknown_there + verdict.unknown_not
+    problems = [
+        *_describe_transfers("missing", verdict.lost),
+        *_describe_transfers("duplicated", verdict.twice),
+        *_describe_transfers("present, but never sent with these values", verdict.unexpected),
     ]
     return [
         equal(
-            member, "commits acknowledged, and there", all_there, "; ".join(seen) or f"{found.acknowledged}, each once"
+            member, "commits acknowledged, and there", expected, "; ".join(problems) or f"{verdict.acknowledged}, each once"
         ),
         Check(
             member, "commits of unknown outcome", "there or not",
-            f"{unknown}: {found.unknown_there} present, {found.unknown_not} absent", True
+            f"{unknown}: {verdict.unknown_there} present, {verdict.unknown_not} absent", True
         ),
-        equal(member, "accounts together", TOTAL, found.total),
+        equal(member, "accounts together", TOTAL, verdict.total),
         equal(
             member, "accounts that hold what the transfers make of them", "all",
-            "all but " + ", ".join(map(str, found.balances[:10])) if found.balances else "all",
+            "all but " + ", ".join(map(str, verdict.balances[:10])) if verdict.balances else "all",
         ),
     ]  # fmt: skip
 
 
-def _keys(what: str, keys: Sequence[tuple[int, int]]) -> list[str]:
+def _describe_transfers(problem: str, keys: Sequence[tuple[int, int]]) -> list[str]:
     more = ", ..." if len(keys) > 5 else ""
-    named = ", ".join(f"{number} of writer {writer}" for writer, number in keys[:5])
-    return [f"{len(keys)} {what}: {named}{more}"] if keys else []
+    listed = ", ".join(f"{number} of writer {writer}" for writer, number in keys[:5])
+    return [f"{len(keys)} {problem}: {listed}{more}"] if keys else []
 
 
 def clean(book: Book) -> None:
-    """Remove the application's tables.
-
-    Raises:
-        SwarmbookError: The endpoint does not let us in.
-    """
+    """Drop the workload's tables through the writer endpoint."""
     client = Client(of_role(book, "writer"), 0, threading.Event(), lambda member: None)
     try:
         accounts.drop(client.session())

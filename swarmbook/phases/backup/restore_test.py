@@ -151,7 +151,7 @@ def prove(book: Book) -> Table | list[Check]:
             code=Code.SNAPSHOT_UNKNOWN,
         )
     require_series(params.mariadb_version, snapshot, restic.repository)
-    agents = ask_agents(book, all_of_them=False)
+    agents = ask_agents(book, require_all=False)
     node = choose_backup_source(agents, len(params.members()), writer_among(params, agents))
     host, folder, member = book.fleet[node], data_folder(params), agents[node].container
     before = host.ask(at(member, folder))

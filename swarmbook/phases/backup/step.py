@@ -136,7 +136,7 @@ class TakeBackup(Step[Backups, Params]):
             nodes = [node for node in params.members() if member_name(params, node) == seen.taken.member]
             left_out = book.fleet[nodes[0]].ask(unreplicated(service_name(params, nodes[0]))) if nodes else ()
             return replace(seen, wrong=repository_of(book).check(), left_out=left_out)
-        agents = ask_agents(book, all_of_them=False)
+        agents = ask_agents(book, require_all=False)
         source = choose_backup_source(agents, len(params.members()), writer_among(params, agents))
         return replace(seen, source=source, container=agents[source].container)
 

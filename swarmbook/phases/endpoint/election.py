@@ -11,30 +11,30 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
-from swarmbook.components.galera.members import member_name, statement
+from swarmbook.components.galera.members import member_name, sql_command
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 
-#: Seconds in which members elect another writer, all of them up.
-_ELECTED_S = 20
-#: A table of one row. Agents read it; who claims the row of one term wins, or finds that another did.
+#: Seconds that running members get to elect a new writer.
+_ELECTION_TIMEOUT_S = 20
+#: The election table, which has one row. Only one member's claim can succeed for each term.
 _TABLE = (
     "CREATE DATABASE IF NOT EXISTS swarmbook; CREATE TABLE IF NOT EXISTS swarmbook.writer (id TINYINT NOT NULL PRIMARY KEY, "
     "term BIGINT UNSIGNED NOT NULL, uuid CHAR(36) NOT NULL, name VARCHAR(128) NOT NULL, asked VARCHAR(128) NOT NULL DEFAULT '', "
     "why VARCHAR(128) NOT NULL DEFAULT '', since DATETIME(3) NOT NULL) ENGINE=InnoDB"
 )
-_FIRST = (
+_INSERT_FIRST_WRITER = (
     "INSERT IGNORE INTO swarmbook.writer SELECT 1, 1, node_uuid, node_name, '', 'the first one', UTC_TIMESTAMP(3) "
     "FROM mysql.wsrep_cluster_members WHERE node_name = '{member}'"
 )
 
 
 class Elect(Step[Mapping[str, AgentStatus], Params]):
-    """Make the members elect a writer; the others are fenced.
+    """Start the writer election, which fences all members except the writer.
 
     Raises:
-        OutOfOrder: A member does not run, or has no agent.
+        OutOfOrder: A member is not running, or has no agent.
         WorldError: No member is Synced.
     """
 
@@ -48,25 +48,25 @@ class Elect(Step[Mapping[str, AgentStatus], Params]):
 
         If an election is imminent, for example after a restore, query again after the election.
         """
-        says = ask_agents(book)
-        if any(one.term for one in says.values()) and not self._agreed(book.params, says):
+        agents = ask_agents(book)
+        if any(agent.term for agent in agents.values()) and not self._is_settled(book.params, agents):
             with contextlib.suppress(WaitTimeout):
-                return self._settled(book, scaled(_ELECTED_S, book.params.wait_timeout))
-        return says
+                return self._wait_until_settled(book, scaled(_ELECTION_TIMEOUT_S, book.params.wait_timeout))
+        return agents
 
     def want(self, book: Book, seen: Mapping[str, AgentStatus]) -> Params:
         return book.params
 
     def plan(self, wanted: Params, seen: Mapping[str, AgentStatus]) -> list[Change]:
-        if any(one.term for one in seen.values()):
+        if any(agent.term for agent in seen.values()):
             return []
-        first = next((node for node, one in seen.items() if one.reader), None)
+        first = next((node for node, agent in seen.items() if agent.reader), None)
         if first is None:
             raise WorldError(
                 "no writer can be elected, because no member is Synced",
                 where=", ".join(seen),
                 wanted="a member that is Synced, in a primary component",
-                seen="; ".join(f"{node}: {one.state}" for node, one in seen.items()),
+                seen="; ".join(f"{node}: {agent.state}" for node, agent in seen.items()),
                 next="swarmbook run PARAMS --from 07",
             )
         return [Change("cluster", Action.ELECT, (member_name(wanted, first),))]
@@ -76,46 +76,46 @@ class Elect(Step[Mapping[str, AgentStatus], Params]):
             for change in todo.take(Action.ELECT):
                 member = change.things[0]
                 node = next(node for node in seen if member_name(wanted, node) == member)
-                sql = f"{_TABLE}; {_FIRST.format(member=member)}"
-                book.fleet[node].run(statement(seen[node].container, sql))
-        self._settled(book, wanted.wait_timeout)
+                sql = f"{_TABLE}; {_INSERT_FIRST_WRITER.format(member=member)}"
+                book.fleet[node].run(sql_command(seen[node].container, sql))
+        self._wait_until_settled(book, wanted.wait_timeout)
 
-    def _agreed(self, wanted: Params, says: Mapping[str, AgentStatus]) -> bool:
-        return all(check.ok for check in self.verify(wanted, says))
+    def _is_settled(self, wanted: Params, agents: Mapping[str, AgentStatus]) -> bool:
+        return all(check.ok for check in self.verify(wanted, agents))
 
-    def _settled(self, book: Book, timeout_s: float) -> Mapping[str, AgentStatus]:
-        """Wait until one member is the writer and the others are fenced; return what they say."""
-        says: dict[str, AgentStatus] = {}
+    def _wait_until_settled(self, book: Book, timeout_s: float) -> Mapping[str, AgentStatus]:
+        """Wait until one member is the writer and the others are fenced, and return the agents' statuses."""
+        agents: dict[str, AgentStatus] = {}
 
-        def done() -> tuple[bool, str]:
-            says.update(ask_agents(book))
-            seen = "; ".join(f"{node}: {one.role}, term {one.term}" for node, one in says.items())
-            return self._agreed(book.params, says), seen
+        def poll() -> tuple[bool, str]:
+            agents.update(ask_agents(book))
+            summary = "; ".join(f"{node}: {agent.role}, term {agent.term}" for node, agent in agents.items())
+            return self._is_settled(book.params, agents), summary
 
         wait_for(
             "one member is the writer, and the others are fenced",
-            done,
+            poll,
             timeout_s=timeout_s,
             where=", ".join(book.params.members()),
             next="swarmbook status PARAMS",
             first_s=0.2,
         )
-        return says
+        return agents
 
     def verify(self, wanted: Params, seen: Mapping[str, AgentStatus]) -> list[Check]:
         writer = writer_among(wanted, seen)
-        follows = next((one.follows for one in seen.values() if one.follows), "")
-        what = f"the one that follows {follows}" if follows else "the writer"
-        rows = [Check("cluster", what, "one member", member_name(wanted, writer) if writer else "none", bool(writer))]
-        for node, one in seen.items():
-            holds = "replica, fenced" if follows else "writer, open"
-            expected = holds if node == writer else "reader, fenced"
+        follows = next((agent.follows for agent in seen.values() if agent.follows), "")
+        title = f"the one that follows {follows}" if follows else "the writer"
+        rows = [Check("cluster", title, "one member", member_name(wanted, writer) if writer else "none", bool(writer))]
+        for node, agent in seen.items():
+            writer_state = "replica, fenced" if follows else "writer, open"
+            expected = writer_state if node == writer else "reader, fenced"
             rows.append(
                 equal(
                     node,
                     f"{member_name(wanted, node)} is",
                     expected,
-                    f"{one.role}, {'fenced' if one.read_only else 'open'}",
+                    f"{agent.role}, {'fenced' if agent.read_only else 'open'}",
                 )
             )
         return rows

@@ -15,7 +15,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.endpoint.haproxy import haproxy_cfg, published
+from swarmbook.components.endpoint.haproxy import haproxy_cfg, published_port
 from swarmbook.components.firewall.ports import holder
 from swarmbook.components.galera.members import ROLES, endpoint_name, endpoint_service, endpoint_stack, of_service
 from swarmbook.components.images.delivery import (
@@ -38,15 +38,15 @@ from swarmbook.ssh.probe import Facts, Probe, line
 
 @dataclass(frozen=True)
 class Endpoint:
-    """The endpoint as it is.
+    """The observed state of the endpoint.
 
     Args:
-        lacking: Nodes without the image.
-        configs: Names of the swarm's configs.
-        specs: Hash on each service, by role.
-        health: By node and role, what the container's healthcheck says; ``none`` where there is none.
-        taken: By node, who listens on a port that is to be published and is not ours.
-        prepared: Nodes whose label lets HAProxy start there.
+        lacking: The nodes without the HAProxy image.
+        configs: The names of the swarm's configs.
+        specs: The specification hash on each service, by role.
+        health: Each container's health status, by node and role.
+        taken: The other process that listens on one of the endpoint's ports, by node.
+        prepared: The nodes whose label allows HAProxy to start there.
     """
 
     lacking: tuple[str, ...] = ()
@@ -59,7 +59,7 @@ class Endpoint:
 
 @dataclass(frozen=True)
 class DesiredEndpoint:
-    """What the swarm is given: the stack file, and the services' settings by the names of their configs."""
+    """The endpoint's stack file, and its HAProxy configurations by config name."""
 
     params: Params
     image: str
@@ -68,20 +68,14 @@ class DesiredEndpoint:
 
     @property
     def specs(self) -> dict[str, str]:
-        """The hash on each service."""
+        """The specification hash of each service, by role."""
         return {
             role: service["deploy"]["labels"][stack.SPEC_LABEL] for role, service in self.document["services"].items()
         }
 
 
 def wanted_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint:
-    """Build the endpoint's services.
-
-    Args:
-        params: The parameters.
-        cluster: Name of the book's cluster.
-        image: HAProxy's.
-    """
+    """Build the endpoint's stack for the swarmbook cluster ``cluster``, with this HAProxy image."""
     services, settings = {}, {}
     for role in ROLES:
         text = haproxy_cfg(params, role)
@@ -95,8 +89,8 @@ def wanted_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint
             "read_only": True,
             "cap_drop": ["ALL"],
             "stop_grace_period": "10s",
-            # Its name resolves to it once it listens. After that, checks are rare: HAProxy's own watchdog ends a
-            # process that hangs.
+            # The first passing check adds the container to DNS. Later checks are rare, because HAProxy's watchdog kills
+            # a hung process.
             "healthcheck": {
                 "test": ["CMD", "bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/8404"],
                 "interval": "120s",
@@ -108,11 +102,11 @@ def wanted_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint
             "deploy": {
                 "mode": "global",
                 "placement": only_prepared(endpoint_stack(params)),
-                # The name resolves to the containers' own addresses: a virtual one would need IPVS (decision 0009).
+                # Resolve to the containers' own addresses, because a virtual IP would need IPVS (decision 0009).
                 "endpoint_mode": "dnsrr",
                 "restart_policy": {"condition": "any", "delay": "1s"},
-                # A third of the nodes at a time, since each takes some seconds: an application with several addresses
-                # finds another one.
+                # Update a third of the nodes at a time, because each takes several seconds. Applications with several
+                # addresses use the other nodes meanwhile.
                 "update_config": {
                     "parallelism": math.ceil(len(params.nodes) / 3),
                     "order": "stop-first",
@@ -121,7 +115,7 @@ def wanted_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint
                 },
             },
         }
-        if port := published(params, role):
+        if port := published_port(params, role):
             service["ports"] = [{"target": 3306, "published": port, "protocol": "tcp", "mode": "host"}]
         services[role] = stack.stamp(cluster, service)
     document = {
@@ -134,11 +128,11 @@ def wanted_endpoint(params: Params, cluster: str, image: str) -> DesiredEndpoint
 
 
 class Deploy(Step[Endpoint, DesiredEndpoint]):
-    """Start HAProxy on every node, once for the writer and once for the readers.
+    """Start two HAProxy containers on every node, one for the writer and one for the readers.
 
     Raises:
-        OutOfOrder: There is no swarm.
-        WorldError: A port is taken.
+        OutOfOrder: The swarm has not been created.
+        WorldError: A published port is in use.
     """
 
     name = "endpoint"
@@ -147,13 +141,13 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
         manager = require_swarm(book)
         client, params = book.engine(manager), book.params
         lacking = nodes_without_image(book.engines(), image_of(book, "haproxy"))
-        found = book.fleet.each(lambda host: host.ask(_containers(params), quiet=True), book.ready())
+        results = book.fleet.each(lambda host: host.ask(_containers_probe(params), quiet=True), book.ready())
         return Endpoint(
             tuple(lacking),
             client.configs(),
             stack.specs(client, endpoint_stack(params)),
-            {node: health for node, (health, _) in found.items()},
-            {node: taken for node, (_, taken) in found.items() if taken},
+            {node: health for node, (health, _) in results.items()},
+            {node: taken for node, (_, taken) in results.items() if taken},
             nodes_with(client, endpoint_stack(params)),
         )
 
@@ -191,18 +185,18 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
         params, manager = wanted.params, require_swarm(book)
         with Todo(changes) as todo:
             ensure_images(book, {change.host: ["haproxy"] for change in todo.take(Action.IMAGES)})
-            wanted = self.want(book, seen)  # the image has its whole name now
+            wanted = self.want(book, seen)  # the image has its full tag now
             for change in todo.take(Action.CONFIG):
                 content = wanted.settings[change.things[0]]
                 labels = {stack.CLUSTER_LABEL: book.cluster.name, "swarmbook.galera": params.mariadb_cluster_name}
                 started = time.monotonic()
                 book.engine(manager).create_config(change.things[0], content.encode(), labels=labels)
-                typed = f"docker config create {change.things[0]} - <<'END'\n{content}END"
-                book.transcript.record(manager, typed, 0, time.monotonic() - started)
+                command = f"docker config create {change.things[0]} - <<'END'\n{content}END"
+                book.transcript.record(manager, command, 0, time.monotonic() - started)
             deployed = {change.things[0] for change in todo.take(Action.DEPLOY)}
             if deployed:
                 stack.deploy(book, manager, endpoint_stack(params), wanted.document)
-            # Not before: the swarm would start there what the service was until now, and replace it at once.
+            # Label the nodes after deploying. Otherwise Swarm would start the old version there and replace it at once.
             prepare(book, manager, todo.take(Action.LABEL))
             todo.take(Action.AWAIT_ENDPOINT)
         self._wait(book, wanted)
@@ -210,11 +204,11 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
     def _wait(self, book: Book, wanted: DesiredEndpoint) -> None:
         client = book.engine(require_swarm(book))
 
-        def done() -> tuple[bool, str]:
-            found = book.fleet.each(lambda host: host.ask(_containers(wanted.params), quiet=True), book.ready())
-            late = [
+        def poll() -> tuple[bool, str]:
+            results = book.fleet.each(lambda host: host.ask(_containers_probe(wanted.params), quiet=True), book.ready())
+            unhealthy = [
                 f"{node}: {role} {health.get(role, 'none')}"
-                for node, (health, _) in found.items()
+                for node, (health, _) in results.items()
                 for role in ROLES
                 if health.get(role) != "healthy"
             ]
@@ -223,11 +217,11 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
                 for role, service in client.stack_services(endpoint_stack(wanted.params)).items()
                 if service.update not in ("", "completed")
             ]
-            return not late and not rolling, "; ".join([*late, *rolling])
+            return not unhealthy and not rolling, "; ".join([*unhealthy, *rolling])
 
         wait_for(
             "the endpoint's containers are healthy on every node",
-            done,
+            poll,
             timeout_s=wanted.params.wait_timeout,
             where="cluster",
             next=f"swarmbook ssh {wanted.params.nodes[0]} docker service ps --no-trunc {endpoint_service(wanted.params, 'writer')}",
@@ -250,10 +244,10 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
 
     def files(self, book: Book, wanted: DesiredEndpoint) -> Mapping[str, str]:
         name = endpoint_stack(wanted.params)
-        found = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
+        files = {f"stack-{name}.yaml": stack.file(book.cluster.name, name, wanted.document)}
         if not nodes_without_image({wanted.params.nodes[0]: book.engine(book.ready()[0])}, wanted.image):
-            found |= image_sboms(book.engine(book.ready()[0]), [wanted.image])
-        return found
+            files |= image_sboms(book.engine(book.ready()[0]), [wanted.image])
+        return files
 
     def materials(self, book: Book, wanted: DesiredEndpoint, seen: Endpoint) -> list[Material]:
         return image_materials(book.engines(seen.health), {node: [wanted.image] for node in seen.health})
@@ -272,17 +266,17 @@ class Deploy(Step[Endpoint, DesiredEndpoint]):
 _HEALTH = ("starting", "healthy", "unhealthy")
 
 
-def _containers(params: Params) -> Probe[tuple[Mapping[str, str], str]]:
-    """Ask for the endpoint's containers on a node, and who else listens on its ports."""
+def _containers_probe(params: Params) -> Probe[tuple[Mapping[str, str], str]]:
+    """Build a probe for the health of a node's endpoint containers, and for other processes on their ports."""
     parts = [
         sh(
             """c=$(@!{running} -q | head -n 1)
 if [ -n "$c" ]; then docker inspect --format '{{.State.Health.Status}}' "$c" | as @{role}
 elif [ @{port} != 0 ]; then { @!{holder}; } | as taken; fi""",
             running=of_service(endpoint_service(params, role)),
-            holder=holder(published(params, role), endpoint_service(params, role)),
+            holder=holder(published_port(params, role), endpoint_service(params, role)),
             role=role,
-            port=published(params, role),
+            port=published_port(params, role),
         )
         for role in ROLES
     ]
@@ -291,8 +285,8 @@ elif [ @{port} != 0 ]; then { @!{holder}; } | as taken; fi""",
         health = {}
         for role in ROLES:
             if role in facts:
-                word = "".join(facts[role]).strip()
-                health[role] = word if word in _HEALTH else "unknown"
+                status = "".join(facts[role]).strip()
+                health[role] = status if status in _HEALTH else "unknown"
         return health, line("".join(facts.get("taken", ())))
 
     return Probe(lines(*parts), read)

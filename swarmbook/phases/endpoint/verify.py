@@ -22,13 +22,13 @@ from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, address, line
 
-#: Seconds for which a busy member's agent is asked again, and for which the members may name a new writer meanwhile.
-_LATE_S, _ANOTHER_S = 10.0, 30.0
+#: Seconds to keep retrying for a busy agent's status, and for a writer change to reach the endpoint.
+_AGENT_RETRY_S, _WRITER_RETRY_S = 10.0, 30.0
 
 
 @dataclass(frozen=True)
-class _Answer:
-    """Who answered at the endpoint's container of a node."""
+class _Backend:
+    """The member that answered a connection through the endpoint."""
 
     member: str
     read_only: bool
@@ -36,11 +36,7 @@ class _Answer:
 
 
 def names_of(params: Params) -> Probe[Mapping[str, tuple[str, ...]]]:
-    """Ask what the endpoint's names resolve to in a container of a node.
-
-    Args:
-        params: The parameters.
-    """
+    """Build a probe that resolves the endpoint's hostnames inside a container on a node."""
     service = endpoint_service(params, "writer")
     parts = [
         sh(
@@ -57,32 +53,32 @@ def names_of(params: Params) -> Probe[Mapping[str, tuple[str, ...]]]:
     return Probe(lines(sh("c=$(@!{running} -q | head -n 1)", running=of_service(service)), *parts), read)
 
 
-def _who(cursor: Any) -> _Answer:
+def _identify_backend(cursor: Any) -> _Backend:
     cursor.execute("SELECT @@wsrep_node_name, @@read_only")
     member, read_only = cursor.fetchone()
     cursor.execute("SHOW SESSION STATUS LIKE 'Ssl_version'")
-    return _Answer(line(str(member)), bool(int(read_only)), line(str(cursor.fetchone()[1])))
+    return _Backend(line(str(member)), bool(int(read_only)), line(str(cursor.fetchone()[1])))
 
 
-def _heard(book: Book) -> Mapping[str, AgentStatus]:
+def _fresh_agent_statuses(book: Book) -> Mapping[str, AgentStatus]:
     """Query the agents, and retry while a Synced member is not reported as a reader.
 
     An agent whose last check is over a second old reports its member as no reader. This happens on busy machines.
     """
-    says: dict[str, AgentStatus] = {}
+    agents: dict[str, AgentStatus] = {}
 
-    def asked() -> tuple[bool, str]:
-        says.update(ask_agents(book))
-        late = [node for node, one in says.items() if one.state == "Synced" and not one.reader]
-        return not late, ", ".join(late)
+    def poll() -> tuple[bool, str]:
+        agents.update(ask_agents(book))
+        stale = [node for node, agent in agents.items() if agent.state == "Synced" and not agent.reader]
+        return not stale, ", ".join(stale)
 
-    with contextlib.suppress(WaitTimeout):  # the table shows who is no reader
+    with contextlib.suppress(WaitTimeout):  # the result table reports any member that is not a reader
         wait_for(
             "the agent of each Synced member reports a current status",
-            asked,
-            timeout_s=scaled(_LATE_S, book.params.wait_timeout),
+            poll,
+            timeout_s=scaled(_AGENT_RETRY_S, book.params.wait_timeout),
         )
-    return says
+    return agents
 
 
 @look(traces=f"the database {VERIFY_SCHEMA}, which held one test row")
@@ -92,103 +88,109 @@ def prove(book: Book) -> CheckTable:
     Resolves and connects to both names, writes through the writer, and reads through the reader.
     """
     params = book.params
-    says = _heard(book)
+    agents = _fresh_agent_statuses(book)
     names = book.fleet.each(lambda host: host.ask(names_of(params)), book.ready())
-    if follows := next((one.follows for one in says.values() if one.follows), ""):
-        return _of_a_standby(book, says, names, follows)
-    writer, says, seen = _agreed(book)
+    if follows := next((agent.follows for agent in agents.values() if agent.follows), ""):
+        return _standby_checks(book, agents, names, follows)
+    writer, agents, results = _test_until_writer_matches(book)
     rows = []
     count = len(names)
-    for node, (takes, gives, row) in seen.items():
+    for node, (writer_backend, reader_backend, row) in results.items():
         for role in ROLES:
-            found = len(names[node][role])
+            resolved = len(names[node][role])
             rows.append(
                 equal(
-                    node, f"{endpoint_name(params, role)}, in a container", f"{count} addresses", f"{found} addresses"
+                    node,
+                    f"{endpoint_name(params, role)}, in a container",
+                    f"{count} addresses",
+                    f"{resolved} addresses",
                 )
             )
         rows += [
-            equal(node, f"{endpoint_name(params, 'writer')} leads to", f"{writer}, open", _words(takes)),
+            equal(node, f"{endpoint_name(params, 'writer')} leads to", f"{writer}, open", _describe_backend(writer_backend)),
             equal(
                 node, f"{endpoint_name(params, 'reader')} leads to", "a member that is Synced",
-                _of_the_synced(gives, params, says),
+                _describe_reader(reader_backend, params, agents),
             ),
             equal(node, "a row of the writer's, read by the reader", "there", "there" if row else "not there"),
-            equal(node, "TLS, both names verified", "TLSv1.3, TLSv1.3", f"{takes.tls}, {gives.tls}"),
+            equal(node, "TLS, both names verified", "TLSv1.3, TLSv1.3", f"{writer_backend.tls}, {reader_backend.tls}"),
         ]  # fmt: skip
-    for node, one in says.items():
+    for node, agent in agents.items():
         member = member_name(params, node)
         rows.append(
-            equal(node, f"{member} takes writes", "yes" if member == writer else "no", "no" if one.read_only else "yes")
+            equal(
+                node, f"{member} takes writes", "yes" if member == writer else "no", "no" if agent.read_only else "yes"
+            )
         )
     return CheckTable(rows)
 
 
-def _agreed(book: Book) -> tuple[str, Mapping[str, AgentStatus], Mapping[str, tuple[_Answer, _Answer, bool]]]:
+def _test_until_writer_matches(
+    book: Book,
+) -> tuple[str, Mapping[str, AgentStatus], Mapping[str, tuple[_Backend, _Backend, bool]]]:
     """Return the elected writer, the agents' status, and the members that the endpoint connects to.
 
     Retries if the writer has just changed.
     """
-    tries: list[tuple[str, Mapping[str, AgentStatus], Mapping[str, tuple[_Answer, _Answer, bool]]]] = []
+    attempts: list[tuple[str, Mapping[str, AgentStatus], Mapping[str, tuple[_Backend, _Backend, bool]]]] = []
 
-    def agree() -> tuple[bool, str]:
-        seen, says = _through(book), _heard(book)
-        writer = member_name(book.params, node) if (node := writer_among(book.params, says)) else "none"
-        tries.append((writer, says, seen))
-        others = sorted({takes.member for takes, _, _ in seen.values()} - {writer})
+    def poll() -> tuple[bool, str]:
+        results, agents = _round_trip(book), _fresh_agent_statuses(book)
+        writer = member_name(book.params, node) if (node := writer_among(book.params, agents)) else "none"
+        attempts.append((writer, agents, results))
+        others = sorted({writer_backend.member for writer_backend, _, _ in results.values()} - {writer})
         return not others, f"the elected writer is {writer}, but the endpoint connects to {', '.join(others)}"
 
-    with contextlib.suppress(WaitTimeout):  # the table shows who is another one
-        wait_for("the endpoint connects to the writer", agree, timeout_s=scaled(_ANOTHER_S, book.params.wait_timeout))
-    return tries[-1]
+    with contextlib.suppress(WaitTimeout):  # the result table reports the mismatch
+        wait_for(
+            "the endpoint connects to the writer", poll, timeout_s=scaled(_WRITER_RETRY_S, book.params.wait_timeout)
+        )
+    return attempts[-1]
 
 
-def _of_a_standby(
-    book: Book, says: Mapping[str, AgentStatus], names: Mapping[str, Mapping[str, tuple[str, ...]]], follows: str
+def _standby_checks(
+    book: Book, agents: Mapping[str, AgentStatus], names: Mapping[str, Mapping[str, tuple[str, ...]]], follows: str
 ) -> CheckTable:
-    """Show that readers are served while another cluster is followed, and that no one may write."""
+    """Check that a standby serves readers and that no member accepts writes."""
     params, count, rows = book.params, len(names), []
 
-    def read(host: Host) -> _Answer:
+    def read(host: Host) -> _Backend:
         with connect(book, host.name, endpoint="reader") as connection, connection.cursor() as cursor:
-            return _who(cursor)
+            return _identify_backend(cursor)
 
-    for node, gives in book.fleet.each(read, book.ready()).items():
-        found = len(names[node]["reader"])
+    for node, reader_backend in book.fleet.each(read, book.ready()).items():
+        resolved = len(names[node]["reader"])
         rows += [
             equal(
-                node, f"{endpoint_name(params, 'reader')}, in a container", f"{count} addresses", f"{found} addresses"
+                node, f"{endpoint_name(params, 'reader')}, in a container", f"{count} addresses", f"{resolved} addresses"
             ),
             equal(
                 node, f"{endpoint_name(params, 'reader')} leads to", "a member that is Synced",
-                _of_the_synced(gives, params, says),
+                _describe_reader(reader_backend, params, agents),
             ),
-            equal(node, "TLS, the name verified", "TLSv1.3", gives.tls),
+            equal(node, "TLS, the name verified", "TLSv1.3", reader_backend.tls),
         ]  # fmt: skip
-    for node, one in says.items():
-        rows.append(equal(node, f"takes writes while it follows {follows}", "no", "no" if one.read_only else "yes"))
+    for node, agent in agents.items():
+        rows.append(equal(node, f"takes writes while it follows {follows}", "no", "no" if agent.read_only else "yes"))
     return CheckTable(rows)
 
 
-def _through(book: Book) -> Mapping[str, tuple[_Answer, _Answer, bool]]:
-    """Write a row through the writer, and read it through the readers of all nodes.
+def _round_trip(book: Book) -> Mapping[str, tuple[_Backend, _Backend, bool]]:
+    """Write a row through the writer endpoint, and read it through the reader endpoint on every node.
 
-    A session is cut where its member is not the right one any more, and by a HAProxy that has just been started: as
-    every application has to, this tries again.
-
-    Raises:
-        WaitTimeout: No try came to its end.
+    HAProxy closes sessions when their member loses its role, and just after its own start. Like any application, this
+    test therefore retries until ``wait_timeout``.
     """
 
-    def attempt() -> tuple[bool, Mapping[str, tuple[_Answer, _Answer, bool]] | str]:
+    def attempt() -> tuple[bool, Mapping[str, tuple[_Backend, _Backend, bool]] | str]:
         try:
-            return True, _once_through(book, f"{time.time_ns():020d}")
+            return True, _try_round_trip(book, f"{time.time_ns():020d}")
         except OutOfOrder:
             raise
         except WorldError as error:
             return False, error.seen or error.what
 
-    found = wait_for(
+    result = wait_for(
         "a transaction passes through the endpoint",
         attempt,
         timeout_s=book.params.wait_timeout,
@@ -196,43 +198,43 @@ def _through(book: Book) -> Mapping[str, tuple[_Answer, _Answer, bool]]:
         next="swarmbook status PARAMS; swarmbook logs PARAMS",
         first_s=0.2,
     )
-    assert not isinstance(found, str)
-    return found
+    assert not isinstance(result, str)
+    return result
 
 
-def _once_through(book: Book, run: str) -> Mapping[str, tuple[_Answer, _Answer, bool]]:
+def _try_round_trip(book: Book, run: str) -> Mapping[str, tuple[_Backend, _Backend, bool]]:
     with contextlib.ExitStack() as stack:
-        through = stack.enter_context(connect(book, book.ready()[0], endpoint="writer"))
-        cursor = stack.enter_context(through.cursor())
+        connection = stack.enter_context(connect(book, book.ready()[0], endpoint="writer"))
+        cursor = stack.enter_context(connection.cursor())
         cursor.execute(f"CREATE DATABASE IF NOT EXISTS {VERIFY_SCHEMA}")
         cursor.execute(f"CREATE TABLE IF NOT EXISTS {VERIFY_SCHEMA}.through (run CHAR(20) PRIMARY KEY) ENGINE=InnoDB")
         try:
             cursor.execute(f"INSERT INTO {VERIFY_SCHEMA}.through VALUES (%s)", (run,))  # noqa: S608
-            through.commit()
-            return book.fleet.each(lambda host: _ask(book, host, run), book.ready())
+            connection.commit()
+            return book.fleet.each(lambda host: _test_node(book, host, run), book.ready())
         finally:
             try:
-                through.rollback()
+                connection.rollback()
                 cursor.execute(f"DROP DATABASE IF EXISTS {VERIFY_SCHEMA}")
-            except Exception as error:  # of a session that was cut; the next try, or 08, drops it
+            except Exception as error:  # the session was closed, so the next attempt or notebook 08 drops the schema
                 if not foreign(error):
                     raise
 
 
-def _ask(book: Book, host: Host, run: str) -> tuple[_Answer, _Answer, bool]:
+def _test_node(book: Book, host: Host, run: str) -> tuple[_Backend, _Backend, bool]:
     with connect(book, host.name, endpoint="writer") as connection, connection.cursor() as cursor:
-        takes = _who(cursor)
+        writer_backend = _identify_backend(cursor)
     with connect(book, host.name, endpoint="reader") as connection, connection.cursor() as cursor:
-        gives = _who(cursor)
-        cursor.execute("SET SESSION wsrep_sync_wait = 1")  # behind all that was committed before
+        reader_backend = _identify_backend(cursor)
+        cursor.execute("SET SESSION wsrep_sync_wait = 1")  # wait for all earlier commits
         cursor.execute(f"SELECT COUNT(*) FROM {VERIFY_SCHEMA}.through WHERE run = %s", (run,))  # noqa: S608
-        return takes, gives, int(cursor.fetchone()[0]) == 1
+        return writer_backend, reader_backend, int(cursor.fetchone()[0]) == 1
 
 
-def _words(answer: _Answer) -> str:
-    return f"{answer.member}, {'fenced' if answer.read_only else 'open'}"
+def _describe_backend(backend: _Backend) -> str:
+    return f"{backend.member}, {'fenced' if backend.read_only else 'open'}"
 
 
-def _of_the_synced(answer: _Answer, params: Params, says: Mapping[str, Any]) -> str:
-    synced = {member_name(params, node) for node, one in says.items() if one.reader}
-    return "a member that is Synced" if answer.member in synced else answer.member
+def _describe_reader(backend: _Backend, params: Params, agents: Mapping[str, Any]) -> str:
+    synced = {member_name(params, node) for node, agent in agents.items() if agent.reader}
+    return "a member that is Synced" if backend.member in synced else backend.member

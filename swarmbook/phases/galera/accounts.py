@@ -21,27 +21,26 @@ from swarmbook.components.galera.declared import (
 )
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.galera.sql import VERIFIER, VERIFY_SCHEMA
-from swarmbook.components.galera.users import Login, Logins, applied, logins_of, statements
+from swarmbook.components.galera.users import Login, Logins, account_statements, logins_of, run_sql_file_command
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.state.pki import KeyUsage, Purpose
 
-#: Of earlier versions: root, over the network.
-_GONE = ("root",)
+#: Earlier versions created a network login for root.
+_RETIRED_ACCOUNTS = ("root",)
 _FILE = "/run/swarmbook-logins.sql"
 
 
 @dataclass(frozen=True)
 class DesiredAccounts:
-    """Who is let in.
+    """The accounts that should exist.
 
     Args:
-        logins: As they should be, by name.
-        admins: The subject that administrators' certificates begin with.
-        issued: Name of the administrator's certificate where it is a new one, which is kept here; nothing where it
-            stays.
-        declared: The databases, users and grants of the parameters.
+        logins: The accounts, by name.
+        admins: The prefix of administrators' certificate subjects.
+        issued: The name of a newly issued administrator certificate, or empty if it is unchanged.
+        declared: The databases, users and grants from the parameters.
     """
 
     logins: Mapping[str, Login] = field(repr=False)
@@ -68,12 +67,12 @@ class Accounts(Step[Logins, DesiredAccounts]):
         return 1
 
     def observe(self, book: Book) -> Logins:
-        names = [*_names(book.params), *_GONE]
+        names = [*_names(book.params), *_RETIRED_ACCOUNTS]
         for node in book.ready(book.params.members()):
             host, service = book.fleet[node], service_name(book.params, node)
-            found = host.ask(logins_of(service, names, _admins(book.params)))
-            if found is not None and (catalog := host.ask(catalog_of(service, list(users_of(book.params))))):
-                return replace(found, node=node, catalog=catalog)
+            logins = host.ask(logins_of(service, names, _admin_subject_prefix(book.params)))
+            if logins is not None and (catalog := host.ask(catalog_of(service, list(users_of(book.params))))):
+                return replace(logins, node=node, catalog=catalog)
         raise OutOfOrder(
             "the database accounts cannot be read, because no member is serving",
             where=", ".join(book.params.members()),
@@ -88,14 +87,14 @@ class Accounts(Step[Logins, DesiredAccounts]):
         logins |= declared.logins
         issued = ""
         if params.mariadb_admin:
-            subject = _admins(params) + params.mariadb_admin
+            subject = _admin_subject_prefix(params) + params.mariadb_admin
             name = subject.removeprefix("/CN=")
-            kept = book.cluster.pki_folder / Purpose.DATABASE.value / f"{name}.pem"
-            before = kept.read_bytes() if kept.exists() else b""
-            if book.leaf(Purpose.DATABASE, name, [name], KeyUsage.CLIENT).certificate != before:
+            certificate_file = book.cluster.pki_folder / Purpose.DATABASE.value / f"{name}.pem"
+            previous = certificate_file.read_bytes() if certificate_file.exists() else b""
+            if book.leaf(Purpose.DATABASE, name, [name], KeyUsage.CLIENT).certificate != previous:
                 issued = name
             logins[params.mariadb_admin] = Login(subject=subject)
-        return DesiredAccounts(logins, _admins(params), issued, declared)
+        return DesiredAccounts(logins, _admin_subject_prefix(params), issued, declared)
 
     def plan(self, wanted: DesiredAccounts, seen: Logins) -> list[Change]:
         changes = [
@@ -103,27 +102,27 @@ class Accounts(Step[Logins, DesiredAccounts]):
             for name, login in wanted.logins.items()
             if seen.there.get(name) != login
         ]
-        if wanted.issued:  # what is generated is kept only where something is to be done
+        if wanted.issued:  # generated files are saved only if the plan has a change
             changes.append(Change("here", Action.ISSUE, (wanted.issued,)))
         changes += plan_declared(wanted.declared, seen.catalog, seen.there)
-        return changes + [Change("cluster", Action.REMOVE_LOGIN, (name,)) for name in _lingering(wanted, seen)]
+        return changes + [Change("cluster", Action.REMOVE_LOGIN, (name,)) for name in _obsolete_accounts(wanted, seen)]
 
     def apply(self, book: Book, wanted: DesiredAccounts, seen: Logins, changes: list[Change]) -> None:
         with Todo(changes) as todo:
-            todo.take(Action.ISSUE)  # it is in the cluster's folder by now
-            made = {change.things[0]: wanted.logins[change.things[0]] for change in todo.take(Action.LOGIN)}
-            gone = [change.things[0] for change in todo.take(Action.REMOVE_LOGIN)]
+            todo.take(Action.ISSUE)  # the certificate is already saved in the cluster's folder
+            to_set = {change.things[0]: wanted.logins[change.things[0]] for change in todo.take(Action.LOGIN)}
+            to_drop = [change.things[0] for change in todo.take(Action.REMOVE_LOGIN)]
             declared = "".join(sql_of(change) for action in ACTIONS for change in todo.take(action))
-        if not (made or gone or declared):
+        if not (to_set or to_drop or declared):
             return
         host = book.fleet[seen.node]
-        host.put(_FILE, statements(made, gone) + declared, mode=0o600)
-        host.run(applied(seen.container, _FILE))
+        host.put(_FILE, account_statements(to_set, to_drop) + declared, mode=0o600)
+        host.run(run_sql_file_command(seen.container, _FILE))
 
     def verify(self, wanted: DesiredAccounts, seen: Logins) -> list[Check]:
         rows = [*_login_checks(wanted.logins, seen), *declared_checks(wanted.declared, seen.catalog)]
-        left = ", ".join(_lingering(wanted, seen))
-        return [*rows, equal("cluster", "root and earlier administrators", "no login", left or "no login")]
+        obsolete = ", ".join(_obsolete_accounts(wanted, seen))
+        return [*rows, equal("cluster", "root and earlier administrators", "no login", obsolete or "no login")]
 
     def assume(self, ahead: Forecast, params: Params, seen: Logins | None) -> Logins:
         return seen or Logins("", {})
@@ -143,25 +142,25 @@ def drift(book: Book) -> list[Check]:
 def _login_checks(logins: Mapping[str, Login], seen: Logins) -> list[Check]:
     rows = []
     for name, login in logins.items():
-        there = seen.there.get(name)
-        lets_in = there.words if there is not None else "no such login"
-        if there is not None and lets_in == login.words and there != login:
-            lets_in = "another password"
-        rows.append(equal("cluster", f"{name}@'%' is let in by", login.words, lets_in))
+        actual = seen.there.get(name)
+        method = actual.words if actual is not None else "no such login"
+        if actual is not None and method == login.words and actual != login:
+            method = "another password"
+        rows.append(equal("cluster", f"{name}@'%' is let in by", login.words, method))
     return rows
 
 
-def _admins(params: Params) -> str:
-    """Return what the subjects of administrators' certificates begin with: no member's name has a dot."""
+def _admin_subject_prefix(params: Params) -> str:
+    """Return the prefix of administrators' certificate subjects. It has a dot, which no member name contains."""
     return f"/CN={params.mariadb_cluster_name}."
 
 
-def _lingering(wanted: DesiredAccounts, seen: Logins) -> list[str]:
-    """List the logins that were ours and are wanted no more: root's, and those of administrators of before."""
+def _obsolete_accounts(wanted: DesiredAccounts, seen: Logins) -> list[str]:
+    """List the accounts that swarmbook created and no longer needs: root's, and former administrators'."""
     return [
         name
         for name, login in seen.there.items()
-        if name not in wanted.logins and (name in _GONE or login.subject.startswith(wanted.admins))
+        if name not in wanted.logins and (name in _RETIRED_ACCOUNTS or login.subject.startswith(wanted.admins))
     ]
 
 

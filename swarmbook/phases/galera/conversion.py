@@ -1,4 +1,4 @@
-"""Phase 07: converts MyISAM and Aria tables to InnoDB."""
+"""Phase 07: convert MyISAM and Aria tables to InnoDB."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 
-_LONGEST_NAME = 64 - len(KEPT)
+_MAX_NAME_LENGTH = 64 - len(KEPT)
 # ALTER TABLE would convert each member's own rows, which differ. So one member's rows are copied into a new table.
 # The table has no name during the copy, so that the application gets an error instead of losing a write.
 # An interrupted conversion continues at the copy. A failed copy gives the original its name back.
@@ -51,13 +51,13 @@ END//
 
 @dataclass(frozen=True)
 class Unconverted:
-    """The tables to convert, by name, and the node whose rows they get."""
+    """The tables to convert, by name, and the node whose rows are copied."""
 
     tables: dict[str, Table]
     node: str = ""
 
 
-def _converted(service: str, table: Table) -> Script:
+def _convert_command(service: str, table: Table) -> Script:
     return sh(
         "printf '%s' @{statements} | docker exec -i $(@!{running} -q | head -n 1) mariadb --database=mysql --delimiter=//",
         statements=_CONVERT.format(database=table.database.encode().hex(), table=table.table.encode().hex()),
@@ -88,8 +88,10 @@ class Convert(Step[Unconverted, Params]):
             host, service = book.fleet[node], service_name(params, node)
             if host.ask(rows_of(service, "SELECT JSON_ARRAY(@@read_only IN ('0', 'OFF'))", bool)) != (True,):
                 continue
-            if (found := host.ask(tables_of(service))) is not None:
-                tables = (t for t in found if t.engine in ("MyISAM", "Aria", CONVERTING) and not t.table.endswith(KEPT))
+            if (candidates := host.ask(tables_of(service))) is not None:
+                tables = (
+                    t for t in candidates if t.engine in ("MyISAM", "Aria", CONVERTING) and not t.table.endswith(KEPT)
+                )
                 return Unconverted({t.name: t for t in tables if t.name not in params.mariadb_unreplicated}, node)
         raise OutOfOrder(
             "no member accepts writes, so no table can be converted",
@@ -101,11 +103,11 @@ class Convert(Step[Unconverted, Params]):
         return book.params
 
     def plan(self, wanted: Params, seen: Unconverted) -> list[Change]:
-        if refused := [t.name for t in seen.tables.values() if not t.plain or len(t.table) > _LONGEST_NAME]:
+        if refused := [t.name for t in seen.tables.values() if not t.plain or len(t.table) > _MAX_NAME_LENGTH]:
             raise UsageError(
                 "some tables cannot be converted; no table was changed",
                 where=", ".join(refused),
-                wanted=f"tables without triggers or system versioning, with names of at most {_LONGEST_NAME} characters",
+                wanted=f"tables without triggers or system versioning, with names of at most {_MAX_NAME_LENGTH} characters",
                 next="drop the triggers and create them again after the conversion, or list the tables in mariadb_unreplicated",
                 code=Code.TABLES_NOT_REPLICATED,
             )
@@ -114,12 +116,12 @@ class Convert(Step[Unconverted, Params]):
     def apply(self, book: Book, wanted: Params, seen: Unconverted, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             for change in todo.take(Action.CONVERT_TABLE):
-                script = _converted(service_name(wanted, change.host), seen.tables[change.things[0]])
+                script = _convert_command(service_name(wanted, change.host), seen.tables[change.things[0]])
                 book.fleet[change.host].run(script, timeout_s=wanted.verify_timeout)
 
     def verify(self, wanted: Params, seen: Unconverted) -> list[Check]:
-        left = ", ".join(seen.tables) or "none"
-        return [equal("cluster", "tables to convert", "none", left)] if wanted.mariadb_convert_tables else []
+        remaining = ", ".join(seen.tables) or "none"
+        return [equal("cluster", "tables to convert", "none", remaining)] if wanted.mariadb_convert_tables else []
 
     def assume(self, ahead: Forecast, params: Params, seen: Unconverted | None) -> Unconverted:
         return seen or Unconverted({})

@@ -10,23 +10,18 @@ from swarmbook.base.text import subject
 from swarmbook.components.ca_rotation import replacements
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import member_name
-from swarmbook.components.galera.probe import Galera, Member, nobody_serves
+from swarmbook.components.galera.probe import Galera, Member, no_serving_member_error
 from swarmbook.components.galera.stack import GaleraStack
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change
 from swarmbook.params import Params
 
-#: How long members that hold data, and of which some run, may take to find each other again, seconds: after a node came
-#: back, say.
+#: Seconds that running members with data get to form a primary component again, such as after a node returns.
 REUNION_S = 60
 
 
 def token_name(cluster: str) -> str:
-    """Return the name of the token by which members announce themselves to Consul.
-
-    Args:
-        cluster: The parameter ``mariadb_cluster_name``.
-    """
+    """Return the name of the members' Consul token. ``cluster`` is the parameter ``mariadb_cluster_name``."""
     return f"service-{cluster}"
 
 
@@ -34,32 +29,24 @@ def retired_secrets(cluster: str) -> list[str]:
     """List the names of the secrets that earlier versions gave to the members.
 
     These secrets hold passwords, which now stay with the operator.
-
-    Args:
-        cluster: The parameter ``mariadb_cluster_name``.
     """
     return [f"{cluster}-root-password", f"{cluster}-password"]
 
 
-def plan_galera(made: GaleraStack, seen: Galera) -> list[Change]:
-    """Plan the changes that bring the cluster to what is wanted.
-
-    Args:
-        made: What the swarm has to be given.
-        seen: The cluster as it is.
+def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
+    """Plan the changes that bring the cluster to the desired state.
 
     Raises:
-        WorldError: No member is in service and some hold data: which of them may go on must not be guessed. Or a port
-            is taken.
+        WorldError: Members have data but none is serving, a port is in use, or a member is no longer listed.
     """
-    params, members = made.params, seen.members
-    if seen.strays:
+    params, members = desired.params, observed.members
+    if observed.strays:
         raise WorldError(
-            f"{subject(seen.strays, 'still has a member, but is', 'still have members, but are')} no longer listed in "
+            f"{subject(observed.strays, 'still has a member, but is', 'still have members, but are')} no longer listed in "
             "galera_nodes",
-            where=", ".join(seen.strays),
+            where=", ".join(observed.strays),
             wanted=f"members on {', '.join(members)}",
-            next=f"add {', '.join(seen.strays)} to galera_nodes again; or, to remove the member: swarmbook scale PARAMS",
+            next=f"add {', '.join(observed.strays)} to galera_nodes again; or, to remove the member: swarmbook scale PARAMS",
             code=Code.NODE_TAKEN_OUT,
         )
     for name, member in members.items():
@@ -72,119 +59,117 @@ def plan_galera(made: GaleraStack, seen: Galera) -> list[Change]:
                 next="choose another mariadb_port, or stop the process that listens on the port",
                 code=Code.MEMBER_PORT_TAKEN,
             )
-    _refuse_the_way_back(params, members)
+    _refuse_downgrade(params, members)
     changes = [
         Change(name, Action.IMAGES, ("MariaDB's image",)) for name, member in members.items() if not member.image
     ]
     changes += [
         Change("cluster", Action.SECRET, (stack.secret_base(name),))
-        for name in made.secrets
-        if name not in seen.secrets
+        for name in desired.secrets
+        if name not in observed.secrets
     ]
-    changes += [Change("cluster", Action.CONFIG, (name,)) for name in made.settings if name not in seen.configs]
-    if not seen.token:
+    changes += [Change("cluster", Action.CONFIG, (name,)) for name in desired.settings if name not in observed.configs]
+    if not observed.token:
         changes.append(Change("cluster", Action.TOKEN, (token_name(params.mariadb_cluster_name),)))
     folder = (data_folder(params),)
     changes += [Change(name, Action.MAKE_FOLDER, folder) for name, member in members.items() if not member.folder]
-    # Left over of a founding that failed; no member would take it for one of now.
+    # Remove markers left by a failed bootstrap. No member would accept them for a new one.
     some_serve = any(member.synced for member in members.values())
     changes += [
         Change(name, Action.WITHDRAW_MARK, folder)
         for name, member in members.items()
         if member.mark or (member.restored and some_serve)
     ]
-    # Before any member joins: after an outage, the others must wait for it.
-    listed = tuple(sorted(member_name(params, name) for name in (*members, *seen.left_out)))
+    # Update the member lists before any join, so that the others wait for the new member after an outage.
+    listed = tuple(sorted(member_name(params, name) for name in (*members, *observed.left_out)))
     changes += [
         Change(name, Action.LIST_MEMBERS, (*folder, *listed))
         for name, member in members.items()
         if member.listed != listed
     ]
-    first = seen.founder
+    first = observed.founder
     serving = any(member.synced for member in members.values())
     if not serving:
-        founding = _plan_first(first, members, folder)
-        if seen.served and any(change.action is Action.BOOTSTRAP for change in founding):
+        startup = _plan_startup(first, members, folder)
+        if observed.served and any(change.action is Action.BOOTSTRAP for change in startup):
             raise WorldError(
                 f"the database {params.mariadb_cluster_name} has served before, but no member has any data now",
                 where=", ".join(members),
                 wanted=f"the members' data in {folder[0]}",
                 next="mount the members' disks, or restore a backup: swarmbook restore PARAMS. To start with an empty "
-                f"database instead, delete positions.json in the folder clusters/{made.cluster}",
+                f"database instead, delete positions.json in the folder clusters/{desired.cluster}",
                 code=Code.NOBODY_SERVES,
             )
-        # Who holds data is then waited for, the first member too.
-        serving = any(change.action is Action.REUNITE for change in founding)
-        changes += founding
-    wanted = {name: service["deploy"]["labels"][stack.SPEC_LABEL] for name, service in made.services.items()}
-    # Whom applications write to, last: it hands over once, and to a member that has changed. A member that has ended,
-    # and is to have other settings, is not waited for: it may not start with those that it has.
+        # When the members resume, wait for all that have data, including the first.
+        serving = any(change.action is Action.REUNITE for change in startup)
+        changes += startup
+    specs = {name: service["deploy"]["labels"][stack.SPEC_LABEL] for name, service in desired.services.items()}
+    # Update the writer last, so that it hands over only once, to an updated member. Do not wait for an exited member
+    # whose specification has changed, because it may be unable to start with the old one.
     for name, member in sorted(members.items(), key=lambda item: item[1].wsrep is not None and item[1].wsrep.writer):
         if not member.spec:
             if name != first or serving:
                 changes.append(Change(name, Action.JOIN_CLUSTER))
-        elif (
-            not member.synced and name != first and (member.running or not member.ended or member.spec == wanted[name])
-        ):
+        elif not member.synced and name != first and (member.running or not member.ended or member.spec == specs[name]):
             changes.append(Change(name, Action.AWAIT_MEMBER))
-        elif member.spec != wanted[name]:
+        elif member.spec != specs[name]:
             changes.append(Change(name, Action.UPDATE_MEMBER))
         elif not member.synced and serving:
             changes.append(Change(name, Action.AWAIT_MEMBER))
-    old = stack.replaced_secrets(seen.secrets, made.secrets, retired_secrets(params.mariadb_cluster_name))
-    if old and not seen.left_out:  # whose service uses them still
+    old = stack.replaced_secrets(observed.secrets, desired.secrets, retired_secrets(params.mariadb_cluster_name))
+    if old and not observed.left_out:  # an excluded node's service may still use them
         changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
-    return changes + replacements(made.replacing)
+    return changes + replacements(desired.replacing)
 
 
-def _refuse_the_way_back(params: Params, members: Mapping[str, Member]) -> None:
-    """Refuse an earlier series of MariaDB than members have: it could not read their data."""
+def _refuse_downgrade(params: Params, members: Mapping[str, Member]) -> None:
+    """Refuse a MariaDB series that is older than the members', because it could not read their data."""
     later = {
         name: member.wsrep.series
         for name, member in members.items()
-        if member.wsrep and _number(member.wsrep.series) > _number(params.mariadb_version)
+        if member.wsrep and _series_key(member.wsrep.series) > _series_key(params.mariadb_version)
     }
     if later:
         raise UsageError(
             f"MariaDB {params.mariadb_version} cannot use data written by a later version; no member was changed",
             where=", ".join(later),
-            wanted=f"mariadb_version: '{max(later.values(), key=_number)}'",
+            wanted=f"mariadb_version: '{max(later.values(), key=_series_key)}'",
             seen=f"mariadb_version: '{params.mariadb_version}'",
             next="restore the previous mariadb_version; to downgrade, export the data with mariadb-dump and import it into a new cluster",
             code=Code.NO_DOWNGRADE,
         )
 
 
-def _number(series: str) -> tuple[int, ...]:
+def _series_key(series: str) -> tuple[int, ...]:
     return tuple(int(part) for part in series.split(".") if part.isdecimal())
 
 
-def _plan_first(first: str, members: Mapping[str, Member], folder: tuple[str, ...]) -> list[Change]:
-    """Plan how the cluster is founded, when no member is in service."""
-    if not first:  # the founder is left out, and its data with it
-        raise nobody_serves(members)
+def _plan_startup(first: str, members: Mapping[str, Member], folder: tuple[str, ...]) -> list[Change]:
+    """Plan how to start the cluster when no member is serving."""
+    if not first:  # the bootstrap node is excluded from this run, and may have data
+        raise no_serving_member_error(members)
     restored = [name for name, member in members.items() if member.restored and member.data]
     if restored:
         if len(restored) > 1 or any(member.data for name, member in members.items() if name not in restored):
-            raise nobody_serves(members)
+            raise no_serving_member_error(members)
         return [Change(restored[0], Action.FOUND_RESTORED, (members[restored[0]].restored[:8],))]
-    founder = members[first]
+    first_member = members[first]
     others = {
         name: member for name, member in members.items() if name != first and (member.data or member.bootstrapped)
     }
-    half_made = founder.used and not founder.bootstrapped
-    if half_made and founder.running and not others:
+    unfinished = first_member.used and not first_member.bootstrapped
+    if unfinished and first_member.running and not others:
         return [Change(first, Action.AWAIT_FIRST, because="its bootstrap is in progress")]
-    if half_made and not others:
-        # Accounts are locked until it is complete, so no user data can be in it; it is kept all the same.
+    if unfinished and not others:
+        # Accounts stay locked until the bootstrap completes, so there is no user data. The datadir is kept anyway.
         return [Change(first, Action.SET_ASIDE, folder), Change(first, Action.BOOTSTRAP)]
-    if founder.bootstrapped and founder.running and not others:
+    if first_member.bootstrapped and first_member.running and not others:
         return [Change(first, Action.AWAIT_FIRST)]
-    if founder.data or founder.bootstrapped or others:
-        holders = [member for member in members.values() if member.data or member.bootstrapped]
-        some_run = any(member.running for member in holders)
-        if len(holders) > 1 and some_run and all(member.spec for member in holders):
+    if first_member.data or first_member.bootstrapped or others:
+        with_data = [member for member in members.values() if member.data or member.bootstrapped]
+        some_run = any(member.running for member in with_data)
+        if len(with_data) > 1 and some_run and all(member.spec for member in with_data):
             # The members resume by themselves once all of them have reported.
             return [Change("cluster", Action.REUNITE, (str(REUNION_S),))]
-        raise nobody_serves(members)
+        raise no_serving_member_error(members)
     return [Change(first, Action.BOOTSTRAP)]

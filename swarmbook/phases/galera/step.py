@@ -13,13 +13,13 @@ from swarmbook.components.ca_rotation import advance
 from swarmbook.components.consul.api import api
 from swarmbook.components.consul.tokens import Token, forget_others, lingering, tokens_there, write_token
 from swarmbook.components.galera.members import ROLES, endpoint_name
-from swarmbook.components.galera.positions import kept_positions
+from swarmbook.components.galera.positions import load_positions
 from swarmbook.components.galera.probe import Galera, Member, Wsrep, found_on
 from swarmbook.components.galera.scripts import initial_scripts
-from swarmbook.components.galera.settings import try_settings
+from swarmbook.components.galera.settings import validate_settings
 from swarmbook.components.galera.sizing import machine_of
 from swarmbook.components.galera.stack import GaleraStack, document, parts
-from swarmbook.components.galera.states import states_shown
+from swarmbook.components.galera.states import show_state_timeline
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
 from swarmbook.components.swarm import stack
@@ -34,11 +34,11 @@ from swarmbook.state.pki import Purpose
 
 
 class Bootstrap(Step[Galera, GaleraStack]):
-    """Bootstrap the first member once, let the others begin with it or join it, and see them Synced.
+    """Bootstrap the first member once, start or join the others, and wait until all are Synced.
 
     Raises:
-        OutOfOrder: There is no overlay network or no Consul.
-        WorldError: A member does not bootstrap or join; or there is data and no member in service.
+        OutOfOrder: The overlay network or Consul is missing.
+        WorldError: A member fails to bootstrap or join, or the members have data but none is serving.
     """
 
     name = "Galera"
@@ -47,104 +47,104 @@ class Bootstrap(Step[Galera, GaleraStack]):
         return len(book.params.members())
 
     def observe(self, book: Book) -> Galera:
-        return self._look(book, {})
+        return self._observe(book, {})
 
-    def _look(self, book: Book, known: Mapping[str, Member]) -> Galera:
+    def _observe(self, book: Book, known: Mapping[str, Member]) -> Galera:
         manager = require_swarm(book)
         params = book.params
-        there = _there(params.overlay_network)
-        if not (book.fleet[manager].ask(there) or ask_with_leader(book, manager, there)):
+        network_probe = _network_exists_probe(params.overlay_network)
+        if not (book.fleet[manager].ask(network_probe) or ask_with_leader(book, manager, network_probe)):
             raise OutOfOrder(
                 f"the network {params.overlay_network} does not exist; run notebook 06 first",
                 where=manager,
                 next="swarmbook run PARAMS --from 06",
             )
         engines = book.engines(params.members())
-        lacking = nodes_without_image(engines, image_of(book, "galera"))
+        without_image = nodes_without_image(engines, image_of(book, "galera"))
         client = book.engine(manager)
         specs = stack.specs(client, params.mariadb_cluster_name)
         probes = {
-            name: found_on(params, name, image=name not in lacking, spec=specs.get(name, ""))
+            name: found_on(params, name, image=name not in without_image, spec=specs.get(name, ""))
             for name in book.ready(params.members())
         }
         for name in known:
             book.transcript.record(
                 name, f"{probes[name].command}\n# Not run again: the result of the last poll was reused.", 0, 0.0
             )
-        found = {name: replace(member, spec=specs.get(name, "")) for name, member in known.items()}
-        found |= book.fleet.each(lambda host: host.ask(probes[host.name]), probes.keys() - known.keys())
+        bootstrap = {name: replace(member, spec=specs.get(name, "")) for name, member in known.items()}
+        bootstrap |= book.fleet.each(lambda host: host.ask(probes[host.name]), probes.keys() - known.keys())
         return Galera(
-            {name: found[name] for name in probes},
+            {name: bootstrap[name] for name in probes},
             client.secrets(),
             client.configs(),
             _has_token(book),
             tuple(sorted(set(specs) - {*params.members(), *params.without})),
             tuple(sorted(set(specs) & set(params.without))),
-            bool(kept_positions(book.cluster, params.mariadb_cluster_name)),
+            bool(load_positions(book.cluster, params.mariadb_cluster_name)),
             book.fleet.each(lambda host: host.ask(machine_of(params)), probes)
             if params.mariadb_sizing == "auto"
             else {},
         )
 
     def want(self, book: Book, seen: Galera) -> GaleraStack:
-        made = parts(book, seen.founder, seen.configs, seen.machines)
-        if all(change.action is not Action.BOOTSTRAP for change in plan_galera(made, seen)):
-            return made
-        return replace(made, scripts=initial_scripts(book.params.mariadb_init_scripts))
+        desired = parts(book, seen.founder, seen.configs, seen.machines)
+        if all(change.action is not Action.BOOTSTRAP for change in plan_galera(desired, seen)):
+            return desired
+        return replace(desired, scripts=initial_scripts(book.params.mariadb_init_scripts))
 
     def plan(self, wanted: GaleraStack, seen: Galera) -> list[Change]:
         return plan_galera(wanted, seen)
 
     def apply(self, book: Book, wanted: GaleraStack, seen: Galera, changes: list[Change]) -> Galera:
-        with states_shown(book), Todo(changes) as todo:
-            todo.take(Action.REPLACE_AUTHORITY)  # by stages: `advance`
+        with show_state_timeline(book), Todo(changes) as todo:
+            todo.take(Action.REPLACE_AUTHORITY)  # done in stages by advance()
             if images := {c.host: ["galera"] for c in todo.take(Action.IMAGES)}:
                 ensure_images(book, images)
-                wanted = self.want(book, seen)  # one that was built just now has its whole name only now
-            work = MemberOperations(book, wanted, seen)
+                wanted = self.want(book, seen)  # a newly built image has its full tag only now
+            operations = MemberOperations(book, wanted, seen)
             if Action.CONFIG in todo and (
                 wanted.params.mariadb_settings or wanted.params.mariadb_buffer_pool != Params().mariadb_buffer_pool
             ):
                 name, service = next(iter(wanted.services.items()))
-                try_settings(book.fleet[name], str(service["image"]), wanted.params)
+                validate_settings(book.fleet[name], str(service["image"]), wanted.params)
             new_token = Action.TOKEN in todo
-            self._give_the_swarm(book, wanted, todo)
-            work.make_folders({c.host: c.things[0] for c in todo.take(Action.MAKE_FOLDER)})
+            self._create_swarm_objects(book, wanted, todo)
+            operations.make_folders({c.host: c.things[0] for c in todo.take(Action.MAKE_FOLDER)})
             for change in todo.take(Action.WITHDRAW_MARK):
-                work.withdraw(change.host, change.things[0])
-            work.list_members({c.host: c.things for c in todo.take(Action.LIST_MEMBERS)})
+                operations.remove_markers(change.host, change.things[0])
+            operations.write_member_lists({c.host: c.things for c in todo.take(Action.LIST_MEMBERS)})
             for change in todo.take(Action.SET_ASIDE):
-                work.set_aside(change.host, change.things[0])
+                operations.set_aside(change.host, change.things[0])
             joining = [c.host for c in todo.take(Action.JOIN_CLUSTER)]
-            # Initial scripts may take hours, and what they write is data, which others are sent.
+            # With init scripts, the others join afterwards by state transfer, because the scripts may run for hours.
             awaited = [c.host for c in todo.take(Action.AWAIT_MEMBER)]
             together = [*joining, *awaited] if Action.BOOTSTRAP in todo and not wanted.scripts.run else []
             for change in todo.take(Action.BOOTSTRAP):
-                work.found(change.host, together)
+                operations.bootstrap(change.host, together)
             for change in todo.take(Action.FOUND_RESTORED):
-                work.found_restored(change.host)
+                operations.bootstrap_restored(change.host)
             for change in todo.take(Action.AWAIT_FIRST):
-                work.wait([change.host], founder="" if seen.members[change.host].bootstrapped else change.host)
+                operations.wait([change.host], founder="" if seen.members[change.host].bootstrapped else change.host)
             for change in todo.take(Action.REUNITE):
-                work.reunite(int(change.things[0]))
+                operations.wait_for_resume(int(change.things[0]))
             if not together:
-                work.join(joining)
-                work.wait(awaited)
-            work.update([c.host for c in todo.take(Action.UPDATE_MEMBER)])
+                operations.join(joining)
+                operations.wait(awaited)
+            operations.update([c.host for c in todo.take(Action.UPDATE_MEMBER)])
             for change in todo.take(Action.REMOVE_SECRETS):
                 stack.remove_secrets(book, require_swarm(book), change.things)
-            if new_token:  # no member uses the one before any more
+            if new_token:  # no member uses the old token any more
                 forget_others(book, api(book, wanted.params.nodes[0]), [_token(book)])
         with book.asking():
-            return self._look(book, work.arrived)  # those that have just come were asked a moment ago
+            return self._observe(book, operations.synced)  # reuse the states of the members that were just awaited
 
-    def _give_the_swarm(self, book: Book, wanted: GaleraStack, todo: Todo) -> None:
+    def _create_swarm_objects(self, book: Book, wanted: GaleraStack, todo: Todo) -> None:
         """Create the secrets, the config with the server's settings, and the members' token."""
         cluster = wanted.params.mariadb_cluster_name
         manager = require_swarm(book)
         client = book.engine(manager)
         labels = {"swarmbook.galera": cluster}
-        bases = {thing for change in todo.take(Action.SECRET) for thing in change.things}
+        bases = {base for change in todo.take(Action.SECRET) for base in change.things}
         contents = {name: content for name, content in wanted.secrets.items() if stack.secret_base(name) in bases}
         stack.ensure_secrets(book, client, contents, labels)
         for change in todo.take(Action.CONFIG):
@@ -153,9 +153,9 @@ class Bootstrap(Step[Galera, GaleraStack]):
             client.create_config(name, content.encode(), labels={stack.CLUSTER_LABEL: book.cluster.name, **labels})
             book.transcript.record(manager, f"docker config create {name} - <<'END'\n{content}END", 0, 0.0)
         for change in todo.take(Action.TOKEN):
-            made = _token(book)
-            assert change.things == (made.name,)
-            write_token(book, api(book, wanted.params.nodes[0]), made)
+            token = _token(book)
+            assert change.things == (token.name,)
+            write_token(book, api(book, wanted.params.nodes[0]), token)
 
     def verify(self, wanted: GaleraStack, seen: Galera) -> list[Check]:
         params = wanted.params
@@ -164,7 +164,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
         first = seen.founder
         for name, member in seen.members.items():
             wsrep = member.wsrep or Wsrep("down", "down")
-            founded = name == first
+            is_bootstrap_node = name == first
             mark = "there" if member.mark else "used up" if member.used else "none"
             rows += [
                 equal(name, "member", "Synced, Primary", f"{wsrep.state}, {wsrep.component}"),
@@ -175,12 +175,11 @@ class Bootstrap(Step[Galera, GaleraStack]):
                 Check(
                     name,
                     "got its data by",
-                    "bootstrap, SST or IST" if founded else "a copy, SST or IST",
+                    "bootstrap, SST or IST" if is_bootstrap_node else "a copy, SST or IST",
                     member.transfer or "not in its log any more",
-                    not member.transfer or founded or "bootstrap" not in member.transfer,
+                    not member.transfer or is_bootstrap_node or "bootstrap" not in member.transfer,
                 ),
-                # Used up lies with the data of a founder, also of one that has been one; gone, where its disk was
-                # replaced.
+                # A consumed marker stays on any node that has ever bootstrapped, unless its disk was replaced.
                 Check(name, "bootstrap mark", "used up, or none", mark, mark != "there"),
             ]
         if seen.left_out:
@@ -196,7 +195,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
         return {f"stack-{cluster}.yaml": stack.file(wanted.cluster, cluster, document(wanted))}
 
     def assume(self, ahead: Forecast, params: Params, seen: Galera | None) -> Galera:
-        # Nodes that are still to come have been sent the image by 03.
+        # Phase 03 will have sent the image to the new nodes.
         known = seen or Galera({})
         if ahead.restored:
             node, snapshot = ahead.restored
@@ -208,8 +207,7 @@ class Bootstrap(Step[Galera, GaleraStack]):
         )
 
 
-def _there(network: str) -> Probe[bool]:
-    """Ask whether the swarm has a network."""
+def _network_exists_probe(network: str) -> Probe[bool]:
     return Probe(
         sh("docker network inspect --format '{{.Id}}' @{network} 2>/dev/null | as found", network=network),
         lambda facts: any(facts["found"]),
@@ -217,7 +215,7 @@ def _there(network: str) -> Probe[bool]:
 
 
 def _token(book: Book) -> Token:
-    """Return the token by which members announce themselves to Consul."""
+    """Return the token with which members register in Consul."""
     cluster = book.params.mariadb_cluster_name
     names = [cluster, *(endpoint_name(book.params, role) for role in ROLES)]
     return Token.of(
@@ -229,13 +227,13 @@ def _token(book: Book) -> Token:
 
 
 def _has_token(book: Book) -> bool | None:
-    """Tell whether Consul has the members' token, and none that it has replaced; None where it could not be asked."""
+    """Tell whether Consul has the members' current token and no old one. Return None if Consul does not respond."""
     try:
-        with book.cluster.untouched():  # a look makes no token
-            wanted, known = _token(book), tokens_there(book, book.ready()[0])
+        with book.cluster.untouched():  # observing must not generate a token
+            token, known = _token(book), tokens_there(book, book.ready()[0])
     except WorldError:
         return None
-    return wanted.mark in known and not lingering(wanted, known)
+    return token.mark in known and not lingering(token, known)
 
 
 bootstrap = Bootstrap()

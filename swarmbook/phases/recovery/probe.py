@@ -13,7 +13,7 @@ from swarmbook.agent.startup import HELD
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import of_service, service_name
-from swarmbook.components.galera.positions import kept_positions
+from swarmbook.components.galera.positions import load_positions
 from swarmbook.params import Params
 from swarmbook.phases.recovery.decide import MemberState, Position
 from swarmbook.ssh.commands import sh
@@ -116,5 +116,5 @@ def _gtid(lines: Sequence[str]) -> str:
 
 def known_positions(book: Book) -> dict[str, Position]:
     """Return the last position of each member that was recorded while it served, by node."""
-    kept = kept_positions(book.cluster, book.params.mariadb_cluster_name)
+    kept = load_positions(book.cluster, book.params.mariadb_cluster_name)
     return {name: Position(uuid, seqno) for name, (uuid, seqno) in kept.items()}

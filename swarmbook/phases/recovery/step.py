@@ -14,7 +14,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import of_service, service_name
-from swarmbook.components.galera.positions import keep_positions
+from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo, Word
@@ -134,7 +134,7 @@ class Recover(Step[Outage, Verdict]):
             _rejoin(book, [change.host for change in pending], wanted.stuck)
         if not wanted.chosen:  # an earlier run was interrupted
             _withdraw_orders(book, [name for name, member in seen.members.items() if member.reached])
-        keep_positions(book.cluster, book.params.mariadb_cluster_name, _serving_positions(look_around(book, 0)))
+        save_positions(book.cluster, book.params.mariadb_cluster_name, _serving_positions(look_around(book, 0)))
 
     def verify(self, wanted: Verdict, seen: Outage) -> list[Check]:
         serving = {name: member for name, member in seen.members.items() if member.serves}

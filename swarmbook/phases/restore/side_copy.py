@@ -15,7 +15,7 @@ from swarmbook.components.backup.repository import repository_of
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import statement
+from swarmbook.components.galera.members import sql_command
 from swarmbook.components.images.delivery import image_there
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
@@ -72,7 +72,7 @@ class RestoreCopy(Step[_CopyState, Params]):
         params = book.params
         if not params.restore_only:
             raise UsageError("restore_only is empty", next="swarmbook restore PARAMS --only DATABASE.TABLE")
-        agents = ask_agents(book, all_of_them=False)
+        agents = ask_agents(book, require_all=False)
         node = writer_among(params, agents) or next((name for name, agent in agents.items() if agent.reader), "")
         if not node or agents[node].read_only:
             raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
@@ -159,7 +159,7 @@ def _load(host: Host, params: Params, seen: _CopyState) -> None:
             next="correct the name, or find an earlier point: swarmbook find-statement PARAMS DROP",
         )
     replacing = "OR REPLACE " if seen.comment == _INCOMPLETE else ""
-    host.run(statement(seen.container, f"CREATE {replacing}DATABASE `{into}` COMMENT '{_INCOMPLETE}'"))
+    host.run(sql_command(seen.container, f"CREATE {replacing}DATABASE `{into}` COMMENT '{_INCOMPLETE}'"))
     pipeline = sh(
         "docker exec @{source} mariadb-dump @{options} -- @{database} @{tables} | "
         "docker exec -i @{member} mariadb --user=root --max-allowed-packet=1G @{into}",
@@ -179,4 +179,4 @@ def _load(host: Host, params: Params, seen: _CopyState) -> None:
             seen=mask(result.stderr[-2000:]) or "the row counts differ from those in the backup",
             next=f"fix the cause; then: swarmbook restore PARAMS --only {params.restore_only} --into {into}",
         )
-    host.run(statement(seen.container, f"ALTER DATABASE `{into}` COMMENT '{_completion_comment(params, seen)}'"))
+    host.run(sql_command(seen.container, f"ALTER DATABASE `{into}` COMMENT '{_completion_comment(params, seen)}'"))

@@ -24,7 +24,7 @@ from swarmbook.components.backup.repository import (
     snapshots_table,
 )
 from swarmbook.components.backup.restic import Contents
-from swarmbook.components.galera.data import data_folder, folder_made
+from swarmbook.components.galera.data import create_folder_command, data_folder
 from swarmbook.components.galera.members import running_of, service_name
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import require_swarm
@@ -197,7 +197,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
             ensure_images(book, {change.host: ["galera"] for change in todo.take(Action.IMAGES)})
             label = f"{stack.CLUSTER_LABEL}={book.cluster.name}"
             for change in todo.take(Action.MAKE_FOLDER):
-                book.fleet[change.host].run(folder_made(wanted.params, label))
+                book.fleet[change.host].run(create_folder_command(wanted.params, label))
             for change in todo.take(Action.FETCH):
                 image, new = image_of(book, "galera"), f"{wanted.folder}/{STAGING_DIR}"
                 fetch(book, repository_of(book), change.host, snapshot, image, _CONTAINER, new)

@@ -13,8 +13,8 @@ from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WorldE
 from swarmbook.base.text import typed
 from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import AgentStatus, agents_of, writer_among
-from swarmbook.components.galera.members import service_name, statement
-from swarmbook.components.galera.replication_source import Source, gtid_number, login_at, source_of
+from swarmbook.components.galera.members import service_name, sql_command
+from swarmbook.components.galera.replication_source import Source, gtid_number, replication_login, source_of
 from swarmbook.components.galera.users import Login, logins_of
 from swarmbook.model.gtids import number_in
 from swarmbook.params import Params
@@ -26,28 +26,28 @@ _TABLE = (
     "source VARCHAR(200) NOT NULL, hosts VARCHAR(1000) NOT NULL, login VARCHAR(80) NOT NULL, start VARCHAR(1000) NOT NULL, "
     "wanted TINYINT NOT NULL, since DATETIME(3) NOT NULL) ENGINE=InnoDB; "
 )
-_PUT = "REPLACE INTO swarmbook.following VALUES (1, '{source}', '{hosts}', '{login}', '{start}', {wanted}, UTC_TIMESTAMP(3), '{history}')"
+_WRITE_ROW = "REPLACE INTO swarmbook.following VALUES (1, '{source}', '{hosts}', '{login}', '{start}', {wanted}, UTC_TIMESTAMP(3), '{history}')"
 
 T = TypeVar("T")
 
 
 @dataclass(frozen=True)
 class Side:
-    """One of the two clusters.
+    """The observed state of the standby or of its source.
 
     Args:
-        says: What its members' agents say, by node; of those that answer.
-        members: Those that serve, by node.
-        domain: Of its own transactions' GTIDs.
+        agents: The statuses of the agents that respond, by node.
+        members: The serving members, by node.
+        domain: The cluster's own GTID domain.
     """
 
-    says: Mapping[str, AgentStatus]
+    agents: Mapping[str, AgentStatus]
     members: Mapping[str, Member]
     domain: int
 
     @property
     def row(self) -> Row | None:
-        """Which cluster it follows."""
+        """The cluster's ``swarmbook.following`` row, if any."""
         return next((member.row for member in self.members.values() if member.row is not None), None)
 
     @property
@@ -57,44 +57,44 @@ class Side:
 
     @property
     def written(self) -> str:
-        """The last transactions in its binary logs, of each domain."""
+        """The highest GTID of each domain in the members' binary logs."""
         return highest_gtids(*(member.written for member in self.members.values()))
 
     @property
-    def has(self) -> str:
-        """The last transactions that are in it, of each domain: its own, and those that came from elsewhere."""
+    def position(self) -> str:
+        """The highest GTID of each domain, including replicated transactions that are not in the binary logs."""
         return highest_gtids(*(gtids for member in self.members.values() for gtids in (member.written, member.applied)))
 
     @property
-    def own(self) -> int:
-        """The number of its own last transaction."""
+    def last_own_seqno(self) -> int:
+        """The sequence number of the last transaction in the cluster's own domain."""
         return number_in(self.written, self.domain)
 
     @property
-    def open(self) -> list[str]:
-        """Nodes whose members take writes."""
-        return [node for node, one in self.says.items() if not one.read_only]
+    def writable(self) -> list[str]:
+        """The nodes whose members accept writes."""
+        return [node for node, result in self.agents.items() if not result.read_only]
 
-    def holder(self, params: Params) -> str:
-        """Return the node of the member that holds the writer's place; nothing where none does."""
-        return writer_among(params, self.says) if self.says else ""
+    def writer_node(self, params: Params) -> str:
+        """Return the node that holds the writer role, or an empty string if there is none."""
+        return writer_among(params, self.agents) if self.agents else ""
 
 
 @dataclass(frozen=True)
 class Pair:
-    """Both.
+    """The observed states of a standby and its source.
 
     Args:
-        source: The cluster that is followed, as this folder knows it.
-        here: The standby.
-        there: The one that is followed; None where none of its members serves.
-        login: Of the standby there; None where there is none, or no one can be asked.
-        why: What keeps the source from being asked.
+        source: The source's configuration.
+        standby: The standby's state.
+        upstream: The source's state, or None if none of its members serves.
+        login: The standby's account on the source, or None if it is missing or cannot be read.
+        why: Why some of the source's members did not respond.
     """
 
     source: Source = field(compare=False)
-    here: Side
-    there: Side | None = None
+    standby: Side
+    upstream: Side | None = None
     login: Login | None = None
     why: str = ""
 
@@ -104,88 +104,68 @@ class Pair:
 
         The source's own row, which arrives with its backup, is ignored.
         """
-        row = self.here.row
+        row = self.standby.row
         return row if row is not None and row.source == self.source.owner else None
 
     @property
-    def arrived(self) -> int:
-        """The number of the source's last transaction that is here."""
-        return number_in(self.here.has, self.source.domain)
+    def last_applied(self) -> int:
+        """The sequence number of the last source transaction that the standby has applied."""
+        return number_in(self.standby.position, self.source.domain)
 
     def require_same_history(self) -> None:
-        """Refuse a source that has started a new history since the standby began to follow it.
-
-        Raises:
-            WorldError: The source's cluster UUID has changed.
-        """
-        row, there = self.row, self.there
-        if row is None or not row.wanted or there is None or row.history in ("", there.history):
+        """Raise WorldError if the source has started a new history since replication began."""
+        row, upstream = self.row, self.upstream
+        if row is None or not row.wanted or upstream is None or row.history in ("", upstream.history):
             return
         raise WorldError(
             f"{self.source.owner} was restored or discarded commits in a recovery, "
             "so this standby may have transactions that its source lacks",
-            where=", ".join(self.here.members),
+            where=", ".join(self.standby.members),
             wanted=f"cluster UUID {row.history}",
-            seen=f"cluster UUID {there.history}",
+            seen=f"cluster UUID {upstream.history}",
             next=f"save any data that you need from the standby; then: swarmbook backup {typed(self.source.file)}; "
             f"then: swarmbook restore PARAMS --of {self.source.params.cluster}; then: swarmbook standby PARAMS",
             code=Code.STANDBY_DIVERGED,
         )
 
 
-def _tolerant(book: Book, ask: Callable[[Host], T]) -> dict[str, T | SwarmbookError]:
-    def one(host: Host) -> T | SwarmbookError:
+def _ask_all(book: Book, ask: Callable[[Host], T]) -> dict[str, T | SwarmbookError]:
+    def result(host: Host) -> T | SwarmbookError:
         try:
             return ask(host)
         except SwarmbookError as error:
             return error
 
-    return dict(book.fleet.each(one, book.params.members()))
+    return dict(book.fleet.each(result, book.params.members()))
 
 
-def side_of(book: Book, domain: int) -> tuple[Side, str]:
-    """Ask all members of a cluster, and tolerate those that do not answer.
-
-    Args:
-        book: The cluster's open book.
-        domain: Of its GTIDs.
-
-    Returns:
-        What those say that answer, and why the others do not.
-    """
-    agents = _tolerant(book, lambda host: host.ask(agents_of(book.params, host.name), quiet=True))
-    asked = _tolerant(book, lambda host: host.ask(member_on(book.params, host.name), quiet=True))
-    says = {node: one for node, one in agents.items() if isinstance(one, AgentStatus)}
-    members = {node: one for node, one in asked.items() if isinstance(one, Member)}
-    silent = {node: one for node, one in asked.items() if node not in members}
-    why = "; ".join(f"{node}: {getattr(one, 'what', 'no member is serving')}" for node, one in silent.items())
-    return Side(says, members, domain), why
+def observe_side(book: Book, domain: int) -> tuple[Side, str]:
+    """Probe all members of a cluster. Return its state, and the reasons why any members did not respond."""
+    agent_results = _ask_all(book, lambda host: host.ask(agents_of(book.params, host.name), quiet=True))
+    results = _ask_all(book, lambda host: host.ask(member_on(book.params, host.name), quiet=True))
+    statuses = {node: result for node, result in agent_results.items() if isinstance(result, AgentStatus)}
+    members = {node: result for node, result in results.items() if isinstance(result, Member)}
+    failures = {node: result for node, result in results.items() if node not in members}
+    why = "; ".join(f"{node}: {getattr(result, 'what', 'no member is serving')}" for node, result in failures.items())
+    return Side(statuses, members, domain), why
 
 
 @contextlib.contextmanager
-def away(book: Book, source: Source) -> Iterator[Book]:
-    """Open the source's book on the same phase, for as long as it takes.
-
-    Args:
-        book: The standby's.
-        source: The cluster that is followed.
-    """
-    other = Book(book.phase, source.params, cluster=source.cluster)
+def source_book(book: Book, source: Source) -> Iterator[Book]:
+    """Open the source cluster's book for the duration of the context."""
+    source_side = Book(book.phase, source.params, cluster=source.cluster)
     try:
-        yield other
+        yield source_side
     finally:
-        other.close()
+        source_side.close()
 
 
-def look_at(book: Book) -> Pair:
-    """Look at both clusters.
-
-    Args:
-        book: The standby's open book.
+def observe_pair(book: Book) -> Pair:
+    """Observe the standby and its source.
 
     Raises:
-        UsageError: The parameters name no cluster to follow, or one that cannot be followed.
-        OutOfOrder: The standby is not built, or its members elect no one.
+        UsageError: ``standby_of`` is not set, or names a cluster that cannot be a source.
+        OutOfOrder: The standby is not deployed, or has no writer election.
     """
     source = source_of(book)
     if source is None:
@@ -197,8 +177,8 @@ def look_at(book: Book) -> Pair:
             next="set standby_of; then: swarmbook standby PARAMS",
             code=Code.STANDBY_OF_NOTHING,
         )
-    here, why = side_of(book, gtid_number(book.params))
-    if not here.members or not any(one.term for one in here.says.values()):
+    standby, why = observe_side(book, gtid_number(book.params))
+    if not standby.members or not any(result.term for result in standby.agents.values()):
         raise OutOfOrder(
             "the standby cluster and its endpoint must be deployed first",
             where=", ".join(book.params.members()),
@@ -206,28 +186,22 @@ def look_at(book: Book) -> Pair:
             seen=why or "no election",
             next="swarmbook run PARAMS",
         )
-    with away(book, source) as other, other.asking():
-        there, why = side_of(other, source.domain)
+    with source_book(book, source) as source_side, source_side.asking():
+        upstream, why = observe_side(source_side, source.domain)
         login = None
-        if there.members:
-            name, _ = login_at(book.params)
-            found = other.fleet[next(iter(there.members))].ask(
-                logins_of(service_name(other.params, next(iter(there.members))), [name], "/CN=-"), quiet=True
+        if upstream.members:
+            name, _ = replication_login(book.params)
+            logins = source_side.fleet[next(iter(upstream.members))].ask(
+                logins_of(service_name(source_side.params, next(iter(upstream.members))), [name], "/CN=-"), quiet=True
             )
-            login = found.there.get(name) if found is not None else None
-    return Pair(source, here, there if there.members else None, login, why)
+            login = logins.there.get(name) if logins is not None else None
+    return Pair(source, standby, upstream if upstream.members else None, login, why)
 
 
-def put_row(book: Book, side: Side, row: Row) -> None:
-    """Write which cluster is followed, on a member that serves; Galera brings it to the others.
-
-    Args:
-        book: The open book of the cluster that follows.
-        side: That cluster.
-        row: What to write; names, addresses and GTIDs, none of which holds a quote.
-    """
-    node = next((name for name in side.members if name in side.says), "")
-    put = _PUT.format(
+def write_source_row(book: Book, side: Side, row: Row) -> None:
+    """Write a cluster's ``swarmbook.following`` row on a serving member. Its values must not contain quotes."""
+    node = next((name for name in side.members if name in side.agents), "")
+    sql = _WRITE_ROW.format(
         source=row.source,
         hosts=row.hosts,
         login=row.login,
@@ -235,4 +209,4 @@ def put_row(book: Book, side: Side, row: Row) -> None:
         wanted=int(row.wanted),
         history=row.history,
     )
-    book.fleet[node].run(statement(side.says[node].container, f"{_TABLE}{ADD_HISTORY} {put}"))
+    book.fleet[node].run(sql_command(side.agents[node].container, f"{_TABLE}{ADD_HISTORY} {sql}"))

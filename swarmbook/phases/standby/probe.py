@@ -14,21 +14,21 @@ from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
 _GTID = re.compile(r"[0-9]{1,10}-[0-9]{1,10}-[0-9]{1,19}")
-_PLACES = re.compile(r"[0-9A-Fa-f.:\[\] ]{0,1000}")
+_ADDRESSES = re.compile(r"[0-9A-Fa-f.:\[\] ]{0,1000}")
 _NAME = re.compile(r"[A-Za-z0-9._/-]{0,200}")
 
 
 @dataclass(frozen=True)
 class Row:
-    """The row that says which cluster is followed.
+    """The ``swarmbook.following`` row, which names a standby's source.
 
     Args:
-        source: The cluster.
-        hosts: Where its members are; none where this one only waits, fenced.
-        login: Who reads there.
-        start: GTIDs behind which a member begins that has nothing of the source's yet.
-        wanted: Off after a takeover.
-        history: The source's cluster UUID when replication began; empty if it was not recorded.
+        source: The source cluster's owner tag.
+        hosts: The addresses of its members. If empty, this cluster stays read-only and does not replicate.
+        login: The replication user.
+        start: The GTID position to start from if nothing has been replicated yet.
+        wanted: False after a takeover.
+        history: The source's cluster UUID when replication began, or empty if it was not recorded.
     """
 
     source: str
@@ -40,19 +40,19 @@ class Row:
 
     @property
     def follows(self) -> bool:
-        """Whether another cluster is followed now."""
+        """Whether the cluster is configured to replicate."""
         return self.wanted and bool(self.hosts)
 
 
 @dataclass(frozen=True)
 class Member:
-    """A member that serves.
+    """The replication state of a serving member.
 
     Args:
-        written: GTIDs of the last transactions in its binary log, one of each domain.
-        applied: Those up to which a replica has applied.
-        row: The row; None where there is none.
-        origin: GTIDs of the last transactions in what was restored on its node; empty where nothing was.
+        written: The last GTID of each domain in its binary log.
+        applied: The GTID position that a replica has applied.
+        row: The ``swarmbook.following`` row, if any.
+        origin: The last GTIDs of the backup restored on its node, or empty if none was.
         history: Its cluster's UUID.
     """
 
@@ -81,12 +81,7 @@ head -c 1000 @{origin} 2>/dev/null | as origin"""
 
 
 def member_on(params: Params, node: str) -> Probe[Member | None]:
-    """Ask the member on a node; None where none serves.
-
-    Args:
-        params: The cluster's parameters.
-        node: The node's name.
-    """
+    """Build a probe for the replication state of a node's member. It gives None if the member does not serve."""
     script: Script = sh(
         _SCRIPT,
         running=of_service(service_name(params, node)),
@@ -98,19 +93,17 @@ def member_on(params: Params, node: str) -> Probe[Member | None]:
 
 
 def read_member(facts: Facts) -> Member | None:
-    """Read the facts of :func:`member_on`.
-
-    Raises:
-        ValueError: A fact is not what it should be.
-    """
-    said = {key: value for key, _, value in (each.partition("\t") for each in facts.get("said", ()) if each)}
-    if "whole" not in said:
+    """Parse the output of :func:`member_on`, or raise ValueError if it is malformed."""
+    values = {key: value for key, _, value in (each.partition("\t") for each in facts.get("said", ()) if each)}
+    if "whole" not in values:
         return None
-    kept = highest_gtids(said["applied"], said["kept"])
+    applied = highest_gtids(values["applied"], values["kept"])
     origin = "".join(facts.get("origin", ())).strip()
     rows = [each.split("\t") for each in facts.get("row", ()) if each]
     row = _row(rows[0], rows[1][-1] if rows[1:] else "") if rows else None
-    return Member(_gtids(said["written"]), kept, row, _gtids(origin), _uuid(said.get("wsrep_cluster_state_uuid", "")))
+    return Member(
+        _gtids(values["written"]), applied, row, _gtids(origin), _uuid(values.get("wsrep_cluster_state_uuid", ""))
+    )
 
 
 def _uuid(text: str) -> str:
@@ -124,7 +117,7 @@ def _row(cells: list[str], history: str) -> Row:
     for cell in (source, login):
         if not _NAME.fullmatch(cell):
             raise ValueError(f"invalid name: {line(cell)[:80]!r}")
-    if not _PLACES.fullmatch(hosts):  # written back into a statement by a takeover
+    if not _ADDRESSES.fullmatch(hosts):  # a takeover inserts this value into a statement
         raise ValueError(f"invalid addresses: {line(hosts)[:80]!r}")
     return Row(source, hosts, login, _gtids(start), wanted == "1", _uuid(history))
 
@@ -135,12 +128,12 @@ def _gtids(text: str) -> str:
     return text
 
 
-def others(gtids: Iterable[str], *domains: int) -> str:
+def gtids_without_domains(gtids: Iterable[str], *domains: int) -> str:
     """Return the highest GTIDs in several lists, without those of some domains.
 
     Example:
-        >>> others(["7-7-12,9-9-1", "9-9-3,8-8-1"], 7)
+        >>> gtids_without_domains(["7-7-12,9-9-1", "9-9-3,8-8-1"], 7)
         '8-8-1,9-9-3'
     """
-    kept = (gtid for gtid in highest_gtids(*gtids).split(",") if gtid)
-    return ",".join(gtid for gtid in kept if int(gtid.partition("-")[0]) not in domains)
+    highest = (gtid for gtid in highest_gtids(*gtids).split(",") if gtid)
+    return ",".join(gtid for gtid in highest if int(gtid.partition("-")[0]) not in domains)

@@ -10,20 +10,20 @@ from swarmbook.base.text import typed
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
-from swarmbook.components.galera.members import member_name, statement
-from swarmbook.components.galera.replication_source import gtid_number, login_at
+from swarmbook.components.galera.members import member_name, sql_command
+from swarmbook.components.galera.replication_source import gtid_number, replication_login
 from swarmbook.components.galera.users import Login
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.gtids import number_in
 from swarmbook.params import Params
-from swarmbook.phases.standby.pair import Pair, Side, away, look_at, put_row, side_of
-from swarmbook.phases.standby.probe import Row, others
+from swarmbook.phases.standby.pair import Pair, Side, observe_pair, observe_side, source_book, write_source_row
+from swarmbook.phases.standby.probe import Row, gtids_without_domains
 
 
 @dataclass(frozen=True)
 class DesiredReplication:
-    """How it is to be followed: the row, and the login at the source."""
+    """The desired source row, and the standby's account on the source."""
 
     params: Params
     row: Row
@@ -31,37 +31,33 @@ class DesiredReplication:
     takes_over: bool
 
 
-def start_of(pair: Pair) -> str:
-    """Return the GTIDs behind which this cluster begins to follow; pure.
-
-    Args:
-        pair: Both clusters.
+def start_position(pair: Pair) -> str:
+    """Return the GTID position after which the standby starts replicating. Pure.
 
     Raises:
-        WorldError: What is here is not what the other one had at some time.
+        WorldError: The standby's data is not an earlier state of the source's data.
     """
-    there, domain, row = pair.there, pair.source.domain, pair.row
-    assert there is not None
-    # What came to the source from elsewhere is not asked for again: this cluster's own, and what members count by
-    # themselves.
-    besides = others([there.written], domain)
+    upstream, domain, row = pair.upstream, pair.source.domain, pair.row
+    assert upstream is not None
+    # Skip the source's transactions in other domains: those that came from this cluster, and its members' local ones.
+    other_domains = gtids_without_domains([upstream.written], domain)
     if row is not None and row.wanted and not row.hosts:
-        # It was fenced when the other one took over, and that has all of it.
-        return _joined(f"{domain}-{domain}-{max(pair.arrived, number_in(row.start, domain))}", besides)
+        # This cluster was fenced when the other took over, so the other has all of its transactions.
+        return _join_gtids(f"{domain}-{domain}-{max(pair.last_applied, number_in(row.start, domain))}", other_domains)
     if row is not None and row.wanted:
         return row.start
-    origin = max((number_in(member.origin, domain) for member in pair.here.members.values()), default=0)
+    origin = max((number_in(member.origin, domain) for member in pair.standby.members.values()), default=0)
     if row is not None:
-        why = f"this cluster was promoted and has since committed its own transactions, up to {pair.here.own}"
+        why = f"this cluster was promoted and has since committed its own transactions, up to {pair.standby.last_own_seqno}"
     elif not origin:
         why = "no backup with GTIDs of the source has been restored here"
-    elif origin > there.own:
-        why = f"the backup ends at transaction {origin}, but the source is only at {there.own}, so the source was restored after the backup"
+    elif origin > upstream.last_own_seqno:
+        why = f"the backup ends at transaction {origin}, but the source is only at {upstream.last_own_seqno}, so the source was restored after the backup"
     else:
-        return _joined(f"{domain}-{domain}-{origin}", besides)
+        return _join_gtids(f"{domain}-{domain}-{origin}", other_domains)
     raise WorldError(
         f"this cluster cannot replicate from {pair.source.owner}, because its data is not a copy of that cluster's data",
-        where=", ".join(pair.here.members),
+        where=", ".join(pair.standby.members),
         wanted=f"a backup of {pair.source.owner}, restored here",
         seen=why,
         next=f"swarmbook backup {typed(pair.source.file)}; then: swarmbook restore PARAMS --of {pair.source.params.cluster}",
@@ -69,18 +65,18 @@ def start_of(pair: Pair) -> str:
     )
 
 
-def _joined(*lists: str) -> str:
+def _join_gtids(*lists: str) -> str:
     return ",".join(each for each in lists if each)
 
 
 class Follow(Step[Pair, DesiredReplication]):
-    """Have the member that holds the writer's place follow the other cluster; all members are fenced.
+    """Start replicating from the source on the elected member, and make all members read-only.
 
     Raises:
-        UsageError: The parameters name no cluster that can be followed.
-        OutOfOrder: This cluster, or its endpoint, is not built.
-        WorldError: The other one does not answer, or this one was not made from a backup of it.
-        WaitTimeout: It cannot be read from here.
+        UsageError: ``standby_of`` does not name a usable source.
+        OutOfOrder: This cluster or its endpoint is not deployed.
+        WorldError: The source does not respond, or this cluster was not restored from its backup.
+        WaitTimeout: The standby cannot connect to the source.
     """
 
     name = "follow"
@@ -89,10 +85,10 @@ class Follow(Step[Pair, DesiredReplication]):
         return len(book.params.members())
 
     def observe(self, book: Book) -> Pair:
-        return look_at(book)
+        return observe_pair(book)
 
     def want(self, book: Book, seen: Pair) -> DesiredReplication:
-        name, subject = login_at(book.params)
+        name, subject = replication_login(book.params)
         hosts = " ".join(seen.source.hosts())
         takes_over = book.params.takeover != "no"
         row = Row(seen.source.owner, hosts, name)
@@ -102,9 +98,9 @@ class Follow(Step[Pair, DesiredReplication]):
         row = seen.row
         if wanted.takes_over:
             return []
-        if seen.there is None and row is not None and row.follows:
-            return []  # the source is away, and comes back or does not: there is nothing to do here
-        if seen.there is None:
+        if seen.upstream is None and row is not None and row.follows:
+            return []  # the source is down, and the agent keeps retrying
+        if seen.upstream is None:
             raise WorldError(
                 f"cannot replicate from {seen.source.owner}, because none of its members is serving",
                 where=f"cluster {seen.source.params.cluster}",
@@ -116,38 +112,42 @@ class Follow(Step[Pair, DesiredReplication]):
         seen.require_same_history()
         changes = []
         if seen.login != wanted.login:
-            things = (seen.source.owner, wanted.row.login, wanted.login.words)
-            changes.append(Change("cluster", Action.SOURCE_LOGIN, things))
+            details = (seen.source.owner, wanted.row.login, wanted.login.words)
+            changes.append(Change("cluster", Action.SOURCE_LOGIN, details))
         if row is None or not row.follows or (row.hosts, row.login) != (wanted.row.hosts, wanted.row.login):
-            # Behind which GTIDs moves on while a plan is read, so it is no part of what is approved.
-            start = start_of(seen)
+            # The start position can advance while the plan is reviewed, so it is not part of the approved change.
+            start = start_position(seen)
             followed = (seen.source.owner, wanted.row.hosts)
             changes.append(Change("cluster", Action.FOLLOW, followed, because=f"after GTID {start}"))
         return changes
 
     def apply(self, book: Book, wanted: DesiredReplication, seen: Pair, changes: list[Change]) -> None:
-        assert seen.there is not None
+        assert seen.upstream is not None
         with Todo(changes) as todo:
             for change in todo.take(Action.SOURCE_LOGIN):
-                _let_in(book, seen, seen.there, change.things[1], wanted.login.subject)
+                _create_replication_user(book, seen, seen.upstream, change.things[1], wanted.login.subject)
             for change in todo.take(Action.FOLLOW):
                 row = Row(
-                    change.things[0], change.things[1], wanted.row.login, start_of(seen), history=seen.there.history
+                    change.things[0],
+                    change.things[1],
+                    wanted.row.login,
+                    start_position(seen),
+                    history=seen.upstream.history,
                 )
-                put_row(book, seen.here, row)
+                write_source_row(book, seen.standby, row)
         self._wait(book, wanted)
 
     def _wait(self, book: Book, wanted: DesiredReplication) -> None:
-        def done() -> tuple[bool, str]:
-            here, _ = side_of(book, gtid_number(book.params))
-            holder = here.says.get(here.holder(wanted.params))
-            replica = holder.replica if holder is not None else None
+        def poll() -> tuple[bool, str]:
+            standby, _ = observe_side(book, gtid_number(book.params))
+            writer_node = standby.agents.get(standby.writer_node(wanted.params))
+            replica = writer_node.replica if writer_node is not None else None
             state = "no member is replicating" if replica is None else f"{replica.state} {replica.error}".strip()
-            return replica is not None and replica.state == "runs" and not here.open, state
+            return replica is not None and replica.state == "runs" and not standby.writable, state
 
         wait_for(
             f"replication from {wanted.row.source} is running, and all members are read-only",
-            done,
+            poll,
             timeout_s=book.params.wait_timeout,
             where=f"cluster {book.cluster.name}",
             next="swarmbook explain standby-cannot-read",
@@ -157,19 +157,21 @@ class Follow(Step[Pair, DesiredReplication]):
 
     def verify(self, wanted: DesiredReplication, seen: Pair) -> list[Check]:
         if wanted.takes_over:
-            return [Check("cluster", "follows", "until it takes over", _followed(seen), True)]
-        here = seen.here
-        holder = here.holder(wanted.params)
-        replica = here.says[holder].replica if holder in here.says else None
+            return [Check("cluster", "follows", "until it takes over", _source_name(seen), True)]
+        standby = seen.standby
+        writer_node = standby.writer_node(wanted.params)
+        replica = standby.agents[writer_node].replica if writer_node in standby.agents else None
         rows = [
-            equal("cluster", "follows", seen.source.owner, _followed(seen)),
+            equal("cluster", "follows", seen.source.owner, _source_name(seen)),
             equal("cluster", "its replica", "runs", replica.state if replica is not None else "none"),
         ]
         return [
             *rows,
             *(
-                equal(node, f"{member_name(wanted.params, node)} takes writes", "no", "no" if one.read_only else "yes")
-                for node, one in here.says.items()
+                equal(
+                    node, f"{member_name(wanted.params, node)} takes writes", "no", "no" if agent.read_only else "yes"
+                )
+                for node, agent in standby.agents.items()
             ),
         ]
 
@@ -177,26 +179,26 @@ class Follow(Step[Pair, DesiredReplication]):
 follow = Follow()
 
 
-def _followed(seen: Pair) -> str:
+def _source_name(seen: Pair) -> str:
     return seen.row.source if seen.row is not None and seen.row.follows else "no one"
 
 
-def _let_in(book: Book, seen: Pair, there: Side, name: str, subject: str) -> None:
-    """Make the standby's login at its source: it may read the binary log, and nothing else."""
-    by = f"IDENTIFIED BY '' REQUIRE SUBJECT '{subject}'"
-    sql = f"CREATE USER IF NOT EXISTS '{name}'@'%' {by}; ALTER USER '{name}'@'%' {by} ACCOUNT UNLOCK; GRANT REPLICATION SLAVE ON *.* TO '{name}'@'%'"
-    node = next(iter(there.members))
-    with away(book, seen.source) as other, other.cluster.lock(f"{book.phase}: login of the standby"):
-        other.fleet[node].run(statement(there.says[node].container, sql))
+def _create_replication_user(book: Book, seen: Pair, upstream: Side, name: str, subject: str) -> None:
+    """Create the standby's account on the source, with only the privilege to read the binary log."""
+    authentication = f"IDENTIFIED BY '' REQUIRE SUBJECT '{subject}'"
+    sql = f"CREATE USER IF NOT EXISTS '{name}'@'%' {authentication}; ALTER USER '{name}'@'%' {authentication} ACCOUNT UNLOCK; GRANT REPLICATION SLAVE ON *.* TO '{name}'@'%'"
+    node = next(iter(upstream.members))
+    with source_book(book, seen.source) as source_side, source_side.cluster.lock(f"{book.phase}: login of the standby"):
+        source_side.fleet[node].run(sql_command(upstream.agents[node].container, sql))
 
 
 @look(hosts=lambda book: len(book.params.members()))
 def lag(book: Book) -> Table:
-    """Show what the source has committed, and what of it has arrived and been applied here."""
-    pair = look_at(book)
-    here, there, domain = pair.here, pair.there, pair.source.domain
-    holder = here.holder(book.params)
-    replica = here.says[holder].replica if holder in here.says else None
+    """Show the source's last transaction, and how far the standby has applied it."""
+    pair = observe_pair(book)
+    standby, upstream, domain = pair.standby, pair.upstream, pair.source.domain
+    writer_node = standby.writer_node(book.params)
+    replica = standby.agents[writer_node].replica if writer_node in standby.agents else None
     row = pair.row
     follows = (
         "not replicating yet"
@@ -207,17 +209,17 @@ def lag(book: Book) -> Table:
         if row.hosts
         else "read-only, because the other cluster was promoted"
     )
-    committed = there.own if there is not None else None
+    committed = upstream.last_own_seqno if upstream is not None else None
     rows = [
-        [pair.source.owner, "serving" if there is not None else f"unreachable: {pair.why}"],
+        [pair.source.owner, "serving" if upstream is not None else f"unreachable: {pair.why}"],
         ["last transaction on the source", f"{domain}-{domain}-{committed}" if committed is not None else "unknown"],
         ["this cluster", follows],
-        ["last transaction applied here", str(pair.arrived)],
+        ["last transaction applied here", str(pair.last_applied)],
         [
             "transactions behind",
-            "unknown" if committed is None or row is None else str(max(0, committed - pair.arrived)),
+            "unknown" if committed is None or row is None else str(max(0, committed - pair.last_applied)),
         ],
-        ["replicating member", f"{holder}: {replica.state}" if replica is not None else "no member"],
+        ["replicating member", f"{writer_node}: {replica.state}" if replica is not None else "no member"],
         [
             "replication lag",
             f"{replica.seconds} s" if replica is not None and replica.seconds is not None else "unknown",

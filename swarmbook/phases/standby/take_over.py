@@ -16,16 +16,16 @@ from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check
 from swarmbook.model.gtids import number_in
 from swarmbook.params import Params
-from swarmbook.phases.standby.pair import Pair, Side, away, look_at, put_row, side_of
+from swarmbook.phases.standby.pair import Pair, Side, observe_pair, observe_side, source_book, write_source_row
 from swarmbook.phases.standby.probe import Row
 
-#: Seconds by which a standby may be behind when it is to take over: its source takes no writes for as long.
-BEHIND_S = 30
+#: The maximum replication lag for a switchover, in seconds. Writes are blocked until the standby catches up.
+MAX_LAG_S = 30
 
 
 @dataclass(frozen=True)
 class DesiredPromotion:
-    """Whether it is to take over, and how; and who is to wait for it: ``CLUSTER/DATABASE`` of the standby."""
+    """The takeover mode (``no``, ``switch`` or ``lost``), and the standby's ``CLUSTER/DATABASE``."""
 
     params: Params
     how: str
@@ -33,14 +33,13 @@ class DesiredPromotion:
 
 
 class TakeOver(Step[Pair, DesiredPromotion]):
-    """Make the standby the cluster that takes the writes; its source is fenced first, or given up.
+    """Promote the standby to accept writes. Its source is first fenced, or else treated as lost.
 
     Raises:
-        OutOfOrder: It follows no one.
-        WorldError: Its source still takes writes and is to be given up, or does not answer and is to be fenced; or it
-            is too far behind.
+        OutOfOrder: This cluster is not replicating.
+        WorldError: A lost source still accepts writes, a source to fence does not respond, or the lag is too high.
         ConfirmationMissing: ``confirm`` is not ``PROMOTE``.
-        WaitTimeout: What the source has committed does not arrive; then the source takes writes again.
+        WaitTimeout: The source's commits do not arrive. The source is then made writable again.
     """
 
     name = "take over"
@@ -49,7 +48,7 @@ class TakeOver(Step[Pair, DesiredPromotion]):
         return len(book.params.members())
 
     def observe(self, book: Book) -> Pair:
-        return look_at(book)
+        return observe_pair(book)
 
     def want(self, book: Book, seen: Pair) -> DesiredPromotion:
         return DesiredPromotion(
@@ -60,58 +59,55 @@ class TakeOver(Step[Pair, DesiredPromotion]):
         if wanted.how == "no" or (seen.row is not None and not seen.row.wanted):
             return []
         source = seen.source.owner
-        # One that was fenced for a takeover that did not come about, since the other one was lost then, takes its place
-        # back.
+        # A source that was fenced for a switchover may take over again if its standby was lost meanwhile.
         if seen.row is None or not (seen.row.follows or wanted.how == "lost"):
             raise OutOfOrder(
                 f"this cluster is not replicating from {source}, so it cannot take over",
                 where=f"cluster {wanted.params.cluster}",
                 wanted=f"a standby of {source}",
-                seen=f"elected member: {seen.here.holder(wanted.params) or 'none'}",
+                seen=f"elected member: {seen.standby.writer_node(wanted.params) or 'none'}",
                 next="swarmbook standby PARAMS",
             )
         changes = []
         if wanted.how == "switch":
             seen.require_same_history()
-            _require_close(wanted, seen)
-            assert seen.there is not None
-            if not _waits_for(seen.there, wanted.owner):
+            _require_low_lag(wanted, seen)
+            assert seen.upstream is not None
+            if not _is_fenced_for(seen.upstream, wanted.owner):
                 changes.append(Change("cluster", Action.FENCE_SOURCE, (source,)))
             because = "nothing is lost"
         else:
-            if seen.there is not None and seen.there.open:
+            if seen.upstream is not None and seen.upstream.writable:
                 raise WorldError(
                     f"{source} still accepts writes, so it cannot be treated as lost",
-                    where=", ".join(seen.there.open),
+                    where=", ".join(seen.upstream.writable),
                     wanted="no source member that accepts writes",
-                    seen=f"writable on {', '.join(seen.there.open)}",
+                    seen=f"writable on {', '.join(seen.upstream.writable)}",
                     next="swarmbook standby PARAMS --take-over switch",
                     code=Code.STANDBY_LAGS,
                 )
-            because = (
-                f"the source's commits after transaction {seen.arrived} are lost unless they have already been received"
-            )
+            because = f"the source's commits after transaction {seen.last_applied} are lost unless they have already been received"
         return [*changes, Change("cluster", Action.TAKE_OVER, (source, wanted.how), Word.PROMOTE, because)]
 
     def apply(self, book: Book, wanted: DesiredPromotion, seen: Pair, changes: list[Change]) -> None:
         source, row = seen.source, seen.row
         assert row is not None
         with Todo(changes) as todo:
-            fences = todo.take(Action.FENCE_SOURCE)
+            must_fence = todo.take(Action.FENCE_SOURCE)
             for change in todo.take(Action.TAKE_OVER):
                 if change.things[1] == "switch":
-                    _switch(book, seen, wanted, bool(fences))
+                    _switch_over(book, seen, wanted, bool(must_fence))
                 else:
-                    _arrived(book, source.domain, 0, wanted)
-                put_row(book, seen.here, Row(row.source, row.hosts, row.login, row.start, wanted=False))
+                    _wait_until_applied(book, source.domain, 0, wanted)
+                write_source_row(book, seen.standby, Row(row.source, row.hosts, row.login, row.start, wanted=False))
 
-        def done() -> tuple[bool, str]:
-            here, _ = side_of(book, gtid_number(book.params))
-            return len(here.open) == 1, f"open: {', '.join(here.open) or 'none'}"
+        def poll() -> tuple[bool, str]:
+            standby, _ = observe_side(book, gtid_number(book.params))
+            return len(standby.writable) == 1, f"open: {', '.join(standby.writable) or 'none'}"
 
         wait_for(
             "one member of the standby accepts writes",
-            done,
+            poll,
             timeout_s=book.params.wait_timeout,
             where=f"cluster {book.cluster.name}",
             next="swarmbook status PARAMS; then repeat the command, which resumes where it stopped",
@@ -119,24 +115,33 @@ class TakeOver(Step[Pair, DesiredPromotion]):
         )
 
     def verify(self, wanted: DesiredPromotion, seen: Pair) -> list[Check]:
-        here, row = seen.here, seen.row
+        standby, row = seen.standby, seen.row
         if row is None or row.wanted:
             return [
-                Check("cluster", "takes writes", "no: it is a standby", "no" if not here.open else "yes", not here.open)
+                Check(
+                    "cluster",
+                    "takes writes",
+                    "no: it is a standby",
+                    "no" if not standby.writable else "yes",
+                    not standby.writable,
+                )
             ]
-        holder = here.holder(wanted.params)
-        one = [holder] == here.open
-        opened = ", ".join(member_name(wanted.params, node) for node in here.open) or "none"
-        rows = [Check("cluster", "takes writes", "the writer alone", opened, one)]
-        there = seen.there
-        if there is None:
+        writer_node = standby.writer_node(wanted.params)
+        only_writer = [writer_node] == standby.writable
+        writable_members = ", ".join(member_name(wanted.params, node) for node in standby.writable) or "none"
+        rows = [Check("cluster", "takes writes", "the writer alone", writable_members, only_writer)]
+        upstream = seen.upstream
+        if upstream is None:
             rows.append(Check("cluster", f"{seen.source.owner} takes writes", "no", "does not answer", True))
         else:
-            # One that is lost, and comes back, does not know that it was: said here, and each time that this is looked
-            # at.
+            # A lost source that comes back does not know about the takeover, so report it on every verification.
             rows.append(
                 Check(
-                    "cluster", f"{seen.source.owner} takes writes", "no", ", ".join(there.open) or "no", not there.open
+                    "cluster",
+                    f"{seen.source.owner} takes writes",
+                    "no",
+                    ", ".join(upstream.writable) or "no",
+                    not upstream.writable,
                 )
             )
         return rows
@@ -145,16 +150,16 @@ class TakeOver(Step[Pair, DesiredPromotion]):
 take_over = TakeOver()
 
 
-def _waits_for(there: Side, owner: str) -> bool:
-    """Tell whether the source is fenced for this standby already."""
-    row = there.row
+def _is_fenced_for(upstream: Side, owner: str) -> bool:
+    """Tell whether the source is already fenced for this standby."""
+    row = upstream.row
     return row is not None and row.wanted and row.source == owner
 
 
-def _require_close(wanted: DesiredPromotion, seen: Pair) -> None:
-    """Refuse to fence a source that this standby could not soon stand in for."""
-    source, there, here = seen.source.owner, seen.there, seen.here
-    if there is None:
+def _require_low_lag(wanted: DesiredPromotion, seen: Pair) -> None:
+    """Refuse to fence the source unless the standby can catch up quickly."""
+    source, upstream, standby = seen.source.owner, seen.upstream, seen.standby
+    if upstream is None:
         raise WorldError(
             f"{source} does not respond, so it cannot be made read-only",
             where=f"cluster {seen.source.params.cluster}",
@@ -163,15 +168,15 @@ def _require_close(wanted: DesiredPromotion, seen: Pair) -> None:
             next="bring the source back; or, if it is permanently lost: swarmbook standby PARAMS --take-over lost",
             code=Code.STANDBY_CANNOT_READ,
         )
-    holder = here.holder(wanted.params)
-    replica = here.says[holder].replica if holder in here.says else None
-    if replica is None or replica.state != "runs" or (replica.seconds or 0) > BEHIND_S:
+    writer_node = standby.writer_node(wanted.params)
+    replica = standby.agents[writer_node].replica if writer_node in standby.agents else None
+    if replica is None or replica.state != "runs" or (replica.seconds or 0) > MAX_LAG_S:
         seconds = "" if replica is None or replica.seconds is None else f", {replica.seconds} s behind"
         raise WorldError(
             f"the standby is stopped or too far behind {source}, "
             "and a switchover would block writes until it caught up; nothing was changed",
-            where=holder or ", ".join(here.members),
-            wanted=f"a running replica that is at most {BEHIND_S} s behind",
+            where=writer_node or ", ".join(standby.members),
+            wanted=f"a running replica that is at most {MAX_LAG_S} s behind",
             seen=(replica.state + seconds + (f": {replica.error}" if replica.error else ""))
             if replica
             else "no replica",
@@ -180,40 +185,46 @@ def _require_close(wanted: DesiredPromotion, seen: Pair) -> None:
         )
 
 
-def _switch(book: Book, seen: Pair, wanted: DesiredPromotion, fences: bool) -> None:
-    """Fence the source, and wait for all that it has committed; where that does not come, it takes writes again."""
-    assert seen.there is not None
-    with away(book, seen.source) as other, other.cluster.lock(f"{book.phase}: {wanted.owner} takes over"):
+def _switch_over(book: Book, seen: Pair, wanted: DesiredPromotion, must_fence: bool) -> None:
+    """Fence the source and wait for all its commits. On failure, make the source writable again."""
+    assert seen.upstream is not None
+    with (
+        source_book(book, seen.source) as source_side,
+        source_side.cluster.lock(f"{book.phase}: {wanted.owner} takes over"),
+    ):
         try:
-            if fences:
-                # What this cluster has written until now is its own affair: the other one, as its standby, begins
-                # behind that.
-                own = gtid_number(book.params)
-                put_row(
-                    other,
-                    seen.there,
-                    Row(wanted.owner, start=f"{own}-{own}-{seen.here.own}", history=seen.here.history),
+            if must_fence:
+                # When the source becomes the standby, it must skip this cluster's earlier transactions.
+                last_own_seqno = gtid_number(book.params)
+                write_source_row(
+                    source_side,
+                    seen.upstream,
+                    Row(
+                        wanted.owner,
+                        start=f"{last_own_seqno}-{last_own_seqno}-{seen.standby.last_own_seqno}",
+                        history=seen.standby.history,
+                    ),
                 )
-            last = _fenced(other, seen)
-            _arrived(book, seen.source.domain, last, wanted)
+            last = _wait_until_fenced(source_side, seen)
+            _wait_until_applied(book, seen.source.domain, last, wanted)
         except (SwarmbookError, KeyboardInterrupt):
-            put_row(other, seen.there, Row(wanted.owner, wanted=False))
+            write_source_row(source_side, seen.upstream, Row(wanted.owner, wanted=False))
             raise
 
 
-def _fenced(other: Book, seen: Pair) -> int:
-    """Wait until no member of the source takes writes; return the number of its last transaction."""
+def _wait_until_fenced(source_side: Book, seen: Pair) -> int:
+    """Wait until the source is read-only, and return the sequence number of its last transaction."""
 
-    def done() -> tuple[bool, str | int]:
-        there, why = side_of(other, seen.source.domain)
-        if there.open or not there.members:
-            return False, f"open: {', '.join(there.open)}; {why}"
-        return True, there.own
+    def poll() -> tuple[bool, str | int]:
+        upstream, why = observe_side(source_side, seen.source.domain)
+        if upstream.writable or not upstream.members:
+            return False, f"open: {', '.join(upstream.writable)}; {why}"
+        return True, upstream.last_own_seqno
 
     last = wait_for(
         f"{seen.source.owner} is read-only",
-        done,
-        timeout_s=other.params.wait_timeout,
+        poll,
+        timeout_s=source_side.params.wait_timeout,
         where=f"cluster {seen.source.params.cluster}",
         next=f"swarmbook status {typed(seen.source.file)}",
         first_s=0.1,
@@ -221,21 +232,23 @@ def _fenced(other: Book, seen: Pair) -> int:
     return int(last)
 
 
-def _arrived(book: Book, domain: int, last: int, wanted: DesiredPromotion) -> None:
-    """Wait until a number is here, and all that was received is applied."""
+def _wait_until_applied(book: Book, domain: int, last: int, wanted: DesiredPromotion) -> None:
+    """Wait until the standby has applied transaction ``last`` and everything that it has received."""
 
-    def done() -> tuple[bool, str]:
-        here, _ = side_of(book, gtid_number(book.params))
-        holder = here.says.get(here.holder(wanted.params))
+    def poll() -> tuple[bool, str]:
+        standby, _ = observe_side(book, gtid_number(book.params))
+        writer_node = standby.agents.get(standby.writer_node(wanted.params))
         received = (
-            number_in(holder.replica.received, domain) if holder is not None and holder.replica is not None else 0
+            number_in(writer_node.replica.received, domain)
+            if writer_node is not None and writer_node.replica is not None
+            else 0
         )
-        has, goal = number_in(here.has, domain), max(last, received)
-        return has >= goal, f"transaction {has} of {goal}"
+        position, goal = number_in(standby.position, domain), max(last, received)
+        return position >= goal, f"transaction {position} of {goal}"
 
     wait_for(
         "the standby has applied all of the source's transactions",
-        done,
+        poll,
         timeout_s=book.params.wait_timeout,
         where=f"cluster {book.cluster.name}",
         next="swarmbook explain standby-lags",

@@ -4,7 +4,7 @@ import pytest
 
 from swarmbook.agent.client import Client, ServerError
 from swarmbook.agent.events import Event, Events, to_record, to_restore
-from swarmbook.components.galera.events import run_once
+from swarmbook.components.galera.events import check_events
 
 EVENT, ALTERED = Event("61", "65", 100), Event("61", "65", 101)
 UNKNOWN = "SLAVESIDE_DISABLED"
@@ -44,13 +44,13 @@ def test_only_changes_are_recorded():
     ],
 )
 def test_verify_requires_each_enabled_event_to_run_on_exactly_one_member(statuses, on, ok, seen):
-    (check,) = run_once({f"sw{n}": (("app.e", status, on),) for n, status in enumerate(statuses)})
+    (check,) = check_events({f"sw{n}": (("app.e", status, on),) for n, status in enumerate(statuses)})
     assert check.ok is ok and seen in check.seen
 
 
 def test_a_missing_response_is_not_treated_as_no_events():
-    assert run_once({"sw1": ()}) == []
-    assert [check.ok for check in run_once({"sw1": None})] == [False]
+    assert check_events({"sw1": ()}) == []
+    assert [check.ok for check in check_events({"sw1": None})] == [False]
 
 
 def test_restoring_is_repeated_after_a_timeout(monkeypatch):

@@ -18,7 +18,7 @@ from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.components.endpoint import switch
 from swarmbook.components.endpoint.haproxy import haproxy_cfg
 from swarmbook.components.firewall.ports import Users, wanted_ports
-from swarmbook.components.galera.agents import AgentStatus, read_says, writer_among
+from swarmbook.components.galera.agents import AgentStatus, parse_agent_status, writer_among
 from swarmbook.diagnosis.endpoint import role_of
 from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params
@@ -171,7 +171,7 @@ def test_a_wish_that_the_writer_dropped_is_not_waited_for(monkeypatch: pytest.Mo
 
     looks = iter([says(""), says("galera-sw2"), says("")])
     monkeypatch.setattr(switch, "ask_agents", lambda *_, **__: next(looks))
-    monkeypatch.setattr(switch, "_KNOWN_S", -1.0)
+    monkeypatch.setattr(switch, "_STATUS_DELAY_S", -1.0)
     book = SimpleNamespace(params=Params(), cluster=SimpleNamespace(name="lab"), fleet=MagicMock())
     with raises(Code.WRITER_NOT_SYNCED, "the switchover was cancelled"):
         switch.switch_writer(cast("Book", book), "sw2")
@@ -180,8 +180,8 @@ def test_a_wish_that_the_writer_dropped_is_not_waited_for(monkeypatch: pytest.Mo
 def test_an_agent_of_an_older_image_says_nothing_of_a_wish() -> None:
     said = {"writer": True, "reader": True, "read_only": False, "state": "Synced", "term": 4, "writer_is": "galera-sw1"}
     facts = {"container": ["c" * 64], "says": [json.dumps(said)]}
-    older = read_says(facts)
-    newer = read_says({**facts, "says": [json.dumps({**said, "asked": "galera-sw2"})]})
+    older = parse_agent_status(facts)
+    newer = parse_agent_status({**facts, "says": [json.dumps({**said, "asked": "galera-sw2"})]})
     assert older is not None and older.asked is None
     assert newer is not None and newer.asked == "galera-sw2"
 

@@ -10,15 +10,15 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.components.galera.agents import AgentStatus, Replica
-from swarmbook.components.galera.replication_source import Source, gtid_number, login_at
+from swarmbook.components.galera.replication_source import Source, gtid_number, replication_login
 from swarmbook.components.galera.users import Login
 from swarmbook.model.change import Action, Word
 from swarmbook.params import Params
 from swarmbook.phases.standby.pair import Pair, Side
 from swarmbook.phases.standby.probe import Member, Row, read_member
 from swarmbook.phases.standby.step import DesiredReplication as Following
-from swarmbook.phases.standby.step import Follow, start_of
-from swarmbook.phases.standby.take_over import BEHIND_S, TakeOver
+from swarmbook.phases.standby.step import Follow, start_position
+from swarmbook.phases.standby.take_over import MAX_LAG_S, TakeOver
 from swarmbook.phases.standby.take_over import DesiredPromotion as Taking
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
@@ -32,21 +32,23 @@ HERE = Params(
 A, B = gtid_number(THERE), gtid_number(HERE)
 SOURCE = Source(THERE, Cluster("far", Path("/nowhere")), Path("far.yaml"))
 OWNER = SOURCE.owner
-NAME, SUBJECT = login_at(HERE)
+NAME, SUBJECT = replication_login(HERE)
 LOGIN = Login(subject=f"/CN={SUBJECT}")
 FOLLOWS = Row(OWNER, "", NAME, f"{A}-{A}-5")
 
 
-def says(**changes: object) -> AgentStatus:
+def agents(**changes: object) -> AgentStatus:
     return replace(AgentStatus("c" * 64, reader=True, state="Synced", term=3, writer_is="galera-n1"), **changes)  # type: ignore[arg-type]
 
 
-def pair(*, row: Row | None = None, origin: str = "", here: str = "", there: str | None = f"{A}-{A}-9,100007-{A}-2", **more: object) -> Pair:  # fmt: skip
-    standby = Side({"n1": says(replica=Replica("runs", 0), follows=OWNER)}, {"n1": Member(here, "", row, origin)}, B)
+def pair(*, row: Row | None = None, origin: str = "", standby: str = "", upstream: str | None = f"{A}-{A}-9,100007-{A}-2", **more: object) -> Pair:  # fmt: skip
+    standby = Side(
+        {"n1": agents(replica=Replica("runs", 0), follows=OWNER)}, {"n1": Member(standby, "", row, origin)}, B
+    )
     source = (
         None
-        if there is None
-        else Side({"f1": says(writer=True, read_only=False, writer_is="galera-f1")}, {"f1": Member(there)}, A)
+        if upstream is None
+        else Side({"f1": agents(writer=True, read_only=False, writer_is="galera-f1")}, {"f1": Member(upstream)}, A)
     )
     return Pair(SOURCE, standby, source, LOGIN, **more)  # type: ignore[arg-type]
 
@@ -64,7 +66,7 @@ def test_two_clusters_count_in_domains_of_their_own() -> None:
 
 
 def test_a_fresh_standby_begins_where_its_backup_ends() -> None:
-    assert start_of(pair(origin=f"{A}-{A}-5")) == f"{A}-{A}-5,100007-{A}-2"
+    assert start_position(pair(origin=f"{A}-{A}-5")) == f"{A}-{A}-5,100007-{A}-2"
     changes = Follow().plan(wanted(), pair(origin=f"{A}-{A}-5"))
     assert [change.action for change in changes] == [Action.FOLLOW] and not any(change.word for change in changes)
 
@@ -85,29 +87,29 @@ def test_what_does_not_fit_is_not_followed(seen: Pair, why: str) -> None:
 
 def test_a_row_that_came_with_the_sources_backup_says_nothing() -> None:
     old = Row("near/galera", wanted=False)
-    assert start_of(pair(origin=f"{A}-{A}-5", row=old)).startswith(f"{A}-{A}-5")
+    assert start_position(pair(origin=f"{A}-{A}-5", row=old)).startswith(f"{A}-{A}-5")
 
 
 def test_one_that_was_fenced_goes_on_behind_what_is_the_others() -> None:
     """What this cluster has committed is not asked for again; of the other one, what has come from there before."""
     fenced = Row(OWNER, start=f"{A}-{A}-3")
-    seen = pair(row=fenced, here=f"{B}-{B}-40", there=f"{A}-{A}-9,{B}-{B}-38")
-    assert start_of(seen) == f"{A}-{A}-3,{B}-{B}-38"
-    assert start_of(pair(row=fenced, here=f"{A}-{A}-7,{B}-{B}-40", there=f"{A}-{A}-9,{B}-{B}-38")).startswith(
-        f"{A}-{A}-7"
-    )
+    seen = pair(row=fenced, standby=f"{B}-{B}-40", upstream=f"{A}-{A}-9,{B}-{B}-38")
+    assert start_position(seen) == f"{A}-{A}-3,{B}-{B}-38"
+    assert start_position(
+        pair(row=fenced, standby=f"{A}-{A}-7,{B}-{B}-40", upstream=f"{A}-{A}-9,{B}-{B}-38")
+    ).startswith(f"{A}-{A}-7")
 
 
 def test_where_it_is_followed_already_nothing_is_done() -> None:
     row = replace(FOLLOWS, hosts="10.0.0.1:3306")
     same = replace(wanted(), row=replace(wanted().row, hosts="10.0.0.1:3306"))
     assert Follow().plan(same, pair(row=row)) == []
-    assert Follow().plan(same, pair(row=row, there=None)) == [], "a source that is away may come back"
+    assert Follow().plan(same, pair(row=row, upstream=None)) == [], "a source that is away may come back"
     moved = Follow().plan(replace(same, row=replace(same.row, hosts="10.0.0.9:3306")), pair(row=row))
     assert [change.action for change in moved] == [Action.FOLLOW]
     with pytest.raises(WorldError, match="none of its members is serving"):
-        Follow().plan(same, pair(there=None))
-    assert Follow().plan(wanted("lost"), pair(row=row, there=None)) == []
+        Follow().plan(same, pair(upstream=None))
+    assert Follow().plan(wanted("lost"), pair(row=row, upstream=None)) == []
 
 
 ROW = replace(FOLLOWS, hosts="10.0.0.1:3306")
@@ -120,14 +122,14 @@ def test_a_takeover_by_switch() -> None:
         (Action.TAKE_OVER, Word.PROMOTE),
     ]
     begun = pair(row=ROW)
-    assert begun.there is not None
-    waits = replace(begun, there=replace(begun.there, members={"f1": Member("", "", Row("near/galera"))}))
+    assert begun.upstream is not None
+    waits = replace(begun, upstream=replace(begun.upstream, members={"f1": Member("", "", Row("near/galera"))}))
     assert [change.action for change in TakeOver().plan(takes("switch"), waits)] == [Action.TAKE_OVER], "fenced before"
     with pytest.raises(WorldError, match="does not respond"):
-        TakeOver().plan(takes("switch"), pair(row=ROW, there=None))
-    for replica in (None, Replica("stopped"), Replica("runs", BEHIND_S + 1)):
+        TakeOver().plan(takes("switch"), pair(row=ROW, upstream=None))
+    for replica in (None, Replica("stopped"), Replica("runs", MAX_LAG_S + 1)):
         late = pair(row=ROW)
-        late = replace(late, here=replace(late.here, says={"n1": says(replica=replica)}))
+        late = replace(late, standby=replace(late.standby, agents={"n1": agents(replica=replica)}))
         with pytest.raises(WorldError, match="stopped or too far behind"):
             TakeOver().plan(takes("switch"), late)
 
@@ -135,8 +137,8 @@ def test_a_takeover_by_switch() -> None:
 def test_a_source_with_a_new_history_is_refused() -> None:
     def seen(recorded: str, current: str) -> Pair:
         found = pair(row=replace(ROW, history=recorded))
-        assert found.there is not None
-        return replace(found, there=replace(found.there, members={"f1": Member("", history=current)}))
+        assert found.upstream is not None
+        return replace(found, upstream=replace(found.upstream, members={"f1": Member("", history=current)}))
 
     with raises(Code.STANDBY_DIVERGED, "swarmbook backup far.yaml", "swarmbook explain standby-diverged"):
         Follow().plan(wanted(), seen("old", "new"))
@@ -147,7 +149,7 @@ def test_a_source_with_a_new_history_is_refused() -> None:
 
 
 def test_a_takeover_by_loss() -> None:
-    (change,) = TakeOver().plan(takes("lost"), pair(row=ROW, there=None, here=f"{A}-{A}-7"))
+    (change,) = TakeOver().plan(takes("lost"), pair(row=ROW, upstream=None, standby=f"{A}-{A}-7"))
     assert (change.action, change.word) == (Action.TAKE_OVER, Word.PROMOTE) and "after transaction 7 are lost" in change.because  # fmt: skip
     with pytest.raises(WorldError, match="cannot be treated as lost"):
         TakeOver().plan(takes("lost"), pair(row=ROW))
@@ -157,7 +159,7 @@ def test_who_follows_no_one_takes_no_place() -> None:
     for row, how in ((None, "switch"), (None, "lost"), (Row(OWNER), "switch")):
         with pytest.raises(OutOfOrder, match="is not replicating from"):
             TakeOver().plan(takes(how), pair(row=row))
-    (change,) = TakeOver().plan(takes("lost"), pair(row=Row(OWNER), there=None))
+    (change,) = TakeOver().plan(takes("lost"), pair(row=Row(OWNER), upstream=None))
     assert change.word is Word.PROMOTE, "it was fenced, and the other one is lost: it takes its place back"
     assert TakeOver().plan(takes("no"), pair(row=ROW)) == []
     assert TakeOver().plan(takes("switch"), pair(row=replace(ROW, wanted=False))) == [], "it has it"
@@ -165,7 +167,7 @@ def test_who_follows_no_one_takes_no_place() -> None:
 
 def test_after_a_takeover_the_other_one_is_held_to_it() -> None:
     seen = pair(row=replace(ROW, wanted=False))
-    open_ = replace(seen, here=replace(seen.here, says={"n1": says(writer=True, read_only=False)}))
+    open_ = replace(seen, standby=replace(seen.standby, agents={"n1": agents(writer=True, read_only=False)}))
     checks = {check.name: check.ok for check in TakeOver().verify(takes("switch"), open_)}
     assert checks == {"takes writes": True, f"{OWNER} takes writes": False}
 

@@ -15,8 +15,8 @@ from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.cli import main
 from swarmbook.cli.workload import words
-from swarmbook.components.workload.connections import Direct, ThroughSsh, login_of, of_role
-from swarmbook.components.workload.folder import claimed, keep_figures, last, made, mark_removed
+from swarmbook.components.workload.connections import DirectConnector, ThroughSsh, login_of, of_role
+from swarmbook.components.workload.folder import claimed, create_run_folder, last, mark_removed, save_figures
 from swarmbook.components.workload.run import _rows, figures_table, picture
 from swarmbook.model.phases import PHASES, Kind
 from swarmbook.params import Params
@@ -103,12 +103,12 @@ def test_one_application_at_a_time(home: Path) -> None:
 def test_the_one_that_ran_last_is_found(home: Path) -> None:
     with raises(Code.OUT_OF_ORDER, "swarmbook use PARAMS"):
         last("lab")
-    first, second = made("lab"), made("lab")
+    first, second = create_run_folder("lab"), create_run_folder("lab")
     with raises(Code.OUT_OF_ORDER):
         last("lab")
-    keep_figures(second, {})
+    save_figures(second, {})
     assert last("lab") == second, "the other one did not come to its end"
-    keep_figures(first, {})
+    save_figures(first, {})
     assert last("lab").parent == first.parent
     mark_removed("lab")
     with raises(Code.OUT_OF_ORDER, "already been removed"):
@@ -119,7 +119,7 @@ def test_it_goes_by_the_published_port_or_through_ssh(open_book: Callable[..., B
     by_ssh = of_role(open_book("09"), "writer")
     assert [type(door) for door in by_ssh] == [ThroughSsh] * 4 and by_ssh[0].name == "sw1"
     direct = of_role(open_book("09", endpoint_writer_port=3307), "writer")
-    assert [type(door) for door in direct] == [Direct] * 4
+    assert [type(door) for door in direct] == [DirectConnector] * 4
     assert type(of_role(open_book("09", endpoint_writer_port=3307), "reader")[0]) is ThroughSsh
 
 

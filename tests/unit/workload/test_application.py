@@ -16,15 +16,15 @@ from swarmbook.base.errors import ForeignData, WorldError
 from swarmbook.workload import accounts
 from swarmbook.workload.accounts import (
     ACCOUNTS,
-    EACH,
+    INITIAL_BALANCE,
     MARK,
     TABLES,
     TOTAL,
     Bank,
     Transfer,
+    plan_transfer,
     prepare,
     read_bank,
-    settled,
 )
 from swarmbook.workload.application import Application
 from swarmbook.workload.figures import columns, figures, gaps, percentile, writers
@@ -119,8 +119,8 @@ class MemorySession(Session):
         self.pending = []
 
 
-def client(world: Memory, over: threading.Event | None = None) -> Client:
-    return Client([world], 0, over or threading.Event(), lambda member: None)
+def client(world: Memory, stopping: threading.Event | None = None) -> Client:
+    return Client([world], 0, stopping or threading.Event(), lambda member: None)
 
 
 @pytest.fixture
@@ -215,9 +215,9 @@ def test_a_planted_duplicate_is_found(at: int, tmp_path_factory: pytest.TempPath
 
 @given(account=st.integers(0, ACCOUNTS - 1), more=st.integers(-500, 500).filter(bool))
 def test_a_changed_total_is_found(account: int, more: int) -> None:
-    held = dict.fromkeys(range(ACCOUNTS), EACH)
+    held = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
     assert judge([], Bank(held, ())).holds
-    verdict = judge([], Bank({**held, account: EACH + more}, ()))
+    verdict = judge([], Bank({**held, account: INITIAL_BALANCE + more}, ()))
     assert not verdict.holds and verdict.total == TOTAL + more and verdict.balances == (account,)
 
 
@@ -236,11 +236,11 @@ def test_an_account_that_is_gone_is_found(worked: tuple[list[Journal], Bank]) ->
 def test_what_no_one_sent_is_found(worked: tuple[list[Journal], Bank]) -> None:
     kept, bank = worked
     writer, number, sent = bank.transfers[3]
-    for strange in ((1, 999, sent), (9, 1, sent), (writer, number, replace(sent, amount=sent.amount + 1))):
-        rest = [row for row in bank.transfers if row[:2] != strange[:2]]
-        assert judge(kept, replace(bank, transfers=(*rest, strange))).strange == (strange[:2],)
+    for unexpected in ((1, 999, sent), (9, 1, sent), (writer, number, replace(sent, amount=sent.amount + 1))):
+        sleep = [row for row in bank.transfers if row[:2] != unexpected[:2]]
+        assert judge(kept, replace(bank, transfers=(*sleep, unexpected))).unexpected == (unexpected[:2],)
     undone = [replace(kept[0], acknowledged=frozenset(), undone=kept[0].acknowledged), kept[1]]
-    assert len(judge(undone, bank).strange) == 20, "what is known not to have been done must not be there"
+    assert len(judge(undone, bank).unexpected) == 20, "what is known not to have been done must not be there"
 
 
 # -- the journal -------------------------------------------------------------------------------------------------------
@@ -249,7 +249,7 @@ def test_what_no_one_sent_is_found(worked: tuple[list[Journal], Bank]) -> None:
 def lines(folder: Path, world: Memory | None = None) -> bytes:
     keeper = JournalWriter(folder / "writer-1.jsonl", 1)
     writer = Writer(1, client(world or Memory()), keeper, Tally(), 0.0)
-    (world or Memory()).balances = dict.fromkeys(range(ACCOUNTS), EACH)
+    (world or Memory()).balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
     for number in range(1, 6):
         writer.transfer(number)
     keeper.close()
@@ -258,7 +258,7 @@ def lines(folder: Path, world: Memory | None = None) -> bytes:
 
 def test_a_journal_is_read_back(tmp_path: Path) -> None:
     world = Memory()
-    world.balances = dict.fromkeys(range(ACCOUNTS), EACH)
+    world.balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
     found = read(lines(tmp_path, world), "x")
     assert found.writer == 1 and found.acknowledged == {1, 2, 3, 4, 5} and found.ended and not found.unknown
     with pytest.raises(FileExistsError):
@@ -267,7 +267,7 @@ def test_a_journal_is_read_back(tmp_path: Path) -> None:
 
 def test_a_journal_that_ends_too_soon_is_read_as_far_as_it_goes(tmp_path: Path) -> None:
     world = Memory()
-    world.balances = dict.fromkeys(range(ACCOUNTS), EACH)
+    world.balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
     data = lines(tmp_path, world)
     for length in range(len(data)):
         found = read(data[:length], "x")
@@ -278,7 +278,7 @@ def test_a_journal_that_ends_too_soon_is_read_as_far_as_it_goes(tmp_path: Path) 
 
 def test_a_journal_that_was_changed_is_refused(tmp_path: Path) -> None:
     world = Memory()
-    world.balances = dict.fromkeys(range(ACCOUNTS), EACH)
+    world.balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
     whole = lines(tmp_path, world).splitlines(keepends=True)
     for at in range(len(whole) - 1):
         for changed in (
@@ -297,7 +297,7 @@ def test_a_journal_that_was_changed_is_refused(tmp_path: Path) -> None:
 
 @given(st.dictionaries(st.integers(0, 1), st.integers(0, 2000), min_size=2), st.integers(1, 10))
 def test_no_account_falls_below_zero(held: dict[int, int], wish: int) -> None:
-    transfer = settled(0, 1, wish, held)
+    transfer = plan_transfer(0, 1, wish, held)
     assert {transfer.source, transfer.target} == {0, 1} and 0 <= transfer.amount <= min(wish, held[transfer.source])
 
 
@@ -340,7 +340,7 @@ def test_the_application_starts_and_stops(tmp_path: Path) -> None:
     application.prepare()
     heard: list[Counters] = []
     with application:
-        application.go_on(0.3, heard.append, 0.1)
+        application.run_for(0.3, heard.append, 0.1)
     seen = application.seen()
     assert heard and len(seen.commits) >= len(heard[-1].commits) > 0 and seen.reads
     kept = journals(tmp_path)
@@ -356,7 +356,7 @@ def test_a_fault_of_our_own_ends_it_and_is_raised(tmp_path: Path) -> None:
 
     application = Application([Broken()], [Broken()], tmp_path, 2)
     with pytest.raises(ZeroDivisionError), application:
-        application.go_on(30, lambda seen: None)
+        application.run_for(30, lambda seen: None)
 
 
 COMMITS = st.lists(
@@ -396,10 +396,10 @@ def test_a_client_goes_on_to_the_next_door_and_gives_up() -> None:
     going = Client([Shut(), Memory()], 0, threading.Event(), met.append)
     going.session()
     assert met == ["galera-memory"]
-    over = threading.Event()
-    over.set()
+    stopping = threading.Event()
+    stopping.set()
     with pytest.raises(Failed):
-        Client([Shut()], 0, over, met.append).session()
+        Client([Shut()], 0, stopping, met.append).session()
 
 
 def test_a_table_of_someone_elses_is_not_removed() -> None:

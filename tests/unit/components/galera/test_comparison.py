@@ -11,7 +11,7 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.comparison import Comparison
 from swarmbook.components.galera.digests import Reading, parse
-from swarmbook.components.galera.diverged import forked_in, forked_rows
+from swarmbook.components.galera.diverged import diverged_datadir_checks, forked_in
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.probe import Refused
 
@@ -83,7 +83,7 @@ def test_a_diverged_data_directory_fails_and_so_does_an_unreadable_folder(tmp_pa
     def check(folder: Path) -> tuple[bool, str, Code]:
         probe = forked_in(str(folder))
         done = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=True)
-        (row,) = forked_rows(str(folder), {"sw1": probe.answer(done.stdout, "sw1")})
+        (row,) = diverged_datadir_checks(str(folder), {"sw1": probe.answer(done.stdout, "sw1")})
         return row.ok, row.seen, row.code
 
     (tmp_path / "forks").touch()

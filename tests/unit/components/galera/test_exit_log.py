@@ -11,7 +11,7 @@ import pytest
 
 import swarmbook
 from swarmbook.book.book import Book
-from swarmbook.components.galera.exit_log import _REFUSES, last_words
+from swarmbook.components.galera.exit_log import _UNFINISHED_BOOTSTRAP, exit_reason
 
 WHY = "galera: ERROR: init.d/10-app.sql ended with exit code 1"
 #: As the image's entrypoint says it.
@@ -28,7 +28,7 @@ def said_by(logs: dict[str, str]) -> str:
         return SimpleNamespace(stdout=done.stdout)
 
     params = SimpleNamespace(mariadb_cluster_name="galera")
-    return last_words(cast(Book, SimpleNamespace(params=params, fleet={"n1": SimpleNamespace(run=run)})), "n1")
+    return exit_reason(cast(Book, SimpleNamespace(params=params, fleet={"n1": SimpleNamespace(run=run)})), "n1")
 
 
 @pytest.mark.parametrize(
@@ -47,4 +47,4 @@ def test_the_reason_is_found(logs: dict[str, str], said: str) -> None:
 
 def test_the_image_says_it_in_these_words() -> None:
     entrypoint = Path(swarmbook.__file__).parent / "agent/bootstrap.py"
-    assert _REFUSES in entrypoint.read_text()
+    assert _UNFINISHED_BOOTSTRAP in entrypoint.read_text()

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.option_files import server
+from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.components.galera.settings import settings_of
 from swarmbook.params import Params
 from swarmbook.params.server_settings import as_entries
@@ -74,7 +74,7 @@ def test_empty_values_in_the_parameters() -> None:
 
 def test_the_temporary_server_gets_a_quoted_value_in_an_option_file(tmp_path: Path) -> None:
     """On the command line, the quotes would become part of the value."""
-    script = str(server(params_for(tmp_path, READ["quotes"][0]), []))
+    script = str(temporary_server_script(params_for(tmp_path, READ["quotes"][0]), []))
     written, _, started = script.partition("exec mariadbd")
     assert 'sql_mode="ANSI,NO_ZERO_DATE"' in written and "sql_mode" not in started
 

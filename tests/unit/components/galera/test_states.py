@@ -13,7 +13,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.galera import states as galera_states
 from swarmbook.components.galera.probe import Galera, Member, Wsrep
-from swarmbook.components.galera.states import course, read_shifts, states_shown
+from swarmbook.components.galera.states import read_shifts, show_state_timeline, timeline
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 
@@ -45,7 +45,7 @@ def test_founding_and_joining() -> None:
         ],
         "sw2": [(NOON + 5, "Joiner"), (NOON + 8, "Joined"), (NOON + 8.2, "Synced")],
     }
-    assert course(samples, shifts) == [
+    assert timeline(samples, shifts) == [
         (0, "sw1", "not running"), (1, "sw1", "starting"), (2, "sw1", "Joined"), (NOON + 2.1 - NOON, "sw1", "Synced"), (4, "sw2", "starting"), (5, "sw2", "Joiner"),
         (NOON + 5.2 - NOON, "sw1", "Donor"), (6, "sw1", "Joined"), (NOON + 6.1 - NOON, "sw1", "Synced"), (8, "sw2", "Joined"), (NOON + 8.2 - NOON, "sw2", "Synced"),
         (9, "sw2", "Synced"),
@@ -60,7 +60,7 @@ def test_a_member_that_was_there_before() -> None:
         "sw2": [],
         "sw3": [(NOON + 1, "Joiner"), (NOON + 3, "Synced")],
     }
-    lanes = course(samples, shifts)
+    lanes = timeline(samples, shifts)
     assert [(at, state) for at, name, state in lanes if name == "sw1"] == [(0, "Synced"), (1, "Donor"), (2, "Synced")]
     assert [(at, state) for at, name, state in lanes if name == "sw3"] == [
         (0, "starting"),
@@ -73,14 +73,14 @@ def test_a_member_that_was_there_before() -> None:
 
 def test_without_logs_it_is_as_it_was_seen() -> None:
     samples = [(NOON, "sw1", "starting"), (NOON + 2, "sw1", "Synced")]
-    assert course(samples, {}) == [(0, "sw1", "starting"), (2, "sw1", "Synced"), (2, "sw1", "Synced")]
+    assert timeline(samples, {}) == [(0, "sw1", "starting"), (2, "sw1", "Synced"), (2, "sw1", "Synced")]
 
 
 @pytest.fixture
 def shown(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     pictures: list[str] = []
     monkeypatch.setattr(galera_states, "show_picture", lambda svg, words: pictures.append(svg))
-    monkeypatch.setattr(galera_states, "_ask", lambda book, since: {"sw1": [(time.time() + 1, "Donor")]})
+    monkeypatch.setattr(galera_states, "_logged_changes", lambda book, since: {"sw1": [(time.time() + 1, "Donor")]})
     return pictures
 
 
@@ -91,7 +91,7 @@ def test_it_is_drawn_however_the_step_ends_and_nobody_is_asked_after_an_interrup
     home: Path, shown: list[str], error: BaseException | None, asks: bool
 ) -> None:
     book = Book("07", Params(), cluster=Cluster("lab"))
-    with contextlib.suppress(WorldError, KeyboardInterrupt), states_shown(book):
+    with contextlib.suppress(WorldError, KeyboardInterrupt), show_state_timeline(book):
         book.samples.append((time.time(), "sw1", "starting"))
         if error is not None:
             raise error
@@ -99,7 +99,7 @@ def test_it_is_drawn_however_the_step_ends_and_nobody_is_asked_after_an_interrup
 
 
 def test_nothing_is_drawn_where_nobody_was_waited_for(home: Path, shown: list[str]) -> None:
-    with states_shown(Book("07", Params(), cluster=Cluster("lab"))):
+    with show_state_timeline(Book("07", Params(), cluster=Cluster("lab"))):
         pass
     assert shown == []
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.tables import Table, replicated, tables_of
+from swarmbook.components.galera.tables import Table, check_replicated, tables_of
 from swarmbook.params import Params
 from swarmbook.phases.galera.conversion import Unconverted, convert
 from swarmbook.testing.errors import raises
@@ -29,13 +29,13 @@ M, P = Table("app", "m", "MyISAM"), Table("app", "p", "InnoDB")
     ],
 )
 def test_the_check(found, known, one_writer, fine, seen):
-    check = replicated(found, known, one_writer=one_writer)
+    check = check_replicated(found, known, one_writer=one_writer)
     assert check.ok is fine and seen in check.seen
 
 
 def test_an_interrupted_conversion_fails_the_check():
     found = tables_of("galera_sw1").answer('rows\n ["app", "m__swarmbook", "InnoDB", true]\n whole\n', "sw1")
-    check = replicated(found, [], one_writer=True)
+    check = check_replicated(found, [], one_writer=True)
     assert (check.ok, check.seen) == (False, "app.m (conversion not finished)")
 
 

@@ -13,7 +13,15 @@ from swarmbook.base.secrets import Secret, mask
 from swarmbook.book.book import Book
 from swarmbook.components.galera.catalog import Catalog
 from swarmbook.components.galera.sql import VERIFIER
-from swarmbook.components.galera.users import ED25519, NATIVE, Login, Logins, logins_of, password_hash, statements
+from swarmbook.components.galera.users import (
+    ED25519,
+    NATIVE,
+    Login,
+    Logins,
+    account_statements,
+    logins_of,
+    password_hash,
+)
 from swarmbook.model.change import Action
 from swarmbook.params import Params, load_params, params_from_record
 from swarmbook.params.accounts import PRIVILEGES
@@ -90,7 +98,7 @@ def wanted_by(book: Book) -> dict[str, Login]:
 def test_the_statements_make_what_is_wanted_and_read_the_same_again(open_book: Callable[..., Book]) -> None:
     book = open_book("07", mariadb_user="my_app", mariadb_database="my_app", mariadb_admin="dba")
     made = wanted_by(book)
-    sql = statements(made, ["root"])
+    sql = account_statements(made, ["root"])
     assert sql.splitlines()[0] == "DROP USER IF EXISTS 'root'@'%';"
     assert f"CREATE USER IF NOT EXISTS '{VERIFIER}'@'%' IDENTIFIED BY '' REQUIRE SUBJECT '/CN=operator';" in sql
     assert "GRANT ALL PRIVILEGES ON `swarmbook\\_verify`.* TO 'swarmbook'@'%';" in sql, "and on nothing else"
@@ -168,7 +176,7 @@ def test_a_password_that_was_replaced_lets_in_beside_the_new_one(open_book: Call
     (book.cluster.secrets_folder / "galera-password.earlier").write_text("the one before\n")
     login = wanted_by(book)["app"]
     assert len(login.hashes) == 2
-    sql = statements({"app": login}, [])
+    sql = account_statements({"app": login}, [])
     earlier = password_hash(ED25519, Secret("p", "the one before"))
     assert sql.splitlines()[1].count(f"{ED25519} USING '") == 2
     assert f"{ED25519} USING '{earlier}' OR {ED25519} USING '{login.last}' REQUIRE SSL" in sql, "some clients try once"

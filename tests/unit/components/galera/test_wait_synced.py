@@ -53,7 +53,7 @@ def around(monkeypatch: pytest.MonkeyPatch) -> Around:
     found = Around()
     monkeypatch.setattr(wait_synced, "api", lambda book, name: found)
     monkeypatch.setattr(wait_synced, "ask_members", found.ask_members)
-    monkeypatch.setattr(wait_synced, "last_words", lambda book, name: "no space left on device")
+    monkeypatch.setattr(wait_synced, "exit_reason", lambda book, name: "no space left on device")
     return found
 
 
@@ -67,25 +67,25 @@ def test_members_are_asked_once_consul_calls_all_of_them_well(around: Around) ->
     waits = awaited(around)
     for passing in ([], ["sw1"], ["sw1", "sw9"]):
         around.passing = passing
-        assert not waits._settled()[0]
+        assert not waits._poll()[0]
     assert around.asked == []
     around.passing = ["sw2", "sw1"]
-    assert waits._settled()[0]
+    assert waits._poll()[0]
     assert around.asked == ["sw1", "sw2"]
 
 
 def test_members_are_asked_where_consul_does_not_answer(around: Around) -> None:
     around.passing = None
-    assert awaited(around)._settled()[0]
+    assert awaited(around)._poll()[0]
 
 
 def test_a_task_that_fails_calls_for_a_close_look(around: Around) -> None:
     waits = awaited(around, founder="sw1")
     around.members = {"sw1": Member(ended=frozenset({"c1"})), "sw2": Member(running=True)}
-    assert not waits._settled()[0]
+    assert not waits._poll()[0]
     around.failed = frozenset({"task"})
     with pytest.raises(WorldError, match="failed to bootstrap") as failure:
-        waits._settled()
+        waits._poll()
     assert failure.value.seen == "no space left on device"
 
 
@@ -93,11 +93,11 @@ def test_a_joiner_may_fail_now_and_then(around: Around) -> None:
     waits = awaited(around)
     around.failed = frozenset({"task"})
     around.members = {"sw1": Member(ended=frozenset({"c1"})), "sw2": Member(running=True)}
-    assert not waits._settled()[0]
+    assert not waits._poll()[0]
     around.failed = frozenset({"task", "another"})
     around.members = {"sw1": Member(ended=frozenset(f"c{number}" for number in range(4)))}
     with pytest.raises(WorldError, match="failed to join"):
-        waits._settled()
+        waits._poll()
 
 
 def test_members_rest_only_if_consul_stays_wrong(around: Around, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -108,6 +108,6 @@ def test_members_rest_only_if_consul_stays_wrong(around: Around, monkeypatch: py
     waits, asked = awaited(around), []
     for seconds in (0, 0.1, 1.0, 1.9, 0.2):
         waited.append(seconds)
-        waits._settled()
+        waits._poll()
         asked.append(len(around.asked))
     assert asked == [2, 4, 6, 6, 8]
