@@ -22,8 +22,7 @@ from swarmbook.runner.forks import start_ahead
 
 __all__ = ["main"]
 
-#: The modules that hold the commands. One is imported when one of its commands is meant: the shell's Tab would
-#: otherwise wait for all.
+#: The commands in each module. A module is imported only when one of its commands is used, to keep tab completion fast.
 _MODULES = {
     "run": ("approve", "cancel", "destroy", "plan", "rebuild", "run", "verify"),
     "batch": ("batch",),
@@ -48,30 +47,31 @@ _MODULES = {
 }
 
 
-#: The commands that always run notebooks, and whose own modules take as long to import as the notebooks' do.
-_RUNS = ("rebuild", "replace", "restore", "run", "scale", "verify")
+#: The commands that always run notebooks. Their kernel parent process is started early, so that its imports overlap
+#: with theirs.
+_NOTEBOOK_COMMANDS = ("rebuild", "replace", "restore", "run", "scale", "verify")
 
 
 class _Commands(MutableMapping[str, click.Command]):
-    """The commands by name; the module of one is imported when it is read."""
+    """The commands by name. A command's module is imported on first access."""
 
     def __init__(self) -> None:
         self._modules = {name: module for module, names in _MODULES.items() for name in names}
-        self._read: dict[str, click.Command] = {}
+        self._loaded: dict[str, click.Command] = {}
 
     def __getitem__(self, name: str) -> click.Command:
-        if name not in self._read:
+        if name not in self._loaded:
             module = import_module(f"swarmbook.cli.{self._modules[name]}")
-            found = [each for each in vars(module).values() if isinstance(each, click.Command)]
-            self._read |= {each.name: each for each in found if each.name in _MODULES[self._modules[name]]}
-        return self._read[name]
+            commands = [each for each in vars(module).values() if isinstance(each, click.Command)]
+            self._loaded |= {each.name: each for each in commands if each.name in _MODULES[self._modules[name]]}
+        return self._loaded[name]
 
     def __setitem__(self, name: str, command: click.Command) -> None:
-        self._modules[name], self._read[name] = "", command
+        self._modules[name], self._loaded[name] = "", command
 
     def __delitem__(self, name: str) -> None:
         del self._modules[name]
-        self._read.pop(name, None)
+        self._loaded.pop(name, None)
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._modules)
@@ -81,24 +81,24 @@ class _Commands(MutableMapping[str, click.Command]):
 
 
 class _Group(click.Group):
-    """Turns every error into one message and its exit code; a traceback only on request."""
+    """Converts every error into one message and an exit code. A traceback is shown only with --debug."""
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find the command; where it will need kernels, the process that they come from starts first."""
-        if args[0] in _RUNS and not ctx.resilient_parsing and not {"-h", "--help"} & set(args):
+        """Find the command. If it will need notebook kernels, start their parent process first."""
+        if args[0] in _NOTEBOOK_COMMANDS and not ctx.resilient_parsing and not {"-h", "--help"} & set(args):
             start_ahead()
         return super().resolve_command(ctx, args)
 
     def invoke(self, ctx: click.Context) -> Any:
         try:
-            with handled():  # `kill` and a closed terminal end a command as Ctrl-C does: it puts away what it has open
+            with handled():  # SIGTERM and SIGHUP end a command like Ctrl-C, with its cleanup
                 return super().invoke(ctx)
-        except (KeyboardInterrupt, click.Abort):  # the second one: at a question
+        except (KeyboardInterrupt, click.Abort):  # click raises Abort at a prompt
             say("interrupted", err=True)
             ctx.exit(130)
-        except BrokenPipeError:  # who reads our output has gone; click ends in silence
+        except BrokenPipeError:  # the reader has closed the pipe; click exits silently
             raise
         except (click.exceptions.Exit, click.ClickException):
             raise

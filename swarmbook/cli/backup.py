@@ -20,8 +20,8 @@ from swarmbook.model.checks import CheckTable
 from swarmbook.model.pitr import read_moment, shown
 from swarmbook.params import Params, params_from_record
 
-#: Less than a minute: cron starts the next one then, whether or not this one has ended.
-_PATIENCE_S = 50
+#: Less than a minute, because cron starts the next run then, even if this one has not finished.
+_ARCHIVE_TIMEOUT_S = 50
 
 
 @click.command(epilog=example("swarmbook backup params/lab.yaml"))
@@ -73,12 +73,12 @@ def archive(params: Params, as_json: bool) -> None:
     book = Book("26", params)
     hooks, database = hooks_of(params, book.cluster.root), params.mariadb_cluster_name
 
-    def ended(trouble: str, said: str) -> None:
-        for line in report(hooks, book.cluster.folder, database, "archive", trouble, said, params.wait_timeout):
+    def notify(problem: str, message: str) -> None:
+        for line in report(hooks, book.cluster.folder, database, "archive", problem, message, params.wait_timeout):
             say(line, err=True)
 
     try:
-        rows = archived(book, _PATIENCE_S)
+        rows = archived(book, _ARCHIVE_TIMEOUT_S)
         if not rows:
             raise OutOfOrder(
                 "binary logging is disabled, so there is nothing to archive",
@@ -87,18 +87,18 @@ def archive(params: Params, as_json: bool) -> None:
                 next="set mariadb_binlog_days, then run: swarmbook run PARAMS --from 07",
             )
     except SwarmbookError as error:
-        ended(error.code.value, error.what)
+        notify(error.code.value, error.what)
         raise
     finally:
         book.close()
-    wrong = [row for row in rows if not row.ok]
-    ended(
-        ", ".join(row.name for row in wrong),
-        "; ".join("{0}: {2}".format(*row.displayed()) for row in wrong) or "working again",
+    failed = [row for row in rows if not row.ok]
+    notify(
+        ", ".join(row.name for row in failed),
+        "; ".join("{0}: {2}".format(*row.displayed()) for row in failed) or "working again",
     )
     table = CheckTable(rows)
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
-    sys.exit(1 if wrong else 0)
+    sys.exit(1 if failed else 0)
 
 
 @click.command("find-statement", epilog=example("swarmbook find-statement params/lab.yaml 'DROP TABLE orders'"))
@@ -142,20 +142,27 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
     book, owner = Book("27", params), owner or params.restore_cluster
     try:
         contents = contents_of(book, required=True)
-        whose = f"{owner or params.cluster}/{params.mariadb_cluster_name}"
-        pieces = [piece for piece in contents.pieces if piece.owner == whose] if contents else []
-        found = list(find_statements(repository_of(book), pieces, text, limit, start))
+        database_id = f"{owner or params.cluster}/{params.mariadb_cluster_name}"
+        segments = [segment for segment in contents.pieces if segment.owner == database_id] if contents else []
+        statements = list(find_statements(repository_of(book), segments, text, limit, start))
     finally:
         book.close()
     file, of = typed(current_file()), f" --of {typed(owner)}" if owner else ""
     if as_json:
-        say(json.dumps([{**asdict(one), "started": one.started.isoformat()} for one in found], indent=2))
+        say(
+            json.dumps(
+                [{**asdict(statement), "started": statement.started.isoformat()} for statement in statements], indent=2
+            )
+        )
     else:
-        for one in found:
-            say(f"{shown(one.started)}, GTID {one.gtid}: {one.statement}")
-            say(f"  to restore the point before it: swarmbook restore {file}{of} --to {one.before}")
-    if not found:
-        say(f"No archived statement of {whose} matches. To add recent commits, run: swarmbook archive {file}", err=True)
+        for statement in statements:
+            say(f"{shown(statement.started)}, GTID {statement.gtid}: {statement.statement}")
+            say(f"  to restore the point before it: swarmbook restore {file}{of} --to {statement.before}")
+    if not statements:
+        say(
+            f"No archived statement of {database_id} matches. To add recent commits, run: swarmbook archive {file}",
+            err=True,
+        )
         sys.exit(1)
 
 

@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from swarmbook.runner.batch import Outcome
 
 
-#: Lines of a command's last words that are shown, where it left no run that says more.
-_LAST_WORDS = 12
+#: How many of a command's last stderr lines are shown if it produced no run result.
+_STDERR_TAIL_LINES = 12
 
 
 @click.command(epilog=example("swarmbook batch params/*.yaml --jobs 3"))
@@ -81,63 +81,70 @@ def batch(
     """
     from swarmbook.runner.batch import Job, Outcome, run_jobs
 
-    wanted = _read(files, given, only)
+    clusters = _load_files(files, given, only)
     refused: dict[str, Outcome] = {}
-    with tempfile.TemporaryDirectory(prefix="swarmbook-") as aside:
-        held: dict[str, tuple[str, ...]] = {}
+    with tempfile.TemporaryDirectory(prefix="swarmbook-") as folder:
+        plan_options: dict[str, tuple[str, ...]] = {}
         if what == "run":
             plans = {}
-            for name, (_, params) in wanted.items():
+            for name, (_, params) in clusters.items():
                 try:
                     plans.update(_to_approve(params, only))
-                except (
-                    SwarmbookError
-                ) as error:  # a cluster that cannot be looked at is no reason to leave out the others
+                except SwarmbookError as error:  # one unreachable cluster must not stop the others
                     refused[name] = Outcome(name, error.exit_code, 0.1, err=f"{type(error).__name__}: {error}")
-            for name, why in _refused(plans, each=each, yes=yes, digests=digests, err=as_json).items():
-                refused[name] = Outcome(name, why.exit_code, 0.1, err=f"{type(why).__name__}: {why}")
-            held = {name: _apply(plan, Path(aside)) for name, plan in plans.items()}
-        options = [word for one in given for word in (OPTION, one)]
+            for name, refusal in _collect_approvals(plans, each=each, yes=yes, digests=digests, err=as_json).items():
+                refused[name] = Outcome(name, refusal.exit_code, 0.1, err=f"{type(refusal).__name__}: {refusal}")
+            plan_options = {name: _save_approved(plan, Path(folder)) for name, plan in plans.items()}
+        options = [word for override in given for word in (OPTION, override)]
         options += ["--reason", reason] if reason and what != "plan" else []
         started = [
-            Job(name, (what, path, *options, "--json", *held.get(name, () if only is None else ("--only", only))))
-            for name, (path, _) in wanted.items()
+            Job(
+                name,
+                (what, path, *options, "--json", *plan_options.get(name, () if only is None else ("--only", only))),
+            )
+            for name, (path, _) in clusters.items()
             if name not in refused
         ]
-        done = {outcome.cluster: outcome for outcome in run_jobs(started, jobs, lambda line: say(line, err=as_json))}
-    _show([{**done, **refused}[name] for name in wanted], {name: path for name, (path, _) in wanted.items()}, as_json)
+        finished = {
+            outcome.cluster: outcome for outcome in run_jobs(started, jobs, lambda line: say(line, err=as_json))
+        }
+    _show(
+        [{**finished, **refused}[name] for name in clusters],
+        {name: path for name, (path, _) in clusters.items()},
+        as_json,
+    )
 
 
-def _read(files: Sequence[str], given: Sequence[str], only: str | None) -> dict[str, tuple[str, Params]]:
-    """Read all files before anything runs: by the cluster's name, its file and its parameters."""
-    found: dict[str, tuple[str, Params]] = {}
-    wrong = []
+def _load_files(files: Sequence[str], given: Sequence[str], only: str | None) -> dict[str, tuple[str, Params]]:
+    """Load all files before anything runs, and return each cluster's file and parameters by its name."""
+    clusters: dict[str, tuple[str, Params]] = {}
+    errors = []
     for path in files:
         try:
             params = load_params(path, given=given, notebook=only)
         except ParameterError as error:
-            wrong.append(str(error))
+            errors.append(str(error))
             continue
-        if params.cluster in found:
+        if params.cluster in clusters:
             raise UsageError(
                 f"two files name the cluster {params.cluster}; nothing was changed",
-                where=f"{found[params.cluster][0]}, {path}",
+                where=f"{clusters[params.cluster][0]}, {path}",
                 wanted="one file for each cluster",
                 next="omit one of the files, or change its cluster name",
             )
-        found[params.cluster] = (path, params)
-    if wrong:
+        clusters[params.cluster] = (path, params)
+    if errors:
         raise ParameterError(
-            f"{many(len(wrong), 'parameter file')} cannot be used; nothing was changed",
+            f"{many(len(errors), 'parameter file')} cannot be used; nothing was changed",
             wanted=f"{many(len(files), 'file')} without errors",
-            seen="\n".join(wrong),
+            seen="\n".join(errors),
             next="correct the errors above and run again",
         )
-    return found
+    return clusters
 
 
 def _to_approve(params: Params, only: str | None) -> dict[str, Plan]:
-    """Plan what has to be approved of a cluster, if anything has to."""
+    """Return a cluster's plan by its name if the plan needs approval; otherwise an empty mapping."""
     numbers = selected(params, None, None, only) if only is not None else whole_run(params)
     if not wants_approval(params, numbers):
         return {}
@@ -146,34 +153,34 @@ def _to_approve(params: Params, only: str | None) -> dict[str, Plan]:
     return {params.cluster: plan} if plan.words() else {}
 
 
-def _refused(
+def _collect_approvals(
     plans: Mapping[str, Plan], *, each: bool, yes: bool, digests: Sequence[str], err: bool
 ) -> dict[str, SwarmbookError]:
-    """Ask for approval of the plans; return why, for those that were not approved.
+    """Ask for approval of the plans, and return an error for each plan that was not approved.
 
     Raises:
-        UsageError: A digest is that of none.
-        ConfirmationMissing: All were asked for together, and not approved.
+        UsageError: A digest matches no plan.
+        ConfirmationMissing: The combined plan was not approved.
     """
     if not plans:
         return {}
-    together = _together(plans)
+    combined = _combine(plans)
     if digests:
-        if strangers := [d for d in digests if not any(p.approved_by(d) for p in (together, *plans.values()))]:
+        if unknown := [d for d in digests if not any(p.approved_by(d) for p in (combined, *plans.values()))]:
             raise UsageError(
                 "an approval is for a different plan; nothing was changed",
-                wanted="\n".join([f"{together.digest} for all", *(f"{p.digest} for {n}" for n, p in plans.items())]),
-                seen=", ".join(strangers),
+                wanted="\n".join([f"{combined.digest} for all", *(f"{p.digest} for {n}" for n, p in plans.items())]),
+                seen=", ".join(unknown),
                 next="review the new plans (swarmbook batch PARAMS... --what plan), and approve their digests",
                 code=Code.APPROVED_ANOTHER_PLAN,
             )
-        if any(together.approved_by(digest) for digest in digests):
+        if any(combined.approved_by(digest) for digest in digests):
             return {}
         plans = {name: plan for name, plan in plans.items() if not any(plan.approved_by(d) for d in digests)}
-        return {name: _missing(name, plan) for name, plan in plans.items()}
+        return {name: _not_confirmed(name, plan) for name, plan in plans.items()}
     if not each:
-        say(f"digest {together.digest}", err=err)
-        approve(together, yes=yes, digest=None, err=err)
+        say(f"digest {combined.digest}", err=err)
+        approve(combined, yes=yes, digest=None, err=err)
         return {}
     refused: dict[str, SwarmbookError] = {}
     for name, plan in plans.items():
@@ -185,7 +192,7 @@ def _refused(
     return refused
 
 
-def _missing(name: str, plan: Plan) -> ConfirmationMissing:
+def _not_confirmed(name: str, plan: Plan) -> ConfirmationMissing:
     return ConfirmationMissing(
         "not confirmed; nothing was changed",
         where=f"cluster {name}",
@@ -194,8 +201,8 @@ def _missing(name: str, plan: Plan) -> ConfirmationMissing:
     )
 
 
-def _together(plans: Mapping[str, Plan]) -> Plan:
-    """Return one plan that stands for all: its digest holds theirs."""
+def _combine(plans: Mapping[str, Plan]) -> Plan:
+    """Combine the plans into one, whose digest covers all of their digests."""
     steps = [
         replace(step, changes=tuple(replace(change, host=f"{name} {change.host}") for change in step.changes))
         for name, plan in plans.items()
@@ -206,8 +213,8 @@ def _together(plans: Mapping[str, Plan]) -> Plan:
     return Plan(", ".join(plans), digests, {}, tuple(steps), tuple(costs))
 
 
-def _apply(plan: Plan, folder: Path) -> tuple[str, ...]:
-    """Write the approved part of a plan, and return the options that hold a run to it."""
+def _save_approved(plan: Plan, folder: Path) -> tuple[str, ...]:
+    """Save the approved part of a plan, and return the options that restrict a run to it."""
     part = plan.approved_part()
     file = folder / f"{plan.cluster}.json"
     part.save(file)
@@ -215,23 +222,23 @@ def _apply(plan: Plan, folder: Path) -> tuple[str, ...]:
 
 
 def _show(outcomes: Sequence[Outcome], files: Mapping[str, str], as_json: bool) -> None:
-    """Print what became of all, and end the program with the exit code."""
+    """Print all results, and exit with the highest exit code."""
     from swarmbook.model.checks import Table
 
     results = {outcome.cluster: _result(outcome) for outcome in outcomes}
     if as_json:
-        said = [
+        entries = [
             {
                 "cluster": o.cluster,
                 "status": o.status,
                 "exit_code": o.exit_code,
                 "seconds": o.seconds,
                 "result": results[o.cluster],
-                "error": "" if results[o.cluster] else _last_words(o),
+                "error": "" if results[o.cluster] else _stderr_tail(o),
             }
             for o in outcomes
         ]
-        say(json.dumps(said, indent=2))
+        say(json.dumps(entries, indent=2))
     else:
         rows = [
             [
@@ -239,26 +246,26 @@ def _show(outcomes: Sequence[Outcome], files: Mapping[str, str], as_json: bool) 
                 o.status if o.exit_code == 0 else o.status.upper(),
                 _changes(results[o.cluster]),
                 f"{o.seconds:.0f}",
-                _where(o, results[o.cluster]),
+                _location(o, results[o.cluster]),
             ]
             for o in outcomes
         ]
         say("\n" + Table(["cluster", "result", "changes", "seconds", "record or plan"], rows).to_text(screen()))
         for outcome in outcomes:
             if outcome.status not in (states.COMPLETED, states.NOT_RUN):
-                why = with_file(_why(outcome, results[outcome.cluster]), files[outcome.cluster])
-                say(f"\n{outcome.cluster}:\n{why}")
+                reason = with_file(_failure_reason(outcome, results[outcome.cluster]), files[outcome.cluster])
+                say(f"\n{outcome.cluster}:\n{reason}")
     codes = [outcome.exit_code for outcome in outcomes]
     sys.exit(Interrupted.exit_code if Interrupted.exit_code in codes else max(codes))
 
 
 def _result(outcome: Outcome) -> dict[str, Any]:
-    """Read what a command printed: a run's result, a plan, or nothing."""
+    """Parse a command's JSON output, which is a run's result or a plan; empty if there is none."""
     try:
-        found = json.loads(outcome.out)
+        data = json.loads(outcome.out)
     except ValueError:
         return {}
-    return found if isinstance(found, dict) else {}
+    return data if isinstance(data, dict) else {}
 
 
 def _changes(result: Mapping[str, Any]) -> str:
@@ -267,21 +274,21 @@ def _changes(result: Mapping[str, Any]) -> str:
     return str(result.get("changes", ""))
 
 
-def _where(outcome: Outcome, result: Mapping[str, Any]) -> str:
+def _location(outcome: Outcome, result: Mapping[str, Any]) -> str:
     if "folder" in result:
         return os.path.relpath(str(result["folder"]))
     return f"{DIGEST}{hashlib.sha256(outcome.out.encode()).hexdigest()}" if "steps" in result else ""
 
 
-def _why(outcome: Outcome, result: Mapping[str, Any]) -> str:
-    """Say why a command failed: what ended its notebooks, or its last words."""
+def _failure_reason(outcome: Outcome, result: Mapping[str, Any]) -> str:
+    """Explain a command's failure from its notebooks' errors, or else from its last stderr lines."""
     errors = [
         f"  {chapter['number']} {chapter['name']}: {chapter['error']['ename']}: {cut(chapter['error']['evalue'], 600)}"
         for chapter in result.get("chapters", ())
         if chapter.get("error")
     ]
-    return "\n".join(errors) or "\n".join(f"  {line}" for line in _last_words(outcome).splitlines())
+    return "\n".join(errors) or "\n".join(f"  {line}" for line in _stderr_tail(outcome).splitlines())
 
 
-def _last_words(outcome: Outcome) -> str:
-    return "\n".join(outcome.err.strip().splitlines()[-_LAST_WORDS:])
+def _stderr_tail(outcome: Outcome) -> str:
+    return "\n".join(outcome.err.strip().splitlines()[-_STDERR_TAIL_LINES:])

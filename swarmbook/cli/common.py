@@ -55,7 +55,7 @@ def read_params(file: str, *, names_cluster: bool = False, given: Sequence[str] 
     If ``-p`` overrides the cluster, hints keep the placeholder, because the file alone would select a different
     cluster.
     """
-    use_file("" if any(one.startswith("cluster=") for one in given) else file)
+    use_file("" if any(override.startswith("cluster=") for override in given) else file)
     context = click.get_current_context(silent=True)
     return load_params(
         file, names_cluster=names_cluster, given=given, notebook=context.params.get("only") if context else None
@@ -63,17 +63,17 @@ def read_params(file: str, *, names_cluster: bool = False, given: Sequence[str] 
 
 
 def screen() -> int:
-    """Return how many characters fit into a line of the terminal; 0 where the output goes elsewhere."""
+    """Return the terminal's width in characters; 0 if the output is not a terminal."""
     return shutil.get_terminal_size().columns if sys.stdout.isatty() else 0
 
 
 def with_named_cluster(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the argument PARAMS to a command that destroys: the file has to name the cluster."""
+    """Add the PARAMS argument to a destructive command, and require the file to name its cluster."""
     return _with_parameters(command, names_cluster=True)
 
 
 def with_parameters(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the argument PARAMS, read and checked before anything else."""
+    """Add the PARAMS argument, which is loaded and validated before the command runs."""
     return _with_parameters(command, names_cluster=False)
 
 
@@ -106,15 +106,7 @@ without_option = click.option(
 
 
 def require_machines(params: Params, verb: str) -> None:
-    """Refuse a command for what stands where nothing does.
-
-    Args:
-        params: The parameters.
-        verb: The command's name.
-
-    Raises:
-        OutOfOrder: The cluster has no machines.
-    """
+    """Raise :class:`OutOfOrder` if the cluster has no machines. ``verb`` is the command's name."""
     from swarmbook.state.cluster import Cluster
 
     if not Cluster(params.cluster).exists():
@@ -141,7 +133,7 @@ with_json = click.option("--json", "as_json", is_flag=True, help="Print the resu
 
 
 def open_book(params: Params) -> Any:
-    """Open the book on these parameters, in no phase."""
+    """Open the book with these parameters, outside any phase."""
     from swarmbook.book.book import Book
 
     return Book("", params)

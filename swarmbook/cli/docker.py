@@ -14,7 +14,7 @@ from swarmbook.base.errors import OutOfOrder
 from swarmbook.base.text import typed
 from swarmbook.cli.common import example, say, with_json
 from swarmbook.cli.completion import node_names
-from swarmbook.cli.status import one_node, the_cluster, which_cluster
+from swarmbook.cli.status import cluster_option, find_node, select_cluster
 from swarmbook.docker.local import NODE_ENGINE, OWN_ENGINE, VARIABLES, own_environment
 from swarmbook.model.node import Node
 from swarmbook.state.cluster import Cluster
@@ -22,7 +22,7 @@ from swarmbook.state.cluster import Cluster
 
 @click.command(epilog=example('eval "$(swarmbook env sw1)" && docker node ls'))
 @click.argument("node", shell_complete=node_names)
-@which_cluster
+@cluster_option
 @click.option("--unset", is_flag=True, help="Print the commands that unset the variables.")
 @with_json
 def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
@@ -40,22 +40,22 @@ def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
     if unset:
         values["DOCKER_HOST"] = before or None
     else:
-        found = the_cluster(cluster, node)
-        to = one_node(found, node)
-        if not to.tunnel and _reached(to, port := _api_port(found, to)):
-            leads_to = f"tcp://{to.private_address}:{port}"
-            values |= {"DOCKER_TLS_VERIFY": "1", "DOCKER_CERT_PATH": str(_certificates(found))}
+        selected = select_cluster(cluster, node)
+        target = find_node(selected, node)
+        if not target.tunnel and _is_reachable(target, port := _api_port(selected, target)):
+            docker_host = f"tcp://{target.private_address}:{port}"
+            values |= {"DOCKER_TLS_VERIFY": "1", "DOCKER_CERT_PATH": str(_write_certificates(selected))}
         else:
-            leads_to = f"unix://{socket_path(found.name, node)}"
-            hint = f"# first, in a separate terminal: swarmbook tunnel {node} --cluster {found.name}\n"
-        # By the last two swarmbook itself knows that it is not meant to go there.
-        values |= {"DOCKER_HOST": leads_to, NODE_ENGINE: leads_to, OWN_ENGINE: before}
+            docker_host = f"unix://{socket_path(selected.name, node)}"
+            hint = f"# first, in a separate terminal: swarmbook tunnel {node} --cluster {selected.name}\n"
+        # The last two variables let swarmbook recognize this DOCKER_HOST and keep using the local engine.
+        values |= {"DOCKER_HOST": docker_host, NODE_ENGINE: docker_host, OWN_ENGINE: before}
         hint += f'# eval "$(swarmbook env {node})"'
     if as_json:
         say(json.dumps(values, indent=2))
         return
-    if gone := [name for name, value in values.items() if value is None]:
-        say(f"unset {' '.join(gone)}")
+    if to_unset := [name for name, value in values.items() if value is None]:
+        say(f"unset {' '.join(to_unset)}")
     for name, value in values.items():
         if value is not None:
             say(f"export {name}={shlex.quote(value)}")
@@ -64,7 +64,7 @@ def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
 
 
 def _api_port(cluster: Cluster, node: Node) -> int:
-    """Ask the node: a cluster's folder does not hold its parameters."""
+    """Ask the node for its API port, because the cluster's folder does not store the parameters."""
     from swarmbook.components.engine.probe import API_PORT
     from swarmbook.model.transcript import Transcript
     from swarmbook.ssh.hosts import Host
@@ -80,17 +80,17 @@ def _api_port(cluster: Cluster, node: Node) -> int:
     return port
 
 
-def _reached(node: Node, port: int) -> bool:
+def _is_reachable(node: Node, port: int) -> bool:
     try:
-        # Its certificate names this address, and not the one at which a lab publishes its port.
+        # The engine's certificate contains this address, but not the one at which a lab publishes the port.
         socket.create_connection((node.private_address, port), timeout=1).close()
     except OSError:
         return False
     return True
 
 
-def _certificates(cluster: Cluster) -> str:
-    """Write the files that the docker command looks for, by its names."""
+def _write_certificates(cluster: Cluster) -> str:
+    """Write the TLS files under the names that the docker command expects, and return their directory."""
     from swarmbook.base.files import write_atomic, write_private
     from swarmbook.state.pki import CertificateAuthority, Purpose, operator
 
@@ -101,18 +101,18 @@ def _certificates(cluster: Cluster) -> str:
             where=str(folder),
             next="swarmbook run PARAMS --from 03",
         )
-    engines = CertificateAuthority(folder, "")
-    ours = operator(engines)
+    ca = CertificateAuthority(folder, "")
+    client = operator(ca)
     files = cluster.folder / "docker"
-    write_atomic(files / "ca.pem", engines.bundle)
-    write_private(files / "key.pem", ours.key)
-    write_atomic(files / "cert.pem", ours.certificate)
+    write_atomic(files / "ca.pem", ca.bundle)
+    write_private(files / "key.pem", client.key)
+    write_atomic(files / "cert.pem", client.certificate)
     return str(files)
 
 
 @click.command(epilog=example("swarmbook tunnel sw1"))
 @click.argument("node", shell_complete=node_names)
-@which_cluster
+@cluster_option
 def tunnel(node: str, cluster: str | None) -> None:
     """Forward a node's Docker API to a local socket over SSH.
 
@@ -122,9 +122,9 @@ def tunnel(node: str, cluster: str | None) -> None:
     from swarmbook.model.transcript import Transcript
     from swarmbook.ssh.hosts import Host
 
-    found = the_cluster(cluster, node)
-    host = Host(one_node(found, node), found, Transcript())
-    path = socket_path(found.name, node)
+    selected = select_cluster(cluster, node)
+    host = Host(find_node(selected, node), selected, Transcript())
+    path = socket_path(selected.name, node)
     with serve(path, host):
         say(f"forwarding the Docker API of {node}: export DOCKER_HOST=unix://{typed(path)}")
         say("Press Ctrl-C to stop.")

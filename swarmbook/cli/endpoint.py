@@ -26,15 +26,15 @@ def endpoint(params: Params, as_json: bool) -> None:
     require_machines(params, "endpoint")
     book = open_book(params)
     try:
-        writer, found = ways(book)
+        writer, addresses = ways(book)
     finally:
         book.close()
     if as_json:
-        said = {role: way.to_json() for role, way in found.items()}
-        said["writer"]["member"] = writer or None
-        say(json.dumps(said, indent=2))
+        data = {role: address.to_json() for role, address in addresses.items()}
+        data["writer"]["member"] = writer or None
+        say(json.dumps(data, indent=2))
     else:
-        say("\n".join(endpoint_lines(writer, found)))
+        say("\n".join(endpoint_lines(writer, addresses)))
 
 
 @click.command("switch-writer", epilog=example("swarmbook switch-writer params/lab.yaml sw2"))
@@ -53,12 +53,12 @@ def switch_writer(params: Params, node: str, as_json: bool) -> None:
     book = open_book(params)
     try:
         with book.cluster.lock("switch-writer"):
-            done = switch(book, node)
+            result = switch(book, node)
     finally:
         book.close()
     if as_json:
-        say(json.dumps({"before": done.before, "after": done.after, "seconds": round(done.seconds, 3)}))
-    elif done.before == done.after:
+        say(json.dumps({"before": result.before, "after": result.after, "seconds": round(result.seconds, 3)}))
+    elif result.before == result.after:
         say(f"The member on {node} is already the writer.")
     else:
-        say(f"Switched the writer from {done.before} to {done.after} in {done.seconds:.1f} s.")
+        say(f"Switched the writer from {result.before} to {result.after} in {result.seconds:.1f} s.")

@@ -38,23 +38,28 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
 
     book = open_book(params)
     if refresh:
-        # Without a cluster there is nothing to hold, and no folder to make.
+        # Without a cluster there is nothing to lock, and the lock would create its folder.
         with book.cluster.lock("images") if book.cluster.exists() else nullcontext():
-            made = refresh_images(book)
-        say("\n".join(f"built {tag}" for tag in made.values()), err=as_json)
+            tags = refresh_images(book)
+        say("\n".join(f"built {tag}" for tag in tags.values()), err=as_json)
         if book.cluster.exists():
             say("to deploy them: swarmbook run PARAMS", err=as_json)
-    runs = {image_of(book, name) for name in images_of(book)} if book.cluster.exists() else set()
+    in_use = {image_of(book, name) for name in images_of(book)} if book.cluster.exists() else set()
     if sizes:
-        table = _sizes(engine_there(), runs)
-        nothing = f"Cluster {params.cluster} has no images on this computer. Build them with: swarmbook run PARAMS"
+        table = _sizes_table(engine_there(), in_use)
+        empty_message = (
+            f"Cluster {params.cluster} has no images on this computer. Build them with: swarmbook run PARAMS"
+        )
     else:
-        table, nothing = _built(engine_there(), runs, params.cluster), "No images have been built on this computer."
-    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()) if table.rows else nothing)
+        table, empty_message = (
+            _images_table(engine_there(), in_use, params.cluster),
+            "No images have been built on this computer.",
+        )
+    say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()) if table.rows else empty_message)
     book.close()
 
 
-def _built(engine: Engine | None, runs: set[str], cluster: str) -> Table:
+def _images_table(engine: Engine | None, in_use: set[str], cluster: str) -> Table:
     from swarmbook.docker.images import labelled_images
     from swarmbook.images.labels import BASE, LABEL
 
@@ -64,23 +69,23 @@ def _built(engine: Engine | None, runs: set[str], cluster: str) -> Table:
             datetime.fromtimestamp(image.created, timezone.utc).strftime("%Y-%m-%d %H:%M"),
             f"{image.size >> 20} MiB",
             image.labels.get(BASE, ""),
-            "yes" if tag in runs else "",
+            "yes" if tag in in_use else "",
         ]
         for image in (labelled_images(engine, LABEL) if engine is not None else ())
         for tag in image.tags
     ]
-    there = {row[0] for row in rows}
-    rows += [[tag, "not on this computer", "", "", "yes"] for tag in sorted(runs - there) if "-" in tag]
+    local = {row[0] for row in rows}
+    rows += [[tag, "not on this computer", "", "", "yes"] for tag in sorted(in_use - local) if "-" in tag]
     return Table(["image", "built (UTC)", "size", "base", f"of cluster {cluster}"], rows)
 
 
-def _sizes(engine: Engine | None, runs: set[str]) -> Table:
+def _sizes_table(engine: Engine | None, in_use: set[str]) -> Table:
     from swarmbook.images.labels import PREFIX
     from swarmbook.images.sizes import sizes_in
 
     rows = [
         [tag.removeprefix(PREFIX).partition(":")[0], what, f"{size / 2**20:.1f}"]
-        for tag in sorted(runs)
+        for tag in sorted(in_use)
         if engine is not None and engine.has_image(tag)
         for what, size in sizes_in(engine, tag)
     ]

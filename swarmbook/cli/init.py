@@ -16,7 +16,7 @@ from swarmbook.base.text import many, typed
 from swarmbook.cli.common import example, say, with_json
 from swarmbook.model.rundir import home
 
-#: The variable by which the shell's function asks.
+#: The environment variable through which the shell requests completions.
 _VARIABLE = "_SWARMBOOK_COMPLETE"
 
 
@@ -63,10 +63,10 @@ def init(folder: Path | None, diff: bool, upgrade: bool, conf: Path | None, as_j
         return
     if folder is None:
         raise UsageError("no directory was given", wanted="a directory for the project", next="swarmbook init mybook")
-    taken = _taken(folder, conf) if conf is not None else None
+    converted = _taken(folder, conf) if conf is not None else None
     written = copy_to(folder)
-    if taken is not None:
-        file, text = taken
+    if converted is not None:
+        file, text = converted
         write_atomic(folder / file, text)
         written.append(str(file))
     if as_json:
@@ -79,7 +79,7 @@ def init(folder: Path | None, diff: bool, upgrade: bool, conf: Path | None, as_j
         )
         say(
             f"next: cd {typed(folder)} && "
-            + (f"swarmbook plan {typed(taken[0])}" if taken else "swarmbook run params/lab.yaml")
+            + (f"swarmbook plan {typed(converted[0])}" if converted else "swarmbook run params/lab.yaml")
         )
 
 
@@ -87,25 +87,29 @@ def _compare(folder: Path, as_json: bool) -> int:
     """Print how a project differs from the installed version, and return the exit code."""
     from swarmbook.cli.shipped import differences
 
-    found = differences(folder)
+    changed = differences(folder)
     if as_json:
-        say(json.dumps([each.to_json() for each in found], indent=2))
-    elif found:
-        say("\n".join([*map(str, found), f"{many(len(found), 'file')} {'differs' if len(found) == 1 else 'differ'}"]))
+        say(json.dumps([each.to_json() for each in changed], indent=2))
+    elif changed:
+        say(
+            "\n".join(
+                [*map(str, changed), f"{many(len(changed), 'file')} {'differs' if len(changed) == 1 else 'differ'}"]
+            )
+        )
     else:
         say("no differences from the installed version")
-    return 1 if found else 0
+    return 1 if changed else 0
 
 
 def _upgrade(folder: Path, as_json: bool) -> None:
-    """Upgrade a project, and print what was done and what is left to merge."""
+    """Upgrade a project, and print the changes and the files that need a manual merge."""
     from swarmbook.cli.shipped import differences, upgrade
 
     written, removed, backup = upgrade(folder)
     kept = differences(folder)
     if as_json:
-        done = {"folder": str(folder), "written": written, "removed": removed, "backup": backup and str(backup)}
-        say(json.dumps({**done, "kept": [each.to_json() for each in kept]}))
+        summary = {"folder": str(folder), "written": written, "removed": removed, "backup": backup and str(backup)}
+        say(json.dumps({**summary, "kept": [each.to_json() for each in kept]}))
         return
     for each in kept:
         say(str(each))
@@ -120,11 +124,11 @@ def _upgrade(folder: Path, as_json: bool) -> None:
 
 
 def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
-    """Read the walkthrough's settings; return the parameter file that they become, and its text.
+    """Convert the walkthrough's settings, and return the new parameter file's path and text.
 
     Raises:
-        ParameterError: A setting is nothing that a parameter may be.
-        UsageError: There is such a parameter file already.
+        ParameterError: A setting is not a valid parameter value.
+        UsageError: The parameter file already exists.
     """
     from swarmbook.base.inputs import BadInput, read_input
     from swarmbook.params import load_params
@@ -148,10 +152,10 @@ def _taken(folder: Path, conf: Path) -> tuple[Path, str]:
             seen=str(error),
             next="correct the file and run the command again",
         ) from None
-    with tempfile.TemporaryDirectory(prefix="swarmbook-") as aside:
-        trial = Path(aside) / f"{conf.name}, as parameters"
-        trial.write_text(text, encoding="utf-8")
-        load_params(trial)
+    with tempfile.TemporaryDirectory(prefix="swarmbook-") as temporary:
+        draft = Path(temporary) / f"{conf.name}, as parameters"
+        draft.write_text(text, encoding="utf-8")
+        load_params(draft)
     return file, text
 
 
@@ -162,6 +166,6 @@ def completion(shell: str) -> None:
 
     The script completes commands, options, and the names of nodes, clusters and known failures.
     """
-    made = get_completion_class(shell)
-    assert made is not None
-    say(made(click.Group(), {}, "swarmbook", _VARIABLE).source())
+    completer = get_completion_class(shell)
+    assert completer is not None
+    say(completer(click.Group(), {}, "swarmbook", _VARIABLE).source())

@@ -86,7 +86,7 @@ def export(params: Params, what: str) -> None:
 
 
 def _inventory(params: Params) -> str:
-    """Return an inventory by which Ansible logs in as swarmbook does: same keys, pinned host keys, same way."""
+    """Return an inventory with which Ansible uses the same keys, host keys and jump hosts as swarmbook."""
     require_machines(params, "export")
     cluster = Cluster(params.cluster)
     names = [node.name for node in cluster.nodes]
@@ -99,14 +99,16 @@ def _inventory(params: Params) -> str:
         "all": {
             "hosts": {name: {} for name in names},
             "vars": {"ansible_ssh_common_args": f"-F '{cluster.ssh_config}'"},
-            "children": {group: {"hosts": {name: {} for name in of}} for group, of in groups.items() if of},
+            "children": {
+                group: {"hosts": {name: {} for name in members}} for group, members in groups.items() if members
+            },
         }
     }
-    return _dumped(inventory)
+    return _to_yaml(inventory)
 
 
 def _user_data(params: Params) -> str:
-    """Return user data that lets in the key, by the users that the parameters name; a user other than root gets sudo."""
+    """Return user data that authorizes the key for the configured users, with sudo for those other than root."""
     from swarmbook.ssh.keys import public_beside, public_part
 
     file = home() / Path(params.ssh_key_file).expanduser() if params.ssh_key_file else Cluster(params.cluster).key_file
@@ -123,29 +125,29 @@ def _user_data(params: Params) -> str:
     if "root" in users:
         data |= {"disable_root": False, "ssh_authorized_keys": [key]}
     if others := [user for user in users if user != "root"]:
-        one = {
+        account = {
             "shell": "/bin/bash",
             "lock_passwd": True,
             "sudo": "ALL=(ALL) NOPASSWD:ALL",
             "ssh_authorized_keys": [key],
         }
-        data["users"] = ["default", *({"name": user, **one} for user in others)]
-    return f"#cloud-config\n{_dumped(data)}"
+        data["users"] = ["default", *({"name": user, **account} for user in others)]
+    return f"#cloud-config\n{_to_yaml(data)}"
 
 
 def _user(login: str, params: Params) -> str:
     user, at, _ = login.partition("@")
     if not at and params.ssh_config:
-        said = look_up(home() / Path(params.ssh_config).expanduser(), login).first("user")
-        return said.value if said else "root"
+        setting = look_up(home() / Path(params.ssh_config).expanduser(), login).first("user")
+        return setting.value if setting else "root"
     return user if at else "root"
 
 
-def _dumped(data: dict[str, Any]) -> str:
-    class Plain(yaml.SafeDumper):
-        """Writes each key out, however often it stands there."""
+def _to_yaml(data: dict[str, Any]) -> str:
+    class NoAliasDumper(yaml.SafeDumper):
+        """Writes repeated values in full instead of as YAML aliases."""
 
         def ignore_aliases(self, data: Any) -> bool:
             return True
 
-    return yaml.dump(data, Dumper=Plain, sort_keys=False, width=1000)
+    return yaml.dump(data, Dumper=NoAliasDumper, sort_keys=False, width=1000)

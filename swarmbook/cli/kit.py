@@ -77,7 +77,7 @@ def import_kit(file: Path, identity: Path, as_json: bool) -> None:
     into the current project. If there is no project, it creates one in the current directory. An existing cluster
     directory is never overwritten.
     """
-    params = _unpacked(kits.read_kit(file, identity), ())
+    params = _unpack(kits.read_kit(file, identity), ())
     say(json.dumps({"params": params}) if as_json else f"next: swarmbook status {typed(params)}")
 
 
@@ -108,18 +108,22 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
             where="--as",
             next=f"repeat the command with --as {name}2",
         )
-    params = read_params(_unpacked(kit.for_new_cluster(name), given))
+    params = read_params(_unpack(kit.for_new_cluster(name), given))
     owner = f"{original}/{params.mariadb_cluster_name}"
     with open_book(params) as book:
-        found = contents_of(book, required=True)
-    backups = [one for one in found.snapshots if one.complete and one.owner == owner] if found else []
-    if not found or not backups:
+        contents = contents_of(book, required=True)
+    backups = (
+        [snapshot for snapshot in contents.snapshots if snapshot.complete and snapshot.owner == owner]
+        if contents
+        else []
+    )
+    if not contents or not backups:
         raise OutOfOrder(
             f"the repository has no backup of {owner}",
             where=params.backup_repository,
             next="repeat the command with -p backup_repository=ADDRESS",
         )
-    latest = next((each.latest for each in reaches_of(backups[-1:], found.pieces, owner) if each.pieces), "")
+    latest = next((each.latest for each in reaches_of(backups[-1:], contents.pieces, owner) if each.pieces), "")
     if (built := Session(params, ["01", "02", "03", "04", "05", "06"], "restore-kit", **options).run()).exit_code:
         finish(built)
     values = {"restore_cluster": original, "restore_to": params.restore_to or latest, "recovery_began": began}
@@ -127,7 +131,7 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
     finish(Session(params, [*with_services(COMMANDS["restore"], params), "13"], "restore-kit", **options).run())
 
 
-def _unpacked(kit: kits.Kit, given: Sequence[str]) -> str:
+def _unpack(kit: kits.Kit, given: Sequence[str]) -> str:
     """Write a kit into the project, and return the path of its parameter file."""
     cluster = Cluster(params_from_record({"cluster": kit.parameters["cluster"]}, "the recovery kit").cluster)
     file = cluster.root / "params" / f"{cluster.name}.yaml"

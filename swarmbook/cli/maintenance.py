@@ -17,7 +17,7 @@ from swarmbook.params import Params
 _FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
 
 
-def _asks(command: Callable[..., Any]) -> Callable[..., Any]:
+def _approval_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return with_parameters(approvals(record_options(with_json(command))))
 
 
@@ -52,12 +52,12 @@ def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -
     labs_only(params)
     require_machines(params, "drill")
     given = {"drill_fault": fault, "drill_seed": seed}
-    wanted = {key: value for key, value in given.items() if value is not None}
-    finish(Session(params.model_copy(update=wanted), ["30"], "drill", **options).run())
+    overrides = {key: value for key, value in given.items() if value is not None}
+    finish(Session(params.model_copy(update=overrides), ["30"], "drill", **options).run())
 
 
 @click.command(epilog=example("swarmbook recover params/lab.yaml"))
-@_asks
+@_approval_options
 @click.option(
     "--member",
     metavar="NODE",
@@ -80,7 +80,7 @@ def recover(params: Params, member: str, **options: Any) -> None:
 
 
 @click.command(epilog=example("swarmbook replace params/lab.yaml sw3"))
-@_asks
+@_approval_options
 @click.argument("nodes", nargs=-1, required=True, metavar="NODE...", shell_complete=node_names)
 def replace(params: Params, nodes: tuple[str, ...], **options: Any) -> None:
     """Replace the machines of one or more nodes.
@@ -117,7 +117,7 @@ def roll(params: str, what: Any, **options: Any) -> None:
 
 
 @click.command(epilog=example("swarmbook scale params/lab.yaml"))
-@_asks
+@_approval_options
 def scale(params: Params, **options: Any) -> None:
     """Add or remove nodes to match the parameter file.
 

@@ -28,13 +28,13 @@ def metrics(params: Params, as_json: bool) -> None:
     require_machines(params, "metrics")
     book = open_book(params)
     try:
-        found = metrics_of(book)
+        samples = metrics_of(book)
     finally:
         book.close()
     if as_json:
-        say(json.dumps([metric.to_json() for metric in found], indent=2))
+        say(json.dumps([metric.to_json() for metric in samples], indent=2))
     else:
-        say(exposition(found, params.cluster), nl=False)
+        say(exposition(samples, params.cluster), nl=False)
 
 
 @click.command(epilog=example("swarmbook alerts params/lab.yaml"))
@@ -52,7 +52,7 @@ def alerts(params: Params, test: bool, as_json: bool) -> None:
     from dataclasses import asdict
 
     from swarmbook.components.monitoring.alertmanager import send_test_alert
-    from swarmbook.components.monitoring.api import prometheus as reached
+    from swarmbook.components.monitoring.api import prometheus as connect
     from swarmbook.model.checks import CheckTable
 
     require_machines(params, "alerts")
@@ -62,15 +62,15 @@ def alerts(params: Params, test: bool, as_json: bool) -> None:
             table = CheckTable(send_test_alert(book))
             say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
             sys.exit(0 if all(check.ok for check in table.checks) else 1)
-        with reached(book) as asked:
-            found = [alert for alert in asked.alerts() if alert.state == "firing"]
+        with connect(book) as client:
+            firing = [alert for alert in client.alerts() if alert.state == "firing"]
     finally:
         book.close()
     if as_json:
-        say(json.dumps([asdict(alert) for alert in found], indent=2))
+        say(json.dumps([asdict(alert) for alert in firing], indent=2))
     else:
-        say("\n".join(f"{a.severity}: {a.name}: {a.what} Next: {a.next}" for a in found) or "No alerts are firing.")
-    sys.exit(1 if found else 0)
+        say("\n".join(f"{a.severity}: {a.name}: {a.what} Next: {a.next}" for a in firing) or "No alerts are firing.")
+    sys.exit(1 if firing else 0)
 
 
 @click.command(epilog=example("swarmbook prometheus params/lab.yaml"))

@@ -20,12 +20,12 @@ if TYPE_CHECKING:
     from swarmbook.record.audit_all import HistoryAudit
 
 
-#: Where a command's context keeps the address that it was given.
+#: The key under which a command's context stores the store address that it fetched.
 _FETCHED = "swarmbook.fetched"
 
 
-class _Place(click.Path):
-    """A run's folder here, or its address in a store: that one is fetched, and removed when the command ends."""
+class _RunLocation(click.Path):
+    """A run's local folder or store address. A remote run is downloaded, and deleted when the command ends."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         from swarmbook.record.store import fetched, is_address
@@ -36,14 +36,14 @@ class _Place(click.Path):
         return super().convert(value, param, ctx)
 
 
-_PLACE = _Place(path_type=Path)
+_RUN_LOCATION = _RunLocation(path_type=Path)
 
 
 @click.command(epilog=example("swarmbook report runs/lab/2026-11-23T15-53-17Z --out report.html"))
-@click.argument("run", type=_PLACE, metavar="RUN")
+@click.argument("run", type=_RUN_LOCATION, metavar="RUN")
 @click.option(
     "--before",
-    type=_PLACE,
+    type=_RUN_LOCATION,
     metavar="RUN",
     help="Run to compare with.  [default: the previous run of the same notebooks]",
 )
@@ -60,7 +60,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
 
     Also updates the index of the cluster's runs. The report is a single, self-contained file.
     """
-    from swarmbook.record.audit import audit as hold
+    from swarmbook.record.audit import audit as audit_run
     from swarmbook.record.index import write_index
     from swarmbook.record.manifest import FILE
     from swarmbook.record.mismatch import UNVOUCHED
@@ -74,8 +74,10 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
         )
     signature = ""
     if (run / FILE).is_file():
-        held = hold(run, home())
-        signature = held.signature if held.exit_code in (0, UNVOUCHED) else f"failed verification: {held.finding}"
+        audited = audit_run(run, home())
+        signature = (
+            audited.signature if audited.exit_code in (0, UNVOUCHED) else f"failed verification: {audited.finding}"
+        )
     try:
         written = {"report": os.path.relpath(write_report(run, before=before, out=out, signature=signature))}
         if STAMP.fullmatch(run.resolve().name):
@@ -88,7 +90,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
 
 
 @click.command(epilog=example("swarmbook audit runs/lab/2026-11-23T15-32-20Z --allowed-signers ~/.ssh/allowed_signers"))
-@click.argument("folder", type=_PLACE, metavar="RUN")
+@click.argument("folder", type=_RUN_LOCATION, metavar="RUN")
 @click.option(
     "--allowed-signers",
     metavar="FILE",
@@ -136,7 +138,7 @@ def audit(
     not installed, 4 intact but not trusted (there is no allowed signers file to check it against).
     """
     from swarmbook.model.ledger import FILE
-    from swarmbook.record.audit import audit as hold
+    from swarmbook.record.audit import audit as audit_run
     from swarmbook.record.audit_all import audit_all
     from swarmbook.record.mismatch import UNVOUCHED
     from swarmbook.record.runs import runs_in
@@ -152,17 +154,17 @@ def audit(
             )
         report = audit_all(folder, home(), allowed_signers, cluster=cluster, second_approver=second)
     else:
-        report = hold(folder, home(), allowed_signers, cluster=cluster, run=run, second_approver=second)
+        report = audit_run(folder, home(), allowed_signers, cluster=cluster, run=run, second_approver=second)
         if remember and report.exit_code == UNVOUCHED:
             remember_signer(folder, home(), cluster)
-            report = hold(folder, home(), allowed_signers, cluster=cluster, run=run, second_approver=second)
+            report = audit_run(folder, home(), allowed_signers, cluster=cluster, run=run, second_approver=second)
     say(json.dumps(report.to_json(), indent=2) if as_json else report.to_text())
     sys.exit(report.exit_code)
 
 
 @click.command(epilog=example("swarmbook diff runs/lab/2026-11-23T15-32-20Z runs/lab/2026-11-24T15-30-02Z"))
-@click.argument("before", type=_PLACE, metavar="A")
-@click.argument("after", type=_PLACE, metavar="B")
+@click.argument("before", type=_RUN_LOCATION, metavar="A")
+@click.argument("after", type=_RUN_LOCATION, metavar="B")
 @with_json
 def diff(before: Path, after: Path, as_json: bool) -> None:
     """Compare the checks and parameters of two runs.
@@ -175,6 +177,6 @@ def diff(before: Path, after: Path, as_json: bool) -> None:
     """
     from swarmbook.record.diff import compare_folders
 
-    found = compare_folders(before, after)
-    say(json.dumps(found.to_json(), indent=2) if as_json else found.to_text())
-    sys.exit(found.exit_code)
+    comparison = compare_folders(before, after)
+    say(json.dumps(comparison.to_json(), indent=2) if as_json else comparison.to_text())
+    sys.exit(comparison.exit_code)

@@ -63,15 +63,15 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
     """
     params = read_params(path)
     require_machines(params, what)
-    lost = [name for name, value in params.model_dump().items() if str(value).startswith("env:")]
+    from_environment = [name for name, value in params.model_dump().items() if str(value).startswith("env:")]
     if params.ssh_agent == ENVIRONMENT:
-        lost.append("ssh_agent")
-    if lost:
+        from_environment.append("ssh_agent")
+    if from_environment:
         raise UsageError(
             "scheduled jobs cannot use parameters that refer to your environment variables",
-            where=", ".join(lost),
+            where=", ".join(from_environment),
             wanted="file:PATH, or a socket path for ssh_agent",
-            seen=", ".join(f"{name}: {getattr(params, name)}" for name in lost),
+            seen=", ".join(f"{name}: {getattr(params, name)}" for name in from_environment),
             next="save the value in a file with mode 0600 and use file:PATH; for ssh_agent, use the socket path",
         )
     uses_restic = what != "verify"
@@ -84,7 +84,7 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
             next=f"save the variables in a file with mode 0600; then: swarmbook schedule PARAMS --what {what} --env-file FILE",
         )
     restic = os.path.dirname(os.path.abspath(shutil.which("restic") or "/usr/bin/restic"))
-    watch = Schedule(
+    job = Schedule(
         params.cluster,
         Path(path).absolute(),
         home().absolute(),
@@ -95,17 +95,17 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
         ":".join([restic, *_PATH]) if uses_restic and restic not in _PATH else "",
     )
     if cron:
-        say(cron_line(watch))
+        say(cron_line(job))
         return
-    made = units(watch)
+    unit_files = units(job)
     if out is None:
-        say("\n".join(f"# {name}\n{text}" for name, text in made.items()), nl=False)
+        say("\n".join(f"# {name}\n{text}" for name, text in unit_files.items()), nl=False)
         return
     folder = out.expanduser()
     folder.mkdir(parents=True, exist_ok=True)
-    for name, text in made.items():
+    for name, text in unit_files.items():
         write_atomic(folder / name, text)
         say(f"wrote {folder / name}")
-    timer = next(name for name in made if name.endswith(".timer"))
+    timer = next(name for name in unit_files if name.endswith(".timer"))
     user = "" if folder.is_relative_to("/etc") else " --user"
     say(f"next: systemctl{user} daemon-reload && systemctl{user} enable --now {timer}")

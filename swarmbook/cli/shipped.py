@@ -19,7 +19,7 @@ from swarmbook.base.errors import ForeignData, OutOfOrder, UsageError, WorldErro
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import typed
 
-#: Remembers in a copy which version it came from, and what each file was then.
+#: The file in a project that records its swarmbook version and each file's original hash.
 MARK = ".swarmbook.json"
 #: Holds a copy of each file that an upgrade replaced or removed.
 _BACKUPS = ".swarmbook-backup"
@@ -39,9 +39,9 @@ _SHARE = "share/swarmbook/"
 
 
 def shipped() -> dict[str, Path]:
-    """Return the files of the book by their path in a copy.
+    """Return the shipped files, by their path in a project.
 
-    They are those of the checkout that this package runs from, else those that the wheel has installed.
+    They come from the checkout if the package runs from one, and otherwise from the installed wheel.
 
     Raises:
         WorldError: The package was installed without them.
@@ -50,13 +50,13 @@ def shipped() -> dict[str, Path]:
     if (checkout / "pyproject.toml").exists() and (checkout / "notebooks").is_dir():
         paths = (path for pattern in _FILES for path in sorted(checkout.glob(pattern)))
         return {path.relative_to(checkout).as_posix(): path for path in paths if path.is_file()}
-    found = {}
+    installed = {}
     for file in importlib.metadata.files("swarmbook") or []:
         _, share, rest = file.as_posix().partition(_SHARE)
         # pip compiles the Python examples when it installs them.
         if share and "__pycache__" not in file.parts and Path(str(file.locate())).exists():
-            found[rest] = Path(str(file.locate())).resolve()
-    if not found:
+            installed[rest] = Path(str(file.locate())).resolve()
+    if not installed:
         raise WorldError(
             "this installation does not include the notebooks",
             where=str(Path(__file__).parents[1]),
@@ -64,16 +64,16 @@ def shipped() -> dict[str, Path]:
             seen="none",
             next="in the directory with the wheel: pip install --force-reinstall --no-deps swarmbook-*.whl",
         )
-    return dict(sorted(found.items()))
+    return dict(sorted(installed.items()))
 
 
 def _hash(path: str, data: bytes) -> str:
-    """Hash what a person reads in a file: a notebook that was executed is not a changed one."""
+    """Hash a file's text. For a notebook, ignore the outputs, so that running it does not count as a change."""
     return hashlib.sha256("\n".join(_text(path, data)).encode()).hexdigest()
 
 
-def _mark(folder: Path) -> tuple[str, dict[str, str]]:
-    """Read which version a copy came from, and the hash of each file then."""
+def _read_mark(folder: Path) -> tuple[str, dict[str, str]]:
+    """Read a project's recorded version, and each file's original hash."""
     try:
         data = json.loads((folder / MARK).read_text(encoding="utf-8"))
         files = {str(path): str(value) for path, value in data["files"].items()}
@@ -102,38 +102,36 @@ def _save_mark(folder: Path, version: str, files: Mapping[str, str]) -> None:
 
 
 def copy_to(folder: Path) -> list[str]:
-    """Copy the book into a folder; existing files stay as they are, so that an interrupted copy is completed.
+    """Copy the shipped files into a folder, and return the paths written.
 
-    Args:
-        folder: Made where it is not there.
-
-    Returns:
-        Paths of the files that were written.
+    Existing files are kept, so repeating the call completes an interrupted copy.
 
     Raises:
-        ForeignData: Notebooks or parameters of the same names are there that no earlier copy has put there.
+        ForeignData: The folder has files of the same names that swarmbook did not put there.
     """
     files = shipped()
-    there = [path for path in files if (folder / path).exists()]
-    version, was = _mark(folder) if (folder / MARK).exists() else (__version__, {})
-    now = {path: _hash(path, source.read_bytes()) for path, source in files.items()}
-    strangers = [path for path in there if path not in was and _hash(path, (folder / path).read_bytes()) != now[path]]
-    if strangers:
+    existing = [path for path in files if (folder / path).exists()]
+    version, original = _read_mark(folder) if (folder / MARK).exists() else (__version__, {})
+    current = {path: _hash(path, source.read_bytes()) for path, source in files.items()}
+    foreign = [
+        path for path in existing if path not in original and _hash(path, (folder / path).read_bytes()) != current[path]
+    ]
+    if foreign:
         raise ForeignData(
             "existing files have the same names as the project's files",
             where=str(folder),
             wanted="a new directory, or one created by swarmbook init",
-            seen=", ".join(strangers[:5]) + (" ..." if strangers[5:] else ""),
+            seen=", ".join(foreign[:5]) + (" ..." if foreign[5:] else ""),
             next="swarmbook init OTHER-FOLDER",
         )
     written = []
     for path, source in files.items():
-        if path not in there:
+        if path not in existing:
             write_atomic(folder / path, source.read_bytes())
             written.append(path)
-    # A file that was there keeps the mark of the version that it came from: what differs from that is the reader's.
-    marks = {**now, **{path: was[path] for path in there if path in was}}
-    _save_mark(folder, version, {**was, **marks})
+    # An existing file keeps its original hash, so that the user's changes to it can still be detected.
+    marks = {**current, **{path: original[path] for path in existing if path in original}}
+    _save_mark(folder, version, {**original, **marks})
     return written
 
 
@@ -149,7 +147,7 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
         OutOfOrder: The folder is not a project.
         UsageError: The project is from a later version.
     """
-    version, was = _mark(folder)
+    version, original = _read_mark(folder)
     if _numbers(version) > _numbers(__version__):
         raise UsageError(
             "the project is from a later version of swarmbook; nothing was changed",
@@ -159,14 +157,14 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
             next=f"install swarmbook {version} or later",
         )
     files = shipped()
-    now = {path: _hash(path, source.read_bytes()) for path, source in files.items()}
-    marks = {**now, **was}
+    current = {path: _hash(path, source.read_bytes()) for path, source in files.items()}
+    marks = {**current, **original}
     written, removed, backup = [], [], None
     for path in sorted(marks):
         file = folder / path
         mine = _hash(path, file.read_bytes()) if file.is_file() else None
-        if mine != now.get(path):
-            if mine != was.get(path) or file.is_symlink() or file.is_dir():
+        if mine != current.get(path):
+            if mine != original.get(path) or file.is_symlink() or file.is_dir():
                 continue  # the user has edited, created or deleted it
             if mine is not None:
                 if backup is None:
@@ -180,12 +178,12 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
             else:
                 file.unlink()
                 removed.append(path)
-        if path in now:
-            marks[path] = now[path]
+        if path in current:
+            marks[path] = current[path]
         else:
             del marks[path]
     # The recorded version is that of the oldest file, so that "changed since" stays true.
-    _save_mark(folder, __version__ if marks == now else version, marks)
+    _save_mark(folder, __version__ if marks == current else version, marks)
     return written, removed, backup
 
 
@@ -195,12 +193,12 @@ def _numbers(version: str) -> list[int]:
 
 @dataclass(frozen=True)
 class Difference:
-    """One file of a copy that is not as this version ships it.
+    """A project's file that differs from the shipped version.
 
     Args:
-        path: Below the copy's folder.
-        what: Whose change it is.
-        lines: A unified diff from the copy to what is shipped; of a notebook, of its cells' text.
+        path: The path relative to the project.
+        what: A description of who changed it.
+        lines: A unified diff from the project's file to the shipped one; for a notebook, of its cells' source.
     """
 
     path: str
@@ -215,26 +213,28 @@ class Difference:
 
 
 def differences(folder: Path) -> list[Difference]:
-    """Compare a copy with the book that this version ships.
+    """Compare a project with the files that this version ships.
 
     Raises:
-        OutOfOrder: The folder is no copy.
+        OutOfOrder: The folder is not a project.
     """
-    version, was = _mark(folder)
+    version, original = _read_mark(folder)
     files = shipped()
-    found = []
-    for path in sorted({*files, *was}):
+    changed = []
+    for path in sorted({*files, *original}):
         mine = (folder / path).read_bytes() if (folder / path).is_file() else None
         theirs = files[path].read_bytes() if path in files else None
         if (mine and _hash(path, mine)) == (theirs and _hash(path, theirs)):
             continue
-        what = _whose(path, version, mine, theirs, was)
-        found.append(Difference(path, what, tuple(_diff(path, mine, theirs))))
-    return found
+        what = _describe_change(path, version, mine, theirs, original)
+        changed.append(Difference(path, what, tuple(_diff(path, mine, theirs))))
+    return changed
 
 
-def _whose(path: str, version: str, mine: bytes | None, theirs: bytes | None, was: Mapping[str, str]) -> str:
-    origin = was.get(path)
+def _describe_change(
+    path: str, version: str, mine: bytes | None, theirs: bytes | None, original: Mapping[str, str]
+) -> str:
+    origin = original.get(path)
     if theirs is None:
         return "removed in this version"
     if mine is None:
@@ -254,7 +254,7 @@ def _diff(path: str, mine: bytes | None, theirs: bytes | None) -> Iterable[str]:
 
 
 def _text(path: str, data: bytes) -> list[str]:
-    """Return the lines that a person reads: of a notebook, its cells' text, since outputs and counts are no changes."""
+    """Return a file's lines. For a notebook, return only its cells' source, without outputs and execution counts."""
     text = data.decode("utf-8", errors="replace")
     if not path.endswith(".ipynb"):
         return text.splitlines()

@@ -32,12 +32,12 @@ def status(params: Params, as_json: bool) -> None:
     Exits with code 1 if a node is unhealthy, or 3 if a node is unreachable.
     """
     from swarmbook.diagnosis.status import how_to_reach, outage, status_table
-    from swarmbook.diagnosis.status import status as ask
+    from swarmbook.diagnosis.status import status as query_status
     from swarmbook.phases import certificates
 
     require_machines(params, "status")
     book = open_book(params)
-    rows = ask(book)
+    rows = query_status(book)
     table = status_table(rows)
     say(
         json.dumps(table.to_json(), indent=2)
@@ -78,13 +78,13 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
     from swarmbook.diagnosis.logs import collect, parse_since
     from swarmbook.record.runs import new_folder
 
-    moment = parse_since(since) if since else None
+    start = parse_since(since) if since else None
     require_machines(params, "logs")
     book = open_book(params)
     known_secrets(params)
     try:
         folder = out.absolute() if out else new_folder(home() / "logs" / params.cluster)
-        found = collect(book, folder, names=nodes, since=moment, fresh=moment)
+        collected = collect(book, folder, names=nodes, since=start, fresh=start)
     except OSError as error:
         raise WorldError(
             "the logs could not be written",
@@ -93,30 +93,30 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
             next="choose a different directory with --out FOLDER",
         ) from None
     if as_json:
-        say(json.dumps(found.to_json(), indent=2))
+        say(json.dumps(collected.to_json(), indent=2))
     else:
-        for node in found.nodes:
+        for node in collected.nodes:
             say(
                 f"{os.path.relpath(node.file)}  {node.size // 1024 + 1} KiB"
                 + (f"  {node.trouble}" if node.trouble else "")
             )
         say(
             "\n".join(
-                ["\nRelevant log lines:", *(f"  {line}" for line in found.lines)]
-                if found.lines
+                ["\nRelevant log lines:", *(f"  {line}" for line in collected.lines)]
+                if collected.lines
                 else ["\nNo relevant log lines were found."]
             )
         )
-    sys.exit(0 if all(node.answered for node in found.nodes) else 3)
+    sys.exit(0 if all(node.answered for node in collected.nodes) else 3)
 
 
-def the_cluster(name: str | None, node: str = "") -> Cluster:
-    """Open the cluster by name, or the only one there is, or the only one that has such a node."""
+def select_cluster(name: str | None, node: str = "") -> Cluster:
+    """Return the named cluster, or else the only cluster, or else the only cluster with this node."""
     folder = home() / "clusters"
     names = sorted(p.parent.name for p in folder.glob("*/cluster.json"))
     if name is None and len(names) > 1 and node:
-        having = [each for each in names if _has(each, node)]
-        name = having[0] if len(having) == 1 else None
+        candidates = [each for each in names if _has_node(each, node)]
+        name = candidates[0] if len(candidates) == 1 else None
     elif name is None and len(names) == 1:
         name = names[0]
     if name is None or name not in names:
@@ -131,14 +131,14 @@ def the_cluster(name: str | None, node: str = "") -> Cluster:
     return Cluster(name)
 
 
-def _has(cluster: str, node: str) -> bool:
+def _has_node(cluster: str, node: str) -> bool:
     try:
         return any(each.name == node for each in Cluster(cluster).nodes)
-    except SwarmbookError:  # another cluster's broken folder is no reason to keep someone from this one
+    except SwarmbookError:  # another cluster's broken folder must not block this one
         return False
 
 
-which_cluster = click.option(
+cluster_option = click.option(
     "--cluster",
     metavar="NAME",
     help="Cluster to use. Can be omitted if the project has only one cluster.",
@@ -146,7 +146,7 @@ which_cluster = click.option(
 )
 
 
-def one_node(cluster: Cluster, name: str) -> Node:
+def find_node(cluster: Cluster, name: str) -> Node:
     """Return a node of a cluster by name."""
     for node in cluster.nodes:
         if node.name == name:
@@ -163,7 +163,7 @@ def one_node(cluster: Cluster, name: str) -> Node:
 @click.command(epilog=example("swarmbook ls sw1 8501"))
 @click.argument("node", required=False, shell_complete=node_names)
 @click.argument("port", type=click.IntRange(1, 65535), required=False)
-@which_cluster
+@cluster_option
 @with_json
 def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -> None:
     """List the nodes and their addresses.
@@ -175,28 +175,28 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
     if node is not None:
         if port is None:
             raise UsageError("no port was given", wanted="a node and a port", next=f"swarmbook ls {node} 8501")
-        found = the_cluster(cluster, node)
-        to = one_node(found, node)
-        if to.tunnelled(port):
-            from swarmbook.diagnosis.status import by_ssh
+        selected = select_cluster(cluster, node)
+        target = find_node(selected, node)
+        if target.tunnelled(port):
+            from swarmbook.diagnosis.status import tunnel_command
 
             raise UsageError(
                 f"port {port} of {node} can only be reached through SSH",
                 wanted="an SSH tunnel, running in a separate terminal",
-                next=by_ssh(found, to, [port]),
+                next=tunnel_command(selected, target, [port]),
             )
-        say(str(to.reach(port)))
+        say(str(target.reach(port)))
         return
 
-    def by_jump(node: Node) -> str:
+    def describe_ssh(node: Node) -> str:
         via = "by way of" if as_json else "via"  # the JSON value is released
         return f"{node.ssh} {via} {node.jump.ssh}" if node.jump else str(node.ssh)
 
-    nodes = the_cluster(cluster).nodes
+    nodes = select_cluster(cluster).nodes
     ports = sorted({port for node in nodes for port in node.ports})
     table = Table(
         ["node", "id", "private", "ssh", *(f"port {port}" for port in ports)],
-        [[n.name, n.id, n.private_address, by_jump(n), *(n.reach(p) for p in ports)] for n in nodes],
+        [[n.name, n.id, n.private_address, describe_ssh(n), *(n.reach(p) for p in ports)] for n in nodes],
     )
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(screen()))
 
@@ -227,25 +227,25 @@ class _Remote(click.Command):
 )
 @click.argument("node", shell_complete=node_names)
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
-@which_cluster
+@cluster_option
 def ssh(node: str, command: tuple[str, ...], cluster: str | None) -> None:
     """Log in to a node, or run a command on it."""
-    found = the_cluster(cluster, node)
-    _exec(["ssh", "-F", str(found.ssh_config), one_node(found, node).name, *command])
+    selected = select_cluster(cluster, node)
+    _exec(["ssh", "-F", str(selected.ssh_config), find_node(selected, node).name, *command])
 
 
 @click.command(
     context_settings={"ignore_unknown_options": True}, epilog=example("swarmbook scp sw1:/etc/docker/daemon.json .")
 )
 @click.argument("arguments", nargs=-1, required=True, type=click.UNPROCESSED)
-@which_cluster
+@cluster_option
 def scp(arguments: tuple[str, ...], cluster: str | None) -> None:
     """Copy files to or from a node.
 
     Write a remote path as NODE:PATH.
     """
     node = next((path.partition(":")[0] for path in arguments if ":" in path), "")
-    _exec(["scp", "-F", str(the_cluster(cluster, node).ssh_config), *arguments])
+    _exec(["scp", "-F", str(select_cluster(cluster, node).ssh_config), *arguments])
 
 
 def _exec(command: list[str]) -> None:

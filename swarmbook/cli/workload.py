@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from swarmbook.workload.tally import Counters
 
 
-#: Seconds over which the line on the terminal counts, and from one line to the next where no one watches.
-_LATELY_S, _EVERY_S = 3.0, 10.0
+#: The averaging window of the progress line, and the interval between lines when the output is not a terminal.
+_WINDOW_S, _PRINT_INTERVAL_S = 3.0, 10.0
 
 
 @click.command(epilog=example("swarmbook use params/lab.yaml --seconds 120"))
@@ -52,8 +52,8 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
     book = open_book(params)
     try:
         with claimed(book.cluster.name):
-            with _line() as heard:
-                ran = run_it(book, seconds or params.use_seconds, heard, stoppable=True)
+            with _progress() as report_progress:
+                ran = run_it(book, seconds or params.use_seconds, report_progress, stoppable=True)
             checks = held(book, ran.folder)
             if not (checks.failed or keep or params.use_keep):
                 clean(book)
@@ -61,8 +61,8 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
         book.close()
     journals = os.path.relpath(ran.folder)
     if as_json:
-        found = {"holds": not checks.failed, **ran.figures.to_json(), "checks": checks.to_json(), "journals": journals}
-        say(json.dumps(found, indent=2))
+        result = {"holds": not checks.failed, **ran.figures.to_json(), "checks": checks.to_json(), "journals": journals}
+        say(json.dumps(result, indent=2))
     else:
         say(f"{figures_table(ran.figures).to_text(screen())}\n\n{checks.to_text(screen())}\n\nJournals: {journals}")
     if checks.failed and as_json:
@@ -71,45 +71,41 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
 
 
 @contextlib.contextmanager
-def _line() -> Iterator[Callable[[Counters], None]]:
-    """Give what says how far the application is: one line that changes on a terminal, else a line now and then."""
+def _progress() -> Iterator[Callable[[Counters], None]]:
+    """Yield a progress callback. On a terminal it updates one line; otherwise it prints a line periodically."""
     if sys.stderr.isatty():
         from tqdm import tqdm
 
         with tqdm(total=0, bar_format="{desc}", file=sys.stderr, leave=True) as bar:
-            yield lambda seen: bar.set_description_str(words(seen))
+            yield lambda counters: bar.set_description_str(words(counters))
         return
-    latest = [-_EVERY_S]
+    latest = [-_PRINT_INTERVAL_S]
 
-    def heard(seen: Counters) -> None:
-        if seen.seconds - latest[0] >= _EVERY_S:
-            latest[0] = seen.seconds
-            say(words(seen), err=True)
+    def report_progress(counters: Counters) -> None:
+        if counters.seconds - latest[0] >= _PRINT_INTERVAL_S:
+            latest[0] = counters.seconds
+            say(words(counters), err=True)
 
-    yield heard
+    yield report_progress
 
 
-def words(seen: Counters) -> str:
-    """Say in one line how the application is doing.
-
-    Args:
-        seen: What it has done so far.
-    """
+def words(counters: Counters) -> str:
+    """Describe the workload's progress in one line."""
     from swarmbook.base.sanitize import plain
     from swarmbook.render.load import milliseconds
     from swarmbook.workload.figures import percentile, writers
 
-    since = max(0.0, seen.seconds - _LATELY_S)
-    lately = [commit.seconds for commit in seen.commits if commit.at >= since]
-    silent = seen.seconds - (seen.commits[-1].at if seen.commits else 0.0)
-    rate = len(lately) / (seen.seconds - since) if seen.seconds else 0.0
-    writer: Any = writers(seen.met)[-1][1] if seen.met else "none"
+    since = max(0.0, counters.seconds - _WINDOW_S)
+    recent = [commit.seconds for commit in counters.commits if commit.at >= since]
+    idle_s = counters.seconds - (counters.commits[-1].at if counters.commits else 0.0)
+    rate = len(recent) / (counters.seconds - since) if counters.seconds else 0.0
+    writer: Any = writers(counters.met)[-1][1] if counters.met else "none"
     parts = [
-        f"{seen.seconds:.0f} s",
-        f"{len(seen.commits)} commits",
+        f"{counters.seconds:.0f} s",
+        f"{len(counters.commits)} commits",
         f"{rate:.0f} per second",
-        f"p95 latency {milliseconds(percentile(lately, 95))}" if lately else "",
+        f"p95 latency {milliseconds(percentile(recent, 95))}" if recent else "",
         f"writer {writer}",
-        f"no commit for {silent:.1f} s" if silent > 0.5 else "",
+        f"no commit for {idle_s:.1f} s" if idle_s > 0.5 else "",
     ]
     return plain(" · ".join(part for part in parts if part))

@@ -1,7 +1,7 @@
 """A live status board of the nodes in a notebook.
 
-It rewrites one output, as a picture and as a table with the same content: so it needs no widget, and a saved notebook
-has its last state. It uses connections of its own and changes nothing.
+The board updates one cell output, which contains a picture and an equivalent table. It therefore needs no widget, and a
+saved notebook keeps the last state. It is read-only and uses its own connections.
 """
 
 from __future__ import annotations
@@ -26,42 +26,41 @@ from swarmbook.render.widgets import somebody_watches
 from swarmbook.state.cluster import Cluster
 
 _PARTS = ("machine", "engine", "swarm", "Consul", "Galera")
-#: Seconds between looks, when something changes and when nothing does; and after how many it stops.
-_FIRST_S, _SLOWEST_S, _ENOUGH_S = 1.0, 3.0, 3600.0
-#: How many times as long as a look takes it rests at least, when something changes and when nothing does: a look at
-#: nodes that are busy takes longer, and a board that did not wait would add to that.
-_REST, _REST_LONG, _REST_MOST_S = 3, 12, 20.0
-#: Seconds after which a look says nothing any more of what was well: no one has watched since, and it may be another
-#: cluster.
+#: The polling interval in seconds after a change and while idle, and how long the board runs.
+_ACTIVE_INTERVAL_S, _IDLE_INTERVAL_S, _LIFETIME_S = 1.0, 3.0, 3600.0
+#: The pause is at least this multiple of the last poll's duration, after a change and while idle, up to a maximum.
+#: Polling busy nodes takes longer, and must not add to their load.
+_ACTIVE_FACTOR, _IDLE_FACTOR, _MAX_PAUSE_S = 3, 12, 20.0
+#: After this many seconds without a poll, forget which parts were healthy. The cluster may have been rebuilt since.
 _FORGET_S = 120.0
 
 
-def cards(names: Sequence[str], rows: Sequence[Row], was: set[tuple[str, str]]) -> list[Card]:
+def cards(names: Sequence[str], rows: Sequence[Row], once_healthy: set[tuple[str, str]]) -> list[Card]:
     """Build a card for each node, with the state of its parts.
 
     Args:
-        names: The nodes of the parameters.
-        rows: Of those that could be asked, or did not answer.
-        was: Node and part that were well once, to which is added: what was well and is not any more is broken, not
-            still to come.
+        names: The nodes in the parameters.
+        rows: The status of the nodes that exist.
+        once_healthy: The (node, part) pairs that have been healthy; updated in place. Such a part is shown as broken
+            rather than pending if it is unhealthy now.
     """
-    found = {row.node: row for row in rows}
-    return [Card(name, tuple(_part(name, part, found.get(name), was) for part in _PARTS)) for name in names]
+    by_node = {row.node: row for row in rows}
+    return [Card(name, tuple(_part(name, part, by_node.get(name), once_healthy) for part in _PARTS)) for name in names]
 
 
-def _part(name: str, part: str, row: Row | None, was: set[tuple[str, str]]) -> Part:
-    word, fine, coming = _word(part, row)
-    if fine:
-        was.add((name, part))
-        return Part(part, word, "ok")
-    how = "bad" if (name, part) in was else "wait" if coming else "none"
-    if how == "bad" and not word:
-        word = "gone" if row is not None and row.reachable else "unknown"
-    return Part(part, word, how)
+def _part(name: str, part: str, row: Row | None, once_healthy: set[tuple[str, str]]) -> Part:
+    label, healthy, starting = _part_status(part, row)
+    if healthy:
+        once_healthy.add((name, part))
+        return Part(part, label, "ok")
+    style = "bad" if (name, part) in once_healthy else "wait" if starting else "none"
+    if style == "bad" and not label:
+        label = "gone" if row is not None and row.reachable else "unknown"
+    return Part(part, label, style)
 
 
-def _word(part: str, row: Row | None) -> tuple[str, bool, bool]:
-    """Return the word for a part, whether it is well, and whether it is on its way."""
+def _part_status(part: str, row: Row | None) -> tuple[str, bool, bool]:
+    """Return a part's label, whether it is healthy, and whether it is starting."""
     if row is None:
         return ("not there" if part == "machine" else ""), False, False
     if part == "machine":
@@ -72,36 +71,39 @@ def _word(part: str, row: Row | None) -> tuple[str, bool, bool]:
         return str(row.engine), row.engine is EngineState.ACTIVE, row.engine is EngineState.ACTIVATING
     if part == "swarm":
         active = row.swarm is SwarmState.ACTIVE
-        return _shown(row.swarm, row.role if active else None), active, row.swarm is SwarmState.PENDING
+        return _role_or_state(row.swarm, row.role if active else None), active, row.swarm is SwarmState.PENDING
     if part == "Consul":
         running = row.consul is ContainerState.RUNNING
-        return _shown(row.consul, row.agent if running else None), running, row.consul is not ContainerState.NONE
+        return (
+            _role_or_state(row.consul, row.agent if running else None),
+            running,
+            row.consul is not ContainerState.NONE,
+        )
     if row.galera is GaleraState.NOT_WANTED:
         return "not needed", True, False
     return (str(row.galera) if row.serves else row.member), row.serves, row.galera is not GaleraState.ABSENT
 
 
-def _shown(state: SwarmState | ContainerState, more: Role | Agent | None) -> str:
-    """Say what a node is, once it is that; until then, how far it is; nothing where there is nothing."""
-    return str(more) if more is not None else "" if str(state) == "none" else str(state)
+def _role_or_state(state: SwarmState | ContainerState, role: Role | Agent | None) -> str:
+    """Return the role if there is one, otherwise the state; empty for the state ``none``."""
+    return str(role) if role is not None else "" if str(state) == "none" else str(state)
 
 
-def table(seen: Sequence[Card]) -> Table:
+def table(node_cards: Sequence[Card]) -> Table:
     """Render the cards as a table."""
-    return Table(["node", *_PARTS], [[card.name, *map(str, card.parts)] for card in seen])
+    return Table(["node", *_PARTS], [[card.name, *map(str, card.parts)] for card in node_cards])
 
 
 class Board:
-    """See the module.
+    """Refreshes the status board in a background thread.
 
     Args:
-        params: The notebook's; what it does not declare has its default.
-        cluster: The cluster.
-        show: Writes the output: HTML and text.
-        ask: How the nodes are.
-        first_s: Seconds between looks when something changes.
-        slowest_s: And when nothing does.
-        shared: What other boards of the cluster see, too.
+        params: The notebook's parameters, with defaults for those that it does not declare.
+        show: Writes the output, given its HTML and its text.
+        ask: Returns the nodes' status.
+        first_s: The polling interval after a change.
+        slowest_s: The polling interval while nothing changes.
+        shared: The poll that is shared with the cluster's other boards.
     """
 
     def __init__(
@@ -111,15 +113,15 @@ class Board:
         show: Callable[[str, str], None],
         *,
         ask: Callable[[], Sequence[Row]] | None = None,
-        first_s: float = _FIRST_S,
-        slowest_s: float = _SLOWEST_S,
+        first_s: float = _ACTIVE_INTERVAL_S,
+        slowest_s: float = _IDLE_INTERVAL_S,
         shared: SharedPoll | None = None,
     ) -> None:
         self._params, self._cluster, self._show = params, cluster, show
-        self._ask = ask or self._look
+        self._ask = ask or self._query_nodes
         self._first_s, self._slowest_s = first_s, slowest_s
         self._shared = shared or SharedPoll(_key(params, cluster))
-        self._over = threading.Event()
+        self._stopped = threading.Event()
         self._book: Book | None = None
         self._inventory = ""
         self._thread = threading.Thread(target=self._run, daemon=True)
@@ -129,47 +131,49 @@ class Board:
         self._thread.start()
 
     def stop(self) -> None:
-        """Stop refreshing; the last state stays."""
-        self._over.set()
+        """Stop refreshing, and leave the last state on display."""
+        self._stopped.set()
 
     def _run(self) -> None:
         began, shown = time.monotonic(), 0.0
-        while not self._over.is_set() and time.monotonic() - began < _ENOUGH_S:
-            page = self._shared.take(self._page)
+        while not self._stopped.is_set() and time.monotonic() - began < _LIFETIME_S:
+            page = self._shared.take(self._poll)
             if page is not None and page.at != shown:
                 shown = page.at
                 with contextlib.suppress(Exception):  # the notebook may be closed
                     self._show(page.html, page.text)
-            # Another board may be looking just now: what it sees is shown at the next turn.
-            self._over.wait(max(self._first_s, page.due_s() if page is not None else 0.0))
+            # If another board is polling, its result is shown in the next iteration.
+            self._stopped.wait(max(self._first_s, page.due_s() if page is not None else 0.0))
         if self._book is not None:
             self._book.close()
 
-    def _page(self, before: Page | None) -> Page:
-        """Look at the nodes."""
-        asked, asked_at = time.monotonic(), time.time()
-        watched = before is not None and asked_at - before.at < _FORGET_S
-        was = {(str(node), str(part)) for node, part in before.was} if before is not None and watched else set()
+    def _poll(self, before: Page | None) -> Page:
+        """Poll the nodes and render the result."""
+        started, started_at = time.monotonic(), time.time()
+        is_recent = before is not None and started_at - before.at < _FORGET_S
+        once_healthy = (
+            {(str(node), str(part)) for node, part in before.was} if before is not None and is_recent else set()
+        )
         try:
-            seen = cards(self._params.nodes, self._ask(), was)
-            rows = table(seen)
-            words = rows.to_text()
-            same = before is not None and words == before.words
+            node_cards = cards(self._params.nodes, self._ask(), once_healthy)
+            rows = table(node_cards)
+            table_text = rows.to_text()
+            unchanged = before is not None and table_text == before.words
             title, clock = f"Cluster {self._cluster.name}", time.strftime("%H:%M:%S")
-            # The table is for readers who cannot see the picture, and for pages that may hold none.
-            picture = as_image(mask(topology(seen, title)))
+            # The table is for screen readers and for viewers that do not show images.
+            picture = as_image(mask(topology(node_cards, title)))
             details = tag("details", tag("summary", f"as a table; updated {clock}"), rows.to_html())
-            html, text = mask(f"{picture}{details}"), mask(f"{title}, updated {clock}\n{words}")
-        except Exception as error:  # reported, and no more: a board that fails must not disturb the work below it
-            words, same = "", True
+            html, text = mask(f"{picture}{details}"), mask(f"{title}, updated {clock}\n{table_text}")
+        except Exception as error:  # only display the error, so that a failing board does not disturb the notebook
+            table_text, unchanged = "", True
             text = mask(f"the board cannot refresh: {getattr(error, 'what', None) or error}")
             html = tag("p", "✘ ", text)
-        pause, times = (self._slowest_s, _REST_LONG) if same else (self._first_s, _REST)
-        rest_s = max(pause, min(times * (time.monotonic() - asked), _REST_MOST_S))
-        return Page(html, text, words, sorted(was), time.time(), rest_s)
+        pause, factor = (self._slowest_s, _IDLE_FACTOR) if unchanged else (self._first_s, _ACTIVE_FACTOR)
+        rest_s = max(pause, min(factor * (time.monotonic() - started), _MAX_PAUSE_S))
+        return Page(html, text, table_text, sorted(once_healthy), time.time(), rest_s)
 
-    def _look(self) -> Sequence[Row]:
-        """Ask over connections of its own; reconnect when machines have come or gone."""
+    def _query_nodes(self) -> Sequence[Row]:
+        """Query the nodes over the board's own connections, and reconnect when the inventory changes."""
         inventory = self._cluster.file.read_text() if self._cluster.exists() else ""
         if inventory != self._inventory and self._book is not None:
             self._book.close()
@@ -180,21 +184,21 @@ class Board:
             return []
         if self._book is None:
             managers = max((n for n in (1, 3, 5, 7) if n <= min(self._params.swarm_managers, len(known))), default=1)
-            some = {
+            overrides = {
                 "nodes": known,
                 "swarm_managers": managers,
                 "galera_nodes": [name for name in self._params.galera_nodes if name in known],
             }
             self._book = Book(
-                "", self._params.model_copy(update=some), cluster=Cluster(self._cluster.name, self._cluster.root)
+                "", self._params.model_copy(update=overrides), cluster=Cluster(self._cluster.name, self._cluster.root)
             )
         return status(self._book)
 
 
 def _key(params: Params, cluster: Cluster) -> str:
-    """Name what a board asks, and of whom: where one parameter that it goes by differs, it is another look."""
-    asked = (params.nodes, params.galera_nodes, params.mariadb_cluster_name)
-    return f"{cluster.root} {cluster.name} {asked}"
+    """Return the key of the shared poll. Boards share a poll only if these parameters are equal."""
+    inputs = (params.nodes, params.galera_nodes, params.mariadb_cluster_name)
+    return f"{cluster.root} {cluster.name} {inputs}"
 
 
 _boards: list[Board] = []

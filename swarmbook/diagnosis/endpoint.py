@@ -14,48 +14,38 @@ from swarmbook.state.cluster import Cluster
 
 
 def deployed(cluster: Cluster, params: Params) -> bool:
-    """Tell whether 20 was ever run for a cluster, from the cluster's folder alone.
-
-    Args:
-        cluster: The cluster.
-        params: The parameters.
-    """
+    """Tell from the cluster's folder alone whether phase 20 has ever deployed the endpoint."""
     return saved_file(cluster, endpoint_stack(params)).exists()
 
 
-def role_of(says: AgentStatus | None) -> str:
-    """Return what a member is in the election, in a word.
+def role_of(status: AgentStatus | None) -> str:
+    """Return a member's role in the writer election, as one word.
 
-    Without an election a Synced member is ``fenced`` until its agent has opened it, a moment later; and nothing else.
+    Without an election, a Synced member is briefly ``fenced`` until its agent makes it writable, and then has no role.
     """
-    if says is None:
+    if status is None:
         return ""
-    if not says.term:
-        return "fenced" if says.reader and says.read_only else ""
-    if says.follows:
-        return "replica" if says.replica is not None else "standby"
-    return "writer" if says.writer else "fenced" if says.read_only else "open"
+    if not status.term:
+        return "fenced" if status.reader and status.read_only else ""
+    if status.follows:
+        return "replica" if status.replica is not None else "standby"
+    return "writer" if status.writer else "fenced" if status.read_only else "open"
 
 
-def endpoint_lines(writer: str, found: Mapping[str, Address]) -> list[str]:
-    """Say for a person how to reach the endpoint.
-
-    Args:
-        writer: The member that is the writer now.
-        found: The way to each role.
-    """
+def endpoint_lines(writer: str, addresses: Mapping[str, Address]) -> list[str]:
+    """Describe how to reach the endpoint, given the current writer and each role's address."""
     lines = []
-    for role, way in found.items():
-        now = f"; current writer: {writer or 'none'}" if role == "writer" else ""
-        where = f"on the overlay {way.network}" if way.network else "from this computer"
-        more = f"; also {' '.join(way.others)}" if way.others else ""
-        lines.append(f"  {role:<9} {way.host}:{way.port} {where}{more}{now}")
-    way = next(iter(found.values()))
-    user = f" --user={way.user} -p {way.database}" if way.user else ""
-    protocol = "--protocol=tcp " if way.host == "localhost" else ""
+    for role, address in addresses.items():
+        current = f"; current writer: {writer or 'none'}" if role == "writer" else ""
+        where = f"on the overlay {address.network}" if address.network else "from this computer"
+        others = f"; also {' '.join(address.others)}" if address.others else ""
+        lines.append(f"  {role:<9} {address.host}:{address.port} {where}{others}{current}")
+    address = next(iter(addresses.values()))
+    user = f" --user={address.user} -p {address.database}" if address.user else ""
+    protocol = "--protocol=tcp " if address.host == "localhost" else ""
     lines.append(
-        f"            mariadb {protocol}--host={way.host} --port={way.port} --ssl-ca={typed(way.ca)} --ssl-verify-server-cert{user}"
+        f"            mariadb {protocol}--host={address.host} --port={address.port} --ssl-ca={typed(address.ca)} --ssl-verify-server-cert{user}"
     )
-    if way.password_file:
-        lines.append(f"            password: cat {typed(way.password_file)}")
+    if address.password_file:
+        lines.append(f"            password: cat {typed(address.password_file)}")
     return lines

@@ -1,6 +1,6 @@
-# What a node says of itself; run by swarmbook/logs.py as root, which sets MARK, TAIL, GALERA, DATA, SINCE. Reads only.
-# Every command is bounded in time, every section in lines and bytes. Lines are left out whole, never cut: half a secret
-# would not be known as one.
+# Prints a node's logs and state, read-only. diagnosis/logs.py runs it as root and sets MARK, TAIL, GALERA, DATA and
+# SINCE. Every command has a timeout, and every section has line and byte limits. Long lines are omitted rather than
+# truncated, because half a secret would escape redaction.
 
 bound() {
     awk '{ if (length($0) > 8000) $0 = "[a line of " length($0) " characters omitted]"; line[NR] = $0 }
@@ -10,7 +10,7 @@ bound() {
                for (at = first + 1; at <= NR; at++) print line[at] }'
 }
 
-# section NAME COMMAND: the command as a person would type it.
+# section NAME COMMAND: runs COMMAND, which is written as an operator would type it.
 section() {
     printf '%s %s\t%s\n' "$MARK" "$1" "$(printf %s "$2" | tr '\n' '\t')"
     { timeout -k 2 8 sh -c "$2" 2>&1; code=$?; [ "$code" -eq 0 ] || echo "[exit $code]"; } | bound
@@ -50,7 +50,7 @@ else
         export CONSUL_TLS_SERVER_NAME=$(sed -n "s/.*\"node_name\": *\"\([^\"]*\)\".*/\1/p" /run/consul/node.json)
         consul members; ! grep -q "\"server\": *true" /run/consul/node.json || consul operator raft list-peers'
     count=0
-    # Only ids are taken into commands: an image chooses its labels itself, and they are shown, never run.
+    # Use only IDs in commands. An image controls its own labels, so they are displayed but never executed.
     for id in $(timeout -k 2 6 docker ps -aq --filter label=com.docker.swarm.service.name); do
         case $id in *[!0-9a-f]*) continue ;; esac
         count=$((count + 1)); [ "$count" -le 14 ] || { say 'swarm: more containers' 'logs are collected from the 14 newest containers only'; break; }
@@ -61,10 +61,10 @@ else
         section "$kind: $service, $state $id" "docker inspect --format 'exit {{.State.ExitCode}}, oom={{.State.OOMKilled}}, began {{.State.StartedAt}}, ended {{.State.FinishedAt}} {{.State.Error}}' $id
             docker inspect --format '{{if .State.Health}}health {{.State.Health.Status}}, {{.State.Health.FailingStreak}} failures in a row: {{range .State.Health.Log}}{{.Output}}{{end}}{{end}}' $id
             docker logs -t --tail $TAIL $since $id"
-        # The endpoint and what watches the members have stacks of their own.
+        # The endpoint and monitoring have their own stacks.
         if [ "$stack:$state" = "$GALERA:running" ]; then section "galera: $service, wsrep" "docker exec $id galera-status"; fi
         if [ "$kind:$state" = consul:running ]; then 
-            # The token is named by its file over there: no command line and no environment from here holds it.
+            # Refer to the token by its file in the container, so that it appears in no command line or environment.
             section "consul: $service, members and raft" "docker exec $id bash -c '$ask_consul'"
         fi
     done

@@ -18,14 +18,7 @@ from swarmbook.state.pki import Purpose, end_of
 
 @dataclass(frozen=True)
 class Metric:
-    """One number.
-
-    Args:
-        name: Its name.
-        help: What it is, in words.
-        value: The number.
-        labels: What it is about.
-    """
+    """One sample of a Prometheus gauge."""
 
     name: str
     help: str
@@ -33,11 +26,11 @@ class Metric:
     labels: dict[str, str] = field(default_factory=dict)
 
     def to_json(self) -> dict[str, Any]:
-        """Return it as data for programs."""
+        """Return the sample as JSON data."""
         return {"name": self.name, "labels": self.labels, "value": self.value}
 
 
-#: What each node says; the same names as the members' agents use, where it is the same.
+#: The per-node metrics. Those that the members' agents also export have the same names.
 _HELP = {
     "swarmbook_node_up": "Whether the node responds over SSH.",
     "swarmbook_engine_up": "Whether the node's Docker Engine is running.",
@@ -52,13 +45,8 @@ _HELP = {
 
 
 def row_metrics(params: Params, rows: Iterable[Row]) -> list[Metric]:
-    """Turn rows of ``status`` into numbers; of a node that does not answer, just that.
-
-    Args:
-        params: The parameters.
-        rows: The rows.
-    """
-    found: list[Metric] = []
+    """Convert status rows to metrics. An unresponsive node gets only ``swarmbook_node_up``."""
+    metrics: list[Metric] = []
     for row in rows:
         values = {"swarmbook_node_up": row.reachable}
         if row.reachable:
@@ -72,26 +60,26 @@ def row_metrics(params: Params, rows: Iterable[Row]) -> list[Metric]:
         if row.reachable and row.part:
             values["swarmbook_member_writer"] = row.part == "writer"
             values["swarmbook_member_open"] = row.part != "fenced"
-        found += [Metric(name, _HELP[name], int(value), {"node": row.node}) for name, value in values.items()]
+        metrics += [Metric(name, _HELP[name], int(value), {"node": row.node}) for name, value in values.items()]
     counts = {
         "swarmbook_nodes_wanted": ("Configured number of nodes.", len(params.nodes)),
         "swarmbook_managers_wanted": ("Configured number of swarm managers.", len(params.managers())),
         "swarmbook_members_wanted": ("Configured number of Galera members.", len(params.members())),
     }
-    return [*(Metric(name, words, count) for name, (words, count) in counts.items()), *found]
+    return [*(Metric(name, description, count) for name, (description, count) in counts.items()), *metrics]
 
 
-def _certificates(cluster: Cluster) -> list[Metric]:
-    found = []
+def _certificate_metrics(cluster: Cluster) -> list[Metric]:
+    metrics = []
     for purpose in Purpose:
         folder = cluster.pki_folder / purpose.value
         for file in sorted(folder.glob("*.pem")) if folder.is_dir() else ():
             if not file.stem.startswith("ca-"):
-                found.append(_ends(purpose, file))
-    return found
+                metrics.append(_expiry_metric(purpose, file))
+    return metrics
 
 
-def _ends(purpose: Purpose, file: Path) -> Metric:
+def _expiry_metric(purpose: Purpose, file: Path) -> Metric:
     return Metric(
         "swarmbook_certificate_end_seconds",
         "Expiry time of a certificate in the cluster directory, in seconds since the Unix epoch.",
@@ -101,30 +89,24 @@ def _ends(purpose: Purpose, file: Path) -> Metric:
 
 
 def metrics_of(book: Book) -> list[Metric]:
-    """Ask every node, and read the cluster's folder.
-
-    Args:
-        book: The open book.
-    """
-    return [*row_metrics(book.params, status(book)), *_certificates(book.cluster)]
+    """Collect the metrics from every node and from the cluster's folder."""
+    return [*row_metrics(book.params, status(book)), *_certificate_metrics(book.cluster)]
 
 
-def exposition(found: Sequence[Metric], cluster: str) -> str:
-    """Write numbers as Prometheus reads them (https://prometheus.io/docs/instrumenting/exposition_formats/).
+def exposition(metrics: Sequence[Metric], cluster: str) -> str:
+    """Render metrics in Prometheus's text format, each with the label ``cluster``.
 
-    Args:
-        found: The numbers.
-        cluster: A label of each.
+    See https://prometheus.io/docs/instrumenting/exposition_formats/.
     """
     lines = []
-    for name in dict.fromkeys(metric.name for metric in found):
-        same = [metric for metric in found if metric.name == name]
-        lines += [f"# HELP {name} {same[0].help}", f"# TYPE {name} gauge"]
-        for metric in same:
+    for name in dict.fromkeys(metric.name for metric in metrics):
+        samples = [metric for metric in metrics if metric.name == name]
+        lines += [f"# HELP {name} {samples[0].help}", f"# TYPE {name} gauge"]
+        for metric in samples:
             labels = {"cluster": cluster, **metric.labels}
-            # JSON quotes what has to be quoted here: the backslash, the quotation mark, the newline.
-            words = ",".join(f"{key}={json.dumps(value, ensure_ascii=False)}" for key, value in labels.items())
+            # JSON escapes the same characters that this format requires: backslashes, quotation marks and newlines.
+            pairs = ",".join(f"{key}={json.dumps(value, ensure_ascii=False)}" for key, value in labels.items())
             lines.append(
-                f"{name}{{{words}}} {metric.value:g}" if metric.value < 1e6 else f"{name}{{{words}}} {metric.value:.0f}"
+                f"{name}{{{pairs}}} {metric.value:g}" if metric.value < 1e6 else f"{name}{{{pairs}}} {metric.value:.0f}"
             )
     return "\n".join([*lines, ""])

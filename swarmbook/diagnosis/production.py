@@ -46,11 +46,9 @@ class Server:
 
 
 class Facts:
-    """What the requirements examine. Each fact is read when it is first needed.
+    """The facts that the requirements examine. Each is read when it is first needed.
 
-    Args:
-        book: The open book.
-        verified: Whether the ordinary verification passed.
+    ``verified`` says whether the ordinary verification passed.
     """
 
     def __init__(self, book: Book, verified: bool) -> None:
@@ -77,10 +75,10 @@ class Facts:
     @cached_property
     def backups(self) -> Contents:
         """This database's complete backups and archive segments."""
-        found, owner = contents_of(self.book) or Contents(), owner_of(self.book)
+        contents, owner = contents_of(self.book) or Contents(), owner_of(self.book)
         return Contents(
-            [each for each in found.snapshots if each.complete and each.owner == owner],
-            [each for each in found.pieces if each.owner == owner],
+            [each for each in contents.snapshots if each.complete and each.owner == owner],
+            [each for each in contents.pieces if each.owner == owner],
         )
 
     @cached_property
@@ -108,7 +106,7 @@ class Facts:
         return list(self.book.engine(require_swarm(self.book)).stack_services(stack))
 
 
-#: Whether a requirement is met, and what was found.
+#: Whether a requirement is met, and the observed value.
 Result = tuple[bool, str]
 
 
@@ -133,12 +131,12 @@ class Finding:
     fix: str
 
 
-def _no_server(facts: Facts, what: str, wrong: Callable[[Server], bool]) -> Result:
-    nodes = [node for node, server in facts.servers.items() if wrong(server)]
+def _check_servers(facts: Facts, what: str, fails: Callable[[Server], bool]) -> Result:
+    nodes = [node for node, server in facts.servers.items() if fails(server)]
     return not nodes, f"{', '.join(nodes)}: {what}" if nodes else "all members"
 
 
-def _three(names: Sequence[str], noun: str) -> Result:
+def _at_least_three(names: Sequence[str], noun: str) -> Result:
     return len(names) >= 3, many(len(names), noun)
 
 
@@ -155,8 +153,8 @@ def _recent(facts: Facts, times: Sequence[datetime], limit: timedelta) -> Result
 
 
 def _receiving(facts: Facts, *kinds: str) -> Result:
-    found = [name for name in facts.receivers if name in kinds] if facts.services(watch_stack(facts.params)) else []
-    return bool(found), ", ".join(found) or "no receiver"
+    receivers = [name for name in facts.receivers if name in kinds] if facts.services(watch_stack(facts.params)) else []
+    return bool(receivers), ", ".join(receivers) or "no receiver"
 
 
 _RUN = "then: swarmbook run PARAMS"
@@ -173,19 +171,19 @@ REQUIREMENTS = (
         "machines",
         "members run on separate machines",
         "build a cluster from params/generic.yaml, params/ec2.yaml or params/softlayer.yaml",
-        lambda facts: _no_server(facts, "lab container", lambda server: server.shared),
+        lambda facts: _check_servers(facts, "lab container", lambda server: server.shared),
     ),
     Requirement(
         "members",
         "at least 3 members, so that one can fail",
         f"list at least 3 names in nodes, and in galera_nodes if it is set; {_RUN}",
-        lambda facts: _three(facts.params.members(), "member"),
+        lambda facts: _at_least_three(facts.params.members(), "member"),
     ),
     Requirement(
         "managers",
         "at least 3 swarm managers, so that one can fail",
         f"set swarm_managers: 3; {_RUN}",
-        lambda facts: _three(facts.params.managers(), "manager"),
+        lambda facts: _at_least_three(facts.params.managers(), "manager"),
     ),
     Requirement(
         "firewall",
@@ -209,7 +207,7 @@ REQUIREMENTS = (
         "sizing",
         "the buffer pool is sized for the machine",
         f"set mariadb_sizing: auto, or raise mariadb_buffer_pool; {_RUN}",
-        lambda facts: _no_server(
+        lambda facts: _check_servers(
             facts,
             f"at most {_DEFAULT_POOL_MB} MiB",
             lambda server: server.pool_mb <= _DEFAULT_POOL_MB and server.pool_mb < server.auto_pool_mb,
@@ -219,7 +217,7 @@ REQUIREMENTS = (
         "binary-logs",
         "binary logs are written, for point-in-time restore",
         f"set mariadb_binlog_days: 7; {_RUN}",
-        lambda facts: _no_server(facts, "off", lambda server: not server.binlog),
+        lambda facts: _check_servers(facts, "off", lambda server: not server.binlog),
     ),
     Requirement(
         "monitoring",

@@ -1,7 +1,7 @@
 """Share one poll of the nodes among all status boards of a cluster.
 
-Each notebook that is open has a board, in a process of its own, for as long as its kernel lives; a reader who has gone
-through the book has a dozen of them. If each asked all nodes by itself, they would ask all the time.
+Every open notebook runs a board in its own kernel, and a reader who has worked through the book has a dozen open. If
+each board polled separately, the nodes would be queried constantly.
 """
 
 from __future__ import annotations
@@ -18,22 +18,22 @@ from pathlib import Path
 
 from swarmbook.base.files import is_private, runtime_folder, write_atomic
 
-#: Seconds for which the one that looks is waited for: its process may stand still, and would keep all others from
-#: looking.
-_STUCK_S = 60.0
+#: How long to wait, in seconds, for the board that is polling. Its process may be suspended, and would block the
+#: others.
+_LOCK_TIMEOUT_S = 60.0
 
 
 @dataclass(frozen=True)
 class Page:
-    """What a look has shown.
+    """The rendered result of one poll.
 
     Args:
-        html: As HTML.
-        text: As text.
-        words: What of it counts as a change; without the time, say.
-        was: Node and part that were well once.
-        at: When that was, in seconds since the epoch.
-        rest_s: For how many seconds it is good.
+        html: The result as HTML.
+        text: The result as text.
+        words: The text that is compared to detect changes, which omits the time.
+        was: The (node, part) pairs that have been healthy.
+        at: The time of the poll, in seconds since the epoch.
+        rest_s: For how many seconds the result stays valid.
     """
 
     html: str
@@ -44,18 +44,18 @@ class Page:
     rest_s: float
 
     def due_s(self) -> float:
-        """Return in how many seconds the next look is due; 0 where it is."""
-        gone = time.time() - self.at
-        # A clock that was set back must not keep a page for ever.
-        return max(0.0, self.rest_s - gone) if gone >= 0 else 0.0
+        """Return the seconds until the next poll is due; 0 if it is due now."""
+        age = time.time() - self.at
+        # If the clock was set back, treat the page as expired.
+        return max(0.0, self.rest_s - age) if age >= 0 else 0.0
 
 
 class SharedPoll:
-    """What the boards of one cluster have seen last.
+    """The latest poll result that a cluster's boards share.
 
     Args:
-        key: Of the cluster, and of what is asked: boards of another key see nothing of it.
-        folder: Where it is kept; by default a folder of this user's that goes with the session, or with a reboot.
+        key: Identifies the cluster and the query. Only boards with the same key share results.
+        folder: Where the result is stored; by default the user's runtime directory.
     """
 
     def __init__(self, key: str, folder: Path | None = None) -> None:
@@ -63,44 +63,41 @@ class SharedPoll:
         self._file = (folder or runtime_folder()) / f"swarmbook-board-{digest}.json"
         self._waits_since: float | None = None
 
-    def take(self, look: Callable[[Page | None], Page]) -> Page | None:
-        """Return the page that is good now, made by the board whose turn it is.
-
-        Args:
-            look: Looks, knowing what the look before has shown.
+    def take(self, poll: Callable[[Page | None], Page]) -> Page | None:
+        """Return the current page, and call ``poll`` with the previous page if a new one is due.
 
         Returns:
-            None where another board is looking just now, and there is no page yet.
+            None if there is no page yet and another board is polling.
         """
         page = self._read()
         if page is not None and page.due_s():
             return page
-        with self._turn() as ours:
-            if not ours:
+        with self._try_lock() as acquired:
+            if not acquired:
                 if self._waits_since is None:
                     self._waits_since = time.monotonic()
-                if time.monotonic() - self._waits_since < _STUCK_S:
+                if time.monotonic() - self._waits_since < _LOCK_TIMEOUT_S:
                     return page
             self._waits_since = None
             page = self._read()
-            if page is not None and page.due_s():  # made while we waited for our turn
+            if page is not None and page.due_s():  # another board polled just before this one got the lock
                 return page
-            made = look(page)
+            new_page = poll(page)
             with contextlib.suppress(OSError):
-                write_atomic(self._file, json.dumps(asdict(made)), 0o600)
-            return made
+                write_atomic(self._file, json.dumps(asdict(new_page)), 0o600)
+            return new_page
 
     def _read(self) -> Page | None:
         try:
-            if not is_private(self._file.parent):  # what lies there may be another user's, and is shown as HTML
+            if not is_private(self._file.parent):  # the file could be another user's, and is displayed as HTML
                 return None
             return Page(**json.loads(self._file.read_text(encoding="utf-8")))
         except (OSError, ValueError, TypeError):
             return None
 
     @contextlib.contextmanager
-    def _turn(self) -> Iterator[bool]:
-        """Take the turn, if it is no one else's; where no file can be made, each board looks by itself."""
+    def _try_lock(self) -> Iterator[bool]:
+        """Try to take the polling lock. If the lock file cannot be created, each board polls independently."""
         try:
             self._file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             if not is_private(self._file.parent):

@@ -24,22 +24,22 @@ from swarmbook.state.cluster import Cluster
 
 @dataclass(frozen=True)
 class Row:
-    """One node.
+    """One node's status.
 
     Args:
-        node: Its name.
-        trouble: Why it does not answer; empty when it does.
-        engine: Its Docker Engine.
-        swarm: Its part in the swarm.
-        role: What it is to the swarm, as long as it is in one.
-        consul: Its agent's container.
-        agent: What that is.
-        galera: Its member.
-        component: The part of the Galera cluster that it is in, as far as it says so.
-        part: What its member is in the election of a writer: ``writer``, ``fenced`` or ``open``; without one ``fenced``
-            while it takes no writes yet, and empty from then on.
+        node: The node's name.
+        trouble: Why the node does not respond; empty if it does.
+        engine: The state of its Docker Engine.
+        swarm: Its swarm state.
+        role: Its swarm role, while it is in a swarm.
+        consul: The state of its Consul agent's container.
+        agent: Whether that agent is a server or a client.
+        galera: The state of its Galera member.
+        component: The member's Galera component status, if it reports one.
+        part: The member's role in the writer election: ``writer``, ``fenced`` or ``open``. Without an election,
+            ``fenced`` until the member accepts writes, and then empty.
         waiting: Why its member cannot continue by itself after an outage; usually empty.
-        full: Its member refuses clients because it has reached ``max_connections``.
+        full: Whether its member refuses clients because it has reached ``max_connections``.
     """
 
     node: str
@@ -61,7 +61,7 @@ class Row:
 
     @property
     def serves(self) -> bool:
-        """Whether its member serves, or none is wanted there."""
+        """Whether its member is serving, or the node should have no member."""
         synced = (self.galera, self.component) == (GaleraState.SYNCED, Component.PRIMARY)
         return synced or self.galera is GaleraState.NOT_WANTED
 
@@ -71,41 +71,36 @@ class Row:
 
     @property
     def member(self) -> str:
-        """Its member, in words."""
+        """A description of its member's state."""
         full = "max_connections reached" if self.full else ""
-        return ", ".join(filter(None, [_words(self.galera, self.component, ", "), full, self.part]))
+        return ", ".join(filter(None, [_describe(self.galera, self.component, ", "), full, self.part]))
 
     def cells(self) -> list[str]:
-        """Return the row in words, for a table; of a node that does not answer, only why."""
+        """Return the row's table cells. For an unresponsive node, only the reason is shown."""
         if self.trouble:
             return [self.node, self.trouble, "", "", "", ""]
         return [
             self.node,
             "ok",
             str(self.engine),
-            _words(self.swarm, self.role),
-            _words(self.consul, self.agent and f"consul_{self.agent}"),
+            _describe(self.swarm, self.role),
+            _describe(self.consul, self.agent and f"consul_{self.agent}"),
             self.member,
         ]
 
 
-def _words(state: object, more: object, between: str = " ") -> str:
-    return str(state) if more is None else f"{state}{between}{more}"
+def _describe(state: object, detail: object, separator: str = " ") -> str:
+    return str(state) if detail is None else f"{state}{separator}{detail}"
 
 
 def read_row(name: str, facts: Facts) -> Row:
-    """Read a node's row from what it says about itself, without its member.
+    """Parse the facts of :func:`row_of` into a node's status, without its member."""
 
-    Args:
-        name: Its name.
-        facts: Of :func:`row_of`.
-    """
-
-    def words(fact: str) -> tuple[str, str]:
+    def split_fact(fact: str) -> tuple[str, str]:
         first, _, rest = "".join(facts.get(fact, ())).strip().partition(" ")
         return first, rest
 
-    (engine, _), (swarm, role), (consul, service) = words("engine"), words("swarm"), words("consul")
+    (engine, _), (swarm, role), (consul, service) = split_fact("engine"), split_fact("swarm"), split_fact("consul")
     state = SwarmState.read(swarm or "none")
     return Row(
         name,
@@ -117,7 +112,7 @@ def read_row(name: str, facts: Facts) -> Row:
     )
 
 
-_ASK = sh(
+_STATUS_SCRIPT = sh(
     "systemctl is-active docker.service | as engine\n"
     "docker info --format '{{.Swarm.LocalNodeState}} {{if .Swarm.ControlAvailable}}manager{{else}}worker{{end}}' "
     "2>/dev/null | as swarm\n"
@@ -127,12 +122,8 @@ _ASK = sh(
 
 
 def row_of(name: str) -> Probe[Row]:
-    """Ask how a node is, without its member.
-
-    Args:
-        name: Its name.
-    """
-    return Probe(_ASK, lambda facts: read_row(name, facts))
+    """Return the probe for a node's status, without its member."""
+    return Probe(_STATUS_SCRIPT, lambda facts: read_row(name, facts))
 
 
 def _with_member(row: Row, member: Member) -> Row:
@@ -147,21 +138,21 @@ def _with_member(row: Row, member: Member) -> Row:
 
 
 def status(book: Book) -> list[Row]:
-    """Ask every node of the inventory."""
+    """Query the status of every node in the inventory."""
     members = book.params.members()
 
-    def one(host: Host) -> Row:
+    def query(host: Host) -> Row:
         try:
             row = host.ask(row_of(host.name), quiet=True)
             if host.name not in members:
                 return replace(row, galera=GaleraState.NOT_WANTED)
             row = _with_member(row, host.ask(found_on(book.params, host.name), quiet=True))
-            says = host.ask(agents_of(book.params, host.name), quiet=True)
-            return replace(row, part=role_of(says), full=says is not None and says.full)
+            agent_status = host.ask(agents_of(book.params, host.name), quiet=True)
+            return replace(row, part=role_of(agent_status), full=agent_status is not None and agent_status.full)
         except SwarmbookError as error:
             return Row(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
 
-    return list(book.fleet.each(one).values())
+    return list(book.fleet.each(query).values())
 
 
 def status_table(rows: list[Row]) -> Table:
@@ -170,7 +161,7 @@ def status_table(rows: list[Row]) -> Table:
 
 
 def outage(rows: list[Row]) -> str:
-    """Explain what the members are waiting for, and what to type; empty unless they wait and none is serving."""
+    """Explain what the members are waiting for and what to do; empty unless they are waiting and none is serving."""
     waiting = [f"  {row.node}: {row.waiting}" for row in rows if row.waiting]
     if not waiting or any(row.component is Component.PRIMARY for row in rows):
         return ""
@@ -185,7 +176,7 @@ def outage(rows: list[Row]) -> str:
 
 
 def endpoints(book: Book) -> Table:
-    """List the addresses of every node of the inventory, as seen from here."""
+    """List the addresses at which this computer reaches each node."""
     params = book.params
     columns = ["node", "private address", "ssh", "docker api", "consul https"]
     ports = [params.docker_api_port, params.consul_https_port]
@@ -204,26 +195,26 @@ def endpoints(book: Book) -> Table:
     return Table(columns, rows)
 
 
-def by_ssh(cluster: Cluster, node: Node, ports: Iterable[int]) -> str:
-    """Return the command that brings ports of a node to this computer's loopback."""
+def tunnel_command(cluster: Cluster, node: Node, ports: Iterable[int]) -> str:
+    """Return the ssh command that forwards a node's ports to this computer's loopback."""
     forwards = " ".join(f"-L {port}:127.0.0.1:{port}" for port in ports)
     return f"ssh -F {typed(cluster.ssh_config)} -N {forwards} {node.name}"
 
 
 def how_to_reach(book: Book) -> str:
-    """Print the commands that reach what was built."""
+    """Return the commands with which an operator can reach the cluster's services."""
     params, folder = book.params, book.cluster.folder
     node = book.cluster.nodes[0]
     lines = [f'  docker    eval "$(swarmbook env {node.name})" && docker node ls']
-    through = [port for port in (params.consul_https_port, params.mariadb_port) if port and node.tunnelled(port)]
-    if through:
+    tunnelled = [port for port in (params.consul_https_port, params.mariadb_port) if port and node.tunnelled(port)]
+    if tunnelled:
         lines.insert(
             0,
-            f"  first     {by_ssh(book.cluster, node, through)}   # keep this tunnel running in a separate terminal",
+            f"  first     {tunnel_command(book.cluster, node, tunnelled)}   # keep this tunnel running in a separate terminal",
         )
 
     def reach(port: int) -> Endpoint:
-        return Endpoint("127.0.0.1", port) if port in through else node.reach(port)
+        return Endpoint("127.0.0.1", port) if port in tunnelled else node.reach(port)
 
     consul = reach(params.consul_https_port)
     token = (
@@ -231,15 +222,15 @@ def how_to_reach(book: Book) -> str:
         if params.consul_management_token == "generate"  # noqa: S105 - the reference, not a token
         else "YOUR-TOKEN-FILE"
     )
-    # curl reads the header from its input: on its command line, every user of this computer could read the token.
+    # curl reads the header from stdin, because other users could read the token from its command line.
     lines.append(
         f"  consul    sed 's/^/X-Consul-Token: /' {token} | curl -H @- --cacert {typed(folder / 'pki' / 'consul' / 'ca.pem')} "
         f"--resolve {node.name}:{consul.port}:{consul.host} https://{node.name}:{consul.port}/v1/agent/members"
     )
     if params.mariadb_port:
-        end = reach(params.mariadb_port)
+        endpoint = reach(params.mariadb_port)
         client = (
-            f"mariadb --protocol=tcp --host={'localhost' if end.host == '127.0.0.1' else end.host} --port={end.port} "
+            f"mariadb --protocol=tcp --host={'localhost' if endpoint.host == '127.0.0.1' else endpoint.host} --port={endpoint.port} "
             f"--ssl-ca={typed(folder / 'pki' / 'database' / 'ca.pem')} --ssl-verify-server-cert"
         )
         if params.mariadb_user:
@@ -254,7 +245,7 @@ def how_to_reach(book: Book) -> str:
                 f"  admin     {client} --user={params.mariadb_admin} --ssl-cert={typed(f'{leaf}.pem')} --ssl-key={typed(f'{leaf}.key')}"
             )
     if deployed(book.cluster, params):
-        with contextlib.suppress(SwarmbookError):  # taken away since, or not to be asked now
+        with contextlib.suppress(SwarmbookError):  # the endpoint was removed, or cannot be queried now
             lines += endpoint_lines(*ways(book))
     lines.append(f"  a node    swarmbook ssh {node.name}")
     return "\n".join(lines)

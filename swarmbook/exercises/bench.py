@@ -73,13 +73,13 @@ class Bench:
 
     def __init__(self, book: Book) -> None:
         self.book, self.nodes = book, list(book.params.members())
-        healthy, seen = self._health()
+        healthy, states_text = self._health()
         if not healthy:
             raise OutOfOrder(
                 "an experiment requires a healthy cluster; nothing was changed",
                 where=f"cluster {book.params.cluster}",
                 wanted="all members Synced",
-                seen=seen,
+                seen=states_text,
                 next=_REPAIR,
             )
         writer = book.sql("SELECT @@wsrep_node_name").iloc[0, 0]
@@ -112,8 +112,8 @@ class Bench:
             running=running,
             command=command,
         )
-        done = self.book.fleet[node].run(script, check=False, quiet=True)
-        return done.stdout if done.ok else ""
+        result = self.book.fleet[node].run(script, check=False, quiet=True)
+        return result.stdout if result.ok else ""
 
     def status(self, node: str, *filters: str) -> dict[str, str]:
         """Return a member's wsrep status variables; there are none if it does not respond."""

@@ -90,12 +90,12 @@ class Lab:
         """Run a script with placeholders on a node. Return whether it succeeded, and its output."""
         filled = self.attempt.fill(script, self._params, host)
         try:
-            done = self._machines.run(
+            result = self._machines.run(
                 host, ["timeout", str(self._params.wait_timeout), "sh", "-ec", filled, "sh", *arguments]
             )
         except SwarmbookError as error:  # the machine is stopped
             return False, error.what
-        return done.ok, plain(done.output)
+        return result.ok, plain(result.output)
 
     def run(self, host: str, script: str) -> str:
         """Run a script with placeholders on a node, and return its output.
@@ -113,21 +113,21 @@ class Lab:
             )
         return output
 
-    def wait(self, what: str, probe: Callable[[], tuple[bool, str]], most_s: float | None = None) -> None:
+    def wait(self, what: str, probe: Callable[[], tuple[bool, str]], limit_s: float | None = None) -> None:
         """Wait for at most ``wait_timeout``, or for ``most_s`` if that is shorter."""
         limit = self._params.wait_timeout
         wait_for(
             what,
             probe,
-            timeout_s=min(limit, most_s or limit),
+            timeout_s=min(limit, limit_s or limit),
             where=f"cluster {self.book.cluster.name}",
             next="swarmbook challenge PARAMS --reset",
             first_s=1.0,
         )
 
-    def wait_until_passed(self, checks: Callable[[], Sequence[Check]], most_s: float | None = None) -> None:
+    def wait_until_passed(self, checks: Callable[[], Sequence[Check]], limit_s: float | None = None) -> None:
         """Wait until all checks pass."""
-        self.wait("the lab is healthy", lambda: (not (failed := problems(checks())), failed), most_s)
+        self.wait("the lab is healthy", lambda: (not (failed := problems(checks())), failed), limit_s)
 
     def perform(self, steps: Steps) -> None:
         """Carry out steps from challenges.yaml."""
@@ -149,14 +149,17 @@ class Lab:
 
     def place_orders(self) -> None:
         """Commit a batch of orders as the application, and add each acknowledged order to the journal."""
-        orders, doors = self.attempt.orders, of_members(self.book)
+        orders, connectors = self.attempt.orders, of_members(self.book)
         batch = len(orders) // _BATCH + 1
 
         def placed() -> tuple[bool, str]:
             problem = "no member accepts writes"
             for node in self.attempt.nodes:
                 try:
-                    with contextlib.closing(doors[node]) as door, contextlib.closing(door.open()) as session:
+                    with (
+                        contextlib.closing(connectors[node]) as connector,
+                        contextlib.closing(connector.open()) as session,
+                    ):
                         while len(orders) < batch * _BATCH and session.ask(_WRITABLE)[0][0]:
                             orders.append(_order(session, batch))
                             self.attempt.save(self.book.cluster.folder)
@@ -192,8 +195,8 @@ class Lab:
         """Check the nodes, and the application's access to each healthy member."""
         checks = self.node_checks()
         if healthy := [check.host for check in checks if check.name == MEMBER and check.ok]:
-            doors = of_members(self.book)
-            results = fan_out(_use, {node: doors[node] for node in healthy})
+            connectors = of_members(self.book)
+            results = fan_out(_try_application, {node: connectors[node] for node in healthy})
             checks += [
                 Check(node, "application access", "reads or commits", result, result in ("reads", "commits"))
                 for node, result in results.items()
@@ -221,10 +224,10 @@ def _order(session: Session, batch: int) -> str:
     return order
 
 
-def _use(door: ThroughSsh) -> str:
+def _try_application(connector: ThroughSsh) -> str:
     """Use a member as the application does. Return ``commits``, ``reads`` or the error."""
     try:
-        with contextlib.closing(door), contextlib.closing(door.open()) as session:
+        with contextlib.closing(connector), contextlib.closing(connector.open()) as session:
             session.ask("SET SESSION lock_wait_timeout = 5, innodb_lock_wait_timeout = 5")
             session.ask("SELECT COUNT(*) FROM challenge_orders")
             if not session.ask(_WRITABLE)[0][0]:

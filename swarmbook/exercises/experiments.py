@@ -210,8 +210,8 @@ def quorum(lab: Bench) -> tuple[str, Table]:
             states.append(f"{status.get('wsrep_cluster_status', 'no response').lower()} {size}")
         return states == [majority, minority], " and ".join(states)
 
-    whole = f"primary {count}"
-    reach(whole, whole)
+    unsplit = f"primary {count}"
+    reach(unsplit, unsplit)
     with lab.isolated():
         lab.wait("the cluster has split", lambda: reach(f"primary {count - 1}", "non-primary 1"))
         with lab.session(lab.writer) as a, lab.session(lab.other) as b:
@@ -224,7 +224,7 @@ def quorum(lab: Bench) -> tuple[str, Table]:
                 ("minority", b, "SET SESSION wsrep_dirty_reads = ON"),
                 ("minority", b, _BALANCE),
             )
-    lab.wait("the member has rejoined", lambda: reach(whole, whole))
+    lab.wait("the member has rejoined", lambda: reach(unsplit, unsplit))
     _plot(sizes, "wsrep_cluster_size on each side of the partition")
     reads, writes = (not result.startswith("ERROR") for _, _, result in table.rows[2:4])
     return "everything" if writes else "reads" if reads else "nothing", table

@@ -26,7 +26,7 @@ CHALLENGE, SERVICE, TIME, HINTS = "challenge", "service is back", "time taken", 
 LOST, SPOILED = "acknowledged commits lost", "debrief read first"
 MEMBER = "Galera member"
 _FILE = "challenge.json"
-_LEAST_FREE_MB = 256
+_MIN_FREE_MB = 256
 
 Steps = Sequence[Mapping[str, str]]
 
@@ -187,11 +187,11 @@ def node_checks(node: str, output: str, members: int, mtu: int) -> list[Check]:
         state = ", ".join(facts.get(f"wsrep_{name}", "?") for name in ("local_state_comment", "cluster_status"))
         state += f", cluster size {facts.get('wsrep_cluster_size')}"
     healthy, free, dropped = f"Synced, Primary, cluster size {members}", facts["free_mb"], facts.get("dropped")
-    enough = free.isdecimal() and int(free) >= _LEAST_FREE_MB
+    enough = free.isdecimal() and int(free) >= _MIN_FREE_MB
     lost = f"lost on the way to {dropped}" if dropped else "delivered"
     return [
         Check(node, MEMBER, healthy, state, state == healthy),
-        Check(node, "free disk space", f"at least {_LEAST_FREE_MB} MiB", f"{free} MiB", enough),
+        Check(node, "free disk space", f"at least {_MIN_FREE_MB} MiB", f"{free} MiB", enough),
         Check(node, f"packets of {mtu} bytes", "delivered", lost, not dropped),
     ]
 

@@ -68,7 +68,7 @@ class _Inventory:
         if match := _WITH_PORT.fullmatch(pattern):
             pattern, variables = match["six"] or match["host"], {"ansible_port": (match["port"], line), **variables}
         members = self.groups[group].hosts
-        for name in _expanded(pattern, line):
+        for name in _expand_ranges(pattern, line):
             host = self.hosts.setdefault(name, _Host(line))
             if members.setdefault(name, line) != line:
                 what = f"{name} is listed twice (first on line {members[name]})"
@@ -87,20 +87,20 @@ class _Inventory:
             if only == "all" or selected & self.groups[name].parents.keys():
                 selected.add(name)
         rank = {name: at for at, name in enumerate(order)}
-        found = []
+        matching = []
         for name, host in self.hosts.items():
             groups = set(host.groups) - {"all", "ungrouped"} or {"ungrouped"}
             if groups & selected or fnmatch.fnmatchcase(name, only or "*"):
-                found.append((name, host, groups))
-        if len(found) > MAX_NODES:  # the caller refuses these, so their variables are not needed
-            return Reading([InventoryHost(name, host.line) for name, host, _ in found])
+                matching.append((name, host, groups))
+        if len(matching) > MAX_NODES:  # the caller refuses these, so their variables are not needed
+            return Reading([InventoryHost(name, host.line) for name, host, _ in matching])
         hosts = []
-        for name, host, groups in found:
+        for name, host, groups in matching:
             added = groups
             while added := {parent for group in added for parent in self.groups[group].parents} - groups:
                 groups |= added
             inherited = [self.groups[g].variables for g in sorted(groups | {"all"}, key=rank.__getitem__, reverse=True)]
-            hosts.append(_resolved(name, host, dict(ChainMap(*host.variables, *inherited))))
+            hosts.append(_resolve_host(name, host, dict(ChainMap(*host.variables, *inherited))))
         return Reading(hosts, self.problems)
 
     def _depth(self, group: str, level: int = 0) -> int:
@@ -123,19 +123,19 @@ class _Inventory:
             raise BadInput(line, "ansible_group_priority is not a number", "write a number such as 10") from None
 
 
-def _resolved(name: str, host: _Host, said: Variables) -> InventoryHost:
+def _resolve_host(name: str, host: _Host, effective: Variables) -> InventoryHost:
     """Convert a host's variables to its connection settings."""
     problems = list(host.problems)
     for variables in host.variables:  # a host can be in several groups, but its own settings must agree
         for key in variables.keys() & _USED:
-            (value, line), (first, at) = variables[key], said[key]
+            (value, line), (first, at) = variables[key], effective[key]
             if value != first:
                 what = f"{name}: {key} is {value} here, but {first} on line {at}"
                 problems.append(Problem(line, what, "keep one of the two"))
 
     def literal(*keys: str) -> str:
-        key = next((key for key in keys if key in said), "")
-        value, line = said.get(key, ("", 0))
+        key = next((key for key in keys if key in effective), "")
+        value, line = effective.get(key, ("", 0))
         if value is not None and not re.search(r"\{[{%]", value):
             return value
         what = f"the template {value} cannot be evaluated" if value else f"{key} is encrypted, or is not a single value"
@@ -144,8 +144,8 @@ def _resolved(name: str, host: _Host, said: Variables) -> InventoryHost:
 
     if (connection := literal("ansible_connection")) and connection.rpartition(".")[2] not in _SSH:
         what = f"{name} uses the connection type {connection}"
-        problems.append(Problem(said["ansible_connection"][1], what, "only SSH connections are supported"))
-    ignored = [f"variable {key}" for key in said if key not in _USED]
+        problems.append(Problem(effective["ansible_connection"][1], what, "only SSH connections are supported"))
+    ignored = [f"variable {key}" for key in effective if key not in _USED]
     jump = ""
     for key in _ARGUMENTS:
         arguments = literal(key)
@@ -153,7 +153,7 @@ def _resolved(name: str, host: _Host, said: Variables) -> InventoryHost:
             jump = jump or match["jump"]
         elif "proxy" in arguments.lower():
             what = f"{name}: unsupported proxy option: {arguments}"
-            problems.append(Problem(said[key][1], what, "specify the jump host as -J HOST"))
+            problems.append(Problem(effective[key][1], what, "specify the jump host as -J HOST"))
         if _JUMP.sub("", arguments).strip():
             ignored.append(f"options in {key} other than the jump host")
     address, user, port, key = (literal(*keys) for keys in _VARIABLES.values())
@@ -161,7 +161,7 @@ def _resolved(name: str, host: _Host, said: Variables) -> InventoryHost:
     return InventoryHost(name, host.line, address or name, user, port, key, "", jump, problems, ignored)
 
 
-def _expanded(pattern: str, line: int) -> list[str]:
+def _expand_ranges(pattern: str, line: int) -> list[str]:
     """Return the names that a pattern such as ``db[01:03]`` stands for."""
     if len(pattern) > 255:
         raise BadInput(line, "a host name is longer than 255 characters", "shorten the name")
@@ -220,9 +220,9 @@ def read_ini(text: str, only: str) -> Reading:
             mentioned.setdefault(child, line)
         else:
             first, *rest = _words(written, line)
-            if stranger := next((word for word in rest if "=" not in word), None):
+            if invalid := next((word for word in rest if "=" not in word), None):
                 fix = "write one host per line, followed by NAME=VALUE pairs"
-                inventory.problems.append(Problem(line, f"{stranger!r} is not a variable assignment", fix))
+                inventory.problems.append(Problem(line, f"{invalid!r} is not a variable assignment", fix))
             pairs = (word.partition("=") for word in rest)
             inventory.add(group, first, line, {name: (_literal(value), line) for name, _, value in pairs})
     for name in mentioned.keys() - declared:
@@ -235,10 +235,10 @@ def _words(written: str, line: int) -> list[str]:
     def unquoted(match: re.Match[str]) -> str:
         return match[1] or match[3] or re.sub(r'\\(["\\])', r"\1", match[2] or "")
 
-    found = list(_WORD.finditer(written))
-    if any(match["open"] for match in found):
+    matches = list(_WORD.finditer(written))
+    if any(match["open"] for match in matches):
         raise BadInput(line, "syntax error: unclosed quote or trailing backslash", "complete the line")
-    return [_QUOTED.sub(unquoted, match["word"]) for match in found if match["word"]]
+    return [_QUOTED.sub(unquoted, match["word"]) for match in matches if match["word"]]
 
 
 def _literal(value: str) -> str:

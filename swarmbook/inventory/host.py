@@ -87,16 +87,14 @@ def lines_of(text: str) -> list[str]:
 
 
 def fields_of(titles: Sequence[str], *, named: bool = False) -> dict[str, int]:
-    """Find the position of each field among titles, in any letter case and with any separators.
+    """Find the position of each field among column titles or keys, ignoring letter case and separators.
 
-    Args:
-        titles: Column titles or keys.
-        named: The host already has a name, so ``host`` means its address.
+    ``named`` means that the host already has a name, so that ``host`` is its address.
     """
     plain = [re.sub(r"[\W_]", "", title).lower() for title in titles]
-    found: dict[str, int] = {}
-    for ours, theirs in _TITLES.items():
-        free = (plain.index(t) for t in theirs.split() if t in plain and plain.index(t) not in found.values())
-        if not (named and ours == "name") and (index := next(free, None)) is not None:
-            found[ours] = index
-    return found
+    positions: dict[str, int] = {}
+    for name, aliases in _TITLES.items():
+        free = (plain.index(t) for t in aliases.split() if t in plain and plain.index(t) not in positions.values())
+        if not (named and name == "name") and (index := next(free, None)) is not None:
+            positions[name] = index
+    return positions

@@ -24,28 +24,24 @@ from swarmbook.params import mistakes_in
 from swarmbook.params.kinds import near_name
 from swarmbook.ssh.config_parser import look_up
 
-#: What can be read, by the name that ``--format`` takes.
+#: The values of ``--format``.
 FORMATS = ("ansible-ini", "ansible-yaml", "outputs", "ssh", "csv")
-_ENDINGS = {".json": "outputs", ".csv": "csv", ".tsv": "csv", ".yaml": "ansible-yaml", ".yml": "ansible-yaml"}
+_EXTENSIONS = {".json": "outputs", ".csv": "csv", ".tsv": "csv", ".yaml": "ansible-yaml", ".yml": "ansible-yaml"}
 _MAX_BYTES = 4 << 20
 
 
 def read_hosts(
     path: Path, *, format: str = "", only: str = "", note: Callable[[str], object] = lambda _: None
 ) -> dict[str, Any]:
-    """Read hosts, and return them as parameters.
+    """Read a list of hosts, and return the parameters ``provider``, ``nodes``, ``hosts`` and any others it implies.
 
     Args:
-        path: The list.
-        format: One of :data:`FORMATS`; empty to go by the file's ending and its first lines.
-        only: Take only these hosts: a name with ``*`` and ``?``, a group, or the name of an output.
+        format: One of :data:`FORMATS`; empty to detect it from the file's extension and first lines.
+        only: Selects the hosts: a name with ``*`` and ``?``, a group, or the name of an output.
         note: Receives a message for each part of the input that is not imported.
 
-    Returns:
-        ``provider``, ``nodes``, ``hosts`` and what else the list says, by the parameters' names.
-
     Raises:
-        UsageError: The list cannot be read, or lines of it cannot be used.
+        UsageError: The file cannot be read, or has invalid lines.
     """
     try:
         text = read_input(path, _MAX_BYTES)
@@ -59,15 +55,15 @@ def read_hosts(
         ) from None
     except BadInput as error:
         reading = Reading(problems=[error.problem])
-    found, problems = reading.hosts, reading.problems
-    if len(found) > MAX_NODES:
+    selected, problems = reading.hosts, reading.problems
+    if len(selected) > MAX_NODES:
         what = f"more than {MAX_NODES} hosts are selected, which is the limit for a cluster"
-        found, problems = [], [Problem(0, what, "select the cluster's hosts with --only NAME")]
-    elif not found and not problems:
+        selected, problems = [], [Problem(0, what, "select the cluster's hosts with --only NAME")]
+    elif not selected and not problems:
         what = f"the file lists no host{' that matches ' + only if only else ''}"
         problems = [Problem(0, what, f"if the file's format is not {format}, specify the format with --format")]
-    problems += [problem for host in found for problem in host.problems]
-    values = _parameters(found, problems, by_name=format == "ssh")
+    problems += [problem for host in selected for problem in host.problems]
+    values = _parameters(selected, problems, by_name=format == "ssh")
     if problems:
         raise UsageError(
             f"{many(len(set(problems)), 'problem')} in the host list; nothing was written",
@@ -75,7 +71,7 @@ def read_hosts(
             seen=listed(sorted(set(problems))),
             next="correct the file and run the command again" + ("" if only else ", or select hosts with --only NAME"),
         )
-    if ignored := list(dict.fromkeys(name for host in found for name in host.ignored)):
+    if ignored := list(dict.fromkeys(name for host in selected for name in host.ignored)):
         note(f"ignored: {listed(ignored, ', ')}")
     for folder in ("group_vars", "host_vars"):
         if format.startswith("ansible") and (path.parent / folder).is_dir():
@@ -87,8 +83,8 @@ def read_hosts(
 
 
 def _format_of(path: Path, text: str) -> str:
-    if path.suffix.lower() in _ENDINGS:
-        return _ENDINGS[path.suffix.lower()]
+    if path.suffix.lower() in _EXTENSIONS:
+        return _EXTENSIONS[path.suffix.lower()]
     first = re.search(r"^[ \t]*(?!---)([^\s#;].*)", text, re.MULTILINE)
     line = first[1] if first else ""
     if line.startswith("{"):
@@ -127,19 +123,19 @@ def _read_ssh(path: Path, only: str) -> Reading:
     names = fnmatch.filter(lines, only or "*")
     if len(names) > 2 * MAX_NODES:  # too many even if each host has its own jump host
         return Reading([InventoryHost(name, lines[name]) for name in names])
-    found = [look_up(path, name) for name in names]
-    ways = [way.value for entry in found if (way := entry.first("proxyjump"))]
-    jumps = {re.sub(r"^.*@|:\d+$", "", hop) for way in ways for hop in way.split(",")}
+    configured = [look_up(path, name) for name in names]
+    proxies = [proxy.value for entry in configured if (proxy := entry.first("proxyjump"))]
+    jumps = {re.sub(r"^.*@|:\d+$", "", hop) for proxy in proxies for hop in proxy.split(",")}
     return Reading(
-        [InventoryHost(e.name, lines[e.name], e.name, ignored=e.ignored) for e in found if e.name not in jumps]
+        [InventoryHost(e.name, lines[e.name], e.name, ignored=e.ignored) for e in configured if e.name not in jumps]
     )
 
 
-def _parameters(found: Iterable[InventoryHost], problems: list[Problem], *, by_name: bool) -> dict[str, Any]:
-    """Return hosts as parameters; note what is wrong with them."""
+def _parameters(selected: Iterable[InventoryHost], problems: list[Problem], *, by_name: bool) -> dict[str, Any]:
+    """Convert hosts to parameters, and append their errors to ``problems``."""
     hosts: dict[str, InventoryHost] = {}
     addresses: dict[tuple[str, str], str] = {}
-    for host in found:
+    for host in selected:
         if not host.name:
             problems.append(Problem(host.line, "a host has no name", "give the host a name"))
             continue
@@ -164,24 +160,24 @@ def _parameters(found: Iterable[InventoryHost], problems: list[Problem], *, by_n
                 Problem(host.line, f"{host.name}: {host.port} is not a port", "write a number such as 2222")
             )
             continue
-        end = (host.address, host.port or "22")
-        if end in addresses and not by_name:
+        endpoint = (host.address, host.port or "22")
+        if endpoint in addresses and not by_name:
             problems.append(
                 Problem(
                     host.line,
-                    f"{host.name} has the same address as {addresses[end]}",
+                    f"{host.name} has the same address as {addresses[endpoint]}",
                     "list each host under one name only",
                 )
             )
-        addresses.setdefault(end, host.name)
+        addresses.setdefault(endpoint, host.name)
         entry = {
             "nodes": [name],
             "hosts": [_entry(name, host)],
             "private_addresses": _private(name, host),
             "ssh_jump": host.jump,
         }
-        wrong = mistakes_in({**entry, "provider": "generic", "ssh_key_file": "key", "swarm_managers": 1})
-        problems += [Problem(host.line, f"{host.name}: {m.what}", m.fix) for m in wrong if m.key in entry]
+        mistakes = mistakes_in({**entry, "provider": "generic", "ssh_key_file": "key", "swarm_managers": 1})
+        problems += [Problem(host.line, f"{host.name}: {m.what}", m.fix) for m in mistakes if m.key in entry]
     values: dict[str, Any] = {"provider": "generic", "nodes": list(hosts)}
     values["hosts"] = [_entry(name, host) for name, host in hosts.items()]
     if private := [entry for name, host in hosts.items() for entry in _private(name, host)]:
@@ -189,12 +185,12 @@ def _parameters(found: Iterable[InventoryHost], problems: list[Problem], *, by_n
     if len(hosts) < 3:
         values["swarm_managers"] = 1
     for parameter, field in (("ssh_key_file", "key"), ("ssh_jump", "jump")):
-        said = {getattr(host, field): host for host in hosts.values()}
-        if len(said) > 1:
-            other = list(said.values())[1]
+        by_value = {getattr(host, field): host for host in hosts.values()}
+        if len(by_value) > 1:
+            other = list(by_value.values())[1]
             problems.append(Problem(other.line, f"{other.name} has a different {field} from the preceding hosts", "put the per-host settings in an SSH configuration and import that file: --from ~/.ssh/config"))  # fmt: skip
-        elif any(said):
-            values[parameter] = next(iter(said))
+        elif any(by_value):
+            values[parameter] = next(iter(by_value))
     return values
 
 

@@ -29,16 +29,16 @@ def read_table(text: str, only: str) -> Reading:
         if [title.lower() for title in titles].count(titles[index].lower()) > 1:
             raise BadInput(start, f"the column {titles[index]} appears twice", "remove or rename one of the two")
     ignored = [f"column {title or at + 1}" for at, title in enumerate(titles) if at not in columns.values()]
-    found = []
+    hosts = []
     for line, row in _rows(lines, start, delimiter):
-        cells: dict[str, Any] = {ours: row[at].strip() for ours, at in columns.items() if at < len(row)}
+        cells: dict[str, Any] = {name: row[at].strip() for name, at in columns.items() if at < len(row)}
         if not any(cells.values()) or row[0].startswith("#") or [cell.strip() for cell in row] == titles:
             continue
         extra = Problem(line, "the row has more cells than the header", f"quote the cells that contain {delimiter!r}")
         problems = [extra] if "".join(row[len(titles) :]).strip() else []
-        found.append(InventoryHost(line=line, problems=problems, ignored=ignored, **{"name": "", **cells}))
-        check_count(len(found), line)
-    return Reading([host for host in found if fnmatch.fnmatchcase(host.name, only or "*")])
+        hosts.append(InventoryHost(line=line, problems=problems, ignored=ignored, **{"name": "", **cells}))
+        check_count(len(hosts), line)
+    return Reading([host for host in hosts if fnmatch.fnmatchcase(host.name, only or "*")])
 
 
 def _rows(lines: list[str], start: int, delimiter: str) -> Iterator[tuple[int, list[str]]]:

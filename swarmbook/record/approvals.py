@@ -1,4 +1,4 @@
-"""A second person's signature on a plan: how it is made, recorded and audited."""
+"""Create, record and audit a second person's signature on a plan."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from swarmbook.record.mismatch import AuditMismatch
 from swarmbook.record.policy import Policy
 from swarmbook.record.signing import CLUSTER_KEY, BadSignature, Signing, Unsigned, Verdict, verify
 
-#: It differs from the namespace of records and plans, so that an author's signature cannot pass as an approval.
+#: This differs from the namespace of records and plans, so that an author's signature cannot pass as an approval.
 NAMESPACE = "swarmbook-approval"
 
 
@@ -48,10 +48,10 @@ def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple
     Raises:
         UsageError: An approval is for a different plan.
     """
-    found = []
+    approvals = []
     for path in sorted(each for each in file.parent.iterdir() if each.name.startswith(f"{file.name}.approval-")):
         try:
-            found.append((path, verify(plan.canonical(), path, signers, namespace=NAMESPACE)))
+            approvals.append((path, verify(plan.canonical(), path, signers, namespace=NAMESPACE)))
         except BadSignature as error:
             raise UsageError(
                 "the approval is for a different plan; nothing was changed",
@@ -60,7 +60,7 @@ def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple
                 next=f"delete that file, and have the plan approved again: swarmbook approve {typed(file)}",
                 code=Code.APPROVED_ANOTHER_PLAN,
             ) from None
-    return found
+    return approvals
 
 
 def audit_approvals(record: Record, operator: Verdict, policy: Policy) -> tuple[str, ...]:

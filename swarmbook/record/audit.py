@@ -17,37 +17,37 @@ from swarmbook.model.ledger import RUN_FORMAT, BrokenChain, Chain, read_chain
 from swarmbook.record import chain as links
 from swarmbook.record import envelope, manifest
 from swarmbook.record.approvals import audit_approvals
-from swarmbook.record.mismatch import CHANGED, UNREAD, UNVOUCHED, AuditMismatch
+from swarmbook.record.mismatch import CHANGED, UNREADABLE, UNVOUCHED, AuditMismatch
 from swarmbook.record.policy import Policy, policy_for
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import BadSignature, Verdict, fingerprint, verify
 
 __all__ = ["Report", "audit"]
 
-_HEADS = {CHANGED: "failed verification", UNREAD: "cannot be audited", UNVOUCHED: "intact, but not trusted"}
+_HEADLINES = {CHANGED: "failed verification", UNREADABLE: "cannot be audited", UNVOUCHED: "intact, but not trusted"}
 
 
 @dataclass(frozen=True)
 class Report:
-    """What became of an audit.
+    """The result of an audit.
 
     Args:
         folder: The run's folder.
-        exit_code: 0 all fits and an allowed signer vouches for it, 1 something does not, 2 this is no run that can be
-            audited, 3 there is no ssh-keygen, 4 all fits and nothing vouches for it.
-        finding: The first thing that does not fit, or why nothing vouches for it; empty if all is well.
-        code: What programs know the finding by; empty if there is none.
-        run: Its id.
-        cluster: Its cluster.
-        status: How the run ended, by its ledger.
-        events: How many there are in the ledger.
-        files: How many the manifest names.
-        signature: Who signed, and whether that was checked.
-        before: The run before it.
-        envelope: What the in-toto envelope is worth.
+        exit_code: 0 if the record is intact and signed by an allowed signer; 1 for a mismatch; 2 if the folder cannot
+            be audited; 3 if ssh-keygen is missing; 4 if the record is intact but not trusted.
+        finding: The first mismatch, or why the record is not trusted; empty on success.
+        code: The finding's error code; empty on success.
+        run: The run's ID.
+        cluster: The run's cluster.
+        status: How the run ended, according to its ledger.
+        events: The number of events in the ledger.
+        files: The number of files in the manifest.
+        signature: Who signed the record, and whether the signer was checked.
+        before: The result of checking the previous run.
+        envelope: The result of checking the in-toto envelope.
         next: What to do about the finding.
-        notes: What is odd, and explained.
-        approvals: Who signed its plan.
+        notes: Harmless anomalies, with explanations.
+        approvals: The signers of the run's plan.
     """
 
     folder: str
@@ -67,17 +67,17 @@ class Report:
     approvals: tuple[str, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
-        """Return the report for programs."""
+        """Return the report as JSON data."""
         return {"ok": self.exit_code == 0, **asdict(self)}
 
     def to_text(self) -> str:
-        """Render the report for people."""
+        """Render the report as text."""
         notes = [f"  note:      {note}" for note in self.notes]
         advice = [f"  next:      {self.next}"] if self.next else []
         if self.exit_code not in (0, UNVOUCHED):
-            head = _HEADS.get(self.exit_code, "could not be audited")
+            head = _HEADLINES.get(self.exit_code, "could not be audited")
             return "\n".join([f"{self.folder}: {head}: {self.finding}", *notes, *advice])
-        verdict = f"{_HEADS[UNVOUCHED]}: {self.finding}" if self.exit_code else "unchanged since it was recorded"
+        verdict = f"{_HEADLINES[UNVOUCHED]}: {self.finding}" if self.exit_code else "unchanged since it was recorded"
         lines = [
             f"{self.folder}: {verdict}",
             f"  run:       {self.run} of cluster {self.cluster or '(none)'}: {self.status}",
@@ -100,7 +100,7 @@ def audit(
     run: str | None = None,
     second_approver: bool = False,
 ) -> Report:
-    """Audit a run's folder; it may be a copy, anywhere.
+    """Audit a run's folder, or a copy of it in any location.
 
     Example:
         >>> kept, signers = Path("tests/unit/kept/run-format-1"), "tests/unit/kept/run-format-1.allowed_signers"
@@ -109,76 +109,78 @@ def audit(
 
     Args:
         folder: The run's folder.
-        root: The book's folder: where its runs and its lists of signers lie.
+        root: The project directory, which contains the runs and the allowed_signers files.
         named: The allowed_signers file to use.
-        cluster: Whose run it has to be; the folder's place says it otherwise.
-        run: Which run it has to be; the folder's name says it otherwise.
+        cluster: The expected cluster; by default it is derived from the folder's location.
+        run: The expected run ID; by default the folder's name.
         second_approver: Require that an allowed signer other than the operator approved the plan, unless the run only
             verified.
 
     Raises:
-        UsageError: The named allowed_signers file is not there, or the folder is another cluster's.
+        UsageError: The allowed_signers file is missing, or the folder belongs to another cluster.
     """
     policy = replace(policy_for(folder, root, signers=named, cluster=cluster, run=run), second_approver=second_approver)
     facts: dict[str, Any] = {"folder": str(folder)}
     try:
         _audit(folder, policy, facts)
-    except AuditMismatch as misfit:
-        facts.update(finding=str(misfit), exit_code=misfit.exit_code, code=misfit.code.value, next=misfit.next)
+    except AuditMismatch as mismatch:
+        facts.update(finding=str(mismatch), exit_code=mismatch.exit_code, code=mismatch.code.value, next=mismatch.next)
     except OSError as error:
         finding = f"{error.filename or folder} cannot be read: {error.strerror}"
-        facts.update(finding=finding, exit_code=UNREAD, code=Code.RECORD_NOT_READ.value)
+        facts.update(finding=finding, exit_code=UNREADABLE, code=Code.RECORD_NOT_READ.value)
     return Report(**facts)
 
 
 def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
     if not folder.is_dir():
-        raise AuditMismatch("there is no such folder", UNREAD)
+        raise AuditMismatch("there is no such folder", UNREADABLE)
     path = folder / ledger.FILE
     if not path.is_file():
-        raise AuditMismatch(f"this is not a run folder: no {ledger.FILE} in it", UNREAD)
+        raise AuditMismatch(f"this is not a run folder: no {ledger.FILE} in it", UNREADABLE)
     data = path.read_bytes()
     if not data:
-        raise AuditMismatch(f"{ledger.FILE} is empty: truncated", UNREAD)
+        raise AuditMismatch(f"{ledger.FILE} is empty: truncated", UNREADABLE)
     _refuse_newer(ledger.format_of(data), ledger.FILE)
-    if left := sorted(path.name for path in folder.rglob(".*") if path.is_file()):
+    if leftovers := sorted(path.name for path in folder.rglob(".*") if path.is_file()):
         facts["notes"] = (
-            f"{', '.join(left)}: left over from an interrupted save and ignored; the original file is intact",
+            f"{', '.join(leftovers)}: left over from an interrupted save and ignored; the original file is intact",
         )
-    signed, raw, key = None, b"", ""
+    manifest_data, raw, key = None, b"", ""
     if (folder / manifest.FILE).is_file():
         raw = (folder / manifest.FILE).read_bytes()
-        signed = _manifest(folder, raw)
-        facts.update(run=signed["run"] or "", cluster=signed["cluster"], files=len(signed["files"]))
-        key = _signature_fits(folder, raw, signed)
-        _files_fit(folder, signed, data)
-    chain = _chain(data)
+        manifest_data = _parse_manifest(folder, raw)
+        facts.update(
+            run=manifest_data["run"] or "", cluster=manifest_data["cluster"], files=len(manifest_data["files"])
+        )
+        key = _check_signature(folder, raw, manifest_data)
+        _check_files(folder, manifest_data, data)
+    chain = _parse_ledger(data)
     facts.update(events=len(chain.events), run=str(chain.run.get("run", "")), cluster=str(chain.run.get("cluster", "")))
-    _torn(chain, facts)
-    links.identity_fits(chain, policy)
-    if signed is None:
-        links.seen_here(chain, policy)
-    _ledger_fits(chain, signed, facts)
-    assert signed is not None
-    _results_fit(folder, chain)
+    _note_torn_lines(chain, facts)
+    links.check_identity(chain, policy)
+    if manifest_data is None:
+        links.journaled_part(chain, policy)
+    _check_ledger(chain, manifest_data, facts)
+    assert manifest_data is not None
+    _check_results(folder, chain)
     facts["signature"] = "unsigned"
     signer = Verdict(key)
     if key:
         facts["signature"] = f"signed by {key}, not checked against any allowed_signers"
-        signer = _trusted(folder, raw, signed, chain, policy)
+        signer = _identify_signer(folder, raw, manifest_data, chain, policy)
         if signer.who:
             facts["signature"] = f"by {signer.who}, {signer.key}, as {signer.file} allows"
     elif policy.signers:
         lists = ", ".join(map(str, policy.signers))
         raise AuditMismatch(f"unsigned, but a signature from a key in {lists} is required", code=Code.RECORD_UNSIGNED)
-    facts["envelope"] = envelope.fits(folder, raw, signed, key)
-    links.seen_here(chain, policy)
-    facts["before"] = links.run_before_fits(folder, chain, policy)
+    facts["envelope"] = envelope.check(folder, raw, manifest_data, key)
+    links.journaled_part(chain, policy)
+    facts["before"] = links.check_previous_run(folder, chain, policy)
     facts["approvals"] = audit_approvals(from_chain(folder, chain), signer, policy)
-    _vouched(key, policy)
+    _require_trust(key, policy)
 
 
-def _vouched(key: str, policy: Policy) -> None:
+def _require_trust(key: str, policy: Policy) -> None:
     if not key:
         what = "unsigned, and there is no allowed signers file: anyone with write access to the directory could have created this record"
         raise AuditMismatch(what, UNVOUCHED, Code.RECORD_NOT_VOUCHED)
@@ -191,18 +193,18 @@ def _vouched(key: str, policy: Policy) -> None:
         )
 
 
-def _refuse_newer(found: object, name: str) -> None:
-    if refusal := replace(RUN_FORMAT, what=name).refusal(found):
-        raise AuditMismatch(refusal, UNREAD)
+def _refuse_newer(version: object, name: str) -> None:
+    if refusal := replace(RUN_FORMAT, what=name).refusal(version):
+        raise AuditMismatch(refusal, UNREADABLE)
 
 
-def _manifest(folder: Path, raw: bytes) -> dict[str, Any]:
-    broken = (folder / manifest.SIGNATURE).is_file()
+def _parse_manifest(folder: Path, raw: bytes) -> dict[str, Any]:
+    is_signed = (folder / manifest.SIGNATURE).is_file()
     try:
         data = json.loads(raw)
         if isinstance(data, dict):
             _refuse_newer(data.get("format"), manifest.FILE)
-        fits = manifest.canonical(data) == raw and data.keys() == {
+        valid = manifest.canonical(data) == raw and data.keys() == {
             "format",
             "cluster",
             "run",
@@ -210,26 +212,26 @@ def _manifest(folder: Path, raw: bytes) -> dict[str, Any]:
             "files",
             "ledger",
         }
-        fits = fits and data["ledger"].keys() == {"head", "lines"}
-        fits = fits and all(entry.keys() == {"path", "sha256", "size"} for entry in data["files"])
-        fits = fits and all(isinstance(data[name], str) for name in ("cluster", "run"))
+        valid = valid and data["ledger"].keys() == {"head", "lines"}
+        valid = valid and all(entry.keys() == {"path", "sha256", "size"} for entry in data["files"])
+        valid = valid and all(isinstance(data[name], str) for name in ("cluster", "run"))
     except (ValueError, RecursionError) as error:
-        if broken:
+        if is_signed:
             raise AuditMismatch(f"{manifest.FILE} was changed: it is not in the format that swarmbook writes") from None
-        raise AuditMismatch(f"{manifest.FILE} is truncated, or not JSON: {error}", UNREAD) from None
+        raise AuditMismatch(f"{manifest.FILE} is truncated, or not JSON: {error}", UNREADABLE) from None
     except (AttributeError, KeyError, TypeError):
-        fits = False
-    if not fits:
+        valid = False
+    if not valid:
         raise AuditMismatch(f"{manifest.FILE} was changed: it is not in the format that swarmbook writes")
     return dict(data)
 
 
-def _signature_fits(folder: Path, raw: bytes, signed: dict[str, Any]) -> str:
-    """Return the fingerprint of the key that signed, if one did.
+def _check_signature(folder: Path, raw: bytes, manifest_data: dict[str, Any]) -> str:
+    """Verify the manifest's signature, and return the key's fingerprint; empty if it is unsigned.
 
-    This comes first of all: a forged manifest says nothing about files.
+    This check comes first, because comparing files with a forged manifest proves nothing.
     """
-    path, claimed = folder / manifest.SIGNATURE, signed["signer"]
+    path, claimed = folder / manifest.SIGNATURE, manifest_data["signer"]
     if not path.is_file():
         if claimed:
             raise AuditMismatch(f"{manifest.SIGNATURE} is missing: the manifest names {claimed} as its signing key")
@@ -240,7 +242,7 @@ def _signature_fits(folder: Path, raw: bytes, signed: dict[str, Any]) -> str:
         raise AuditMismatch(
             f"{manifest.FILE} or {manifest.SIGNATURE} was changed: the signature does not match ({error})"
         ) from None
-    except WorldError:  # no ssh-keygen: said when all else has been looked at
+    except WorldError:  # ssh-keygen is missing, which is reported after all other checks
         return claimed or ""
     if verdict.key != claimed:
         raise AuditMismatch(
@@ -250,27 +252,29 @@ def _signature_fits(folder: Path, raw: bytes, signed: dict[str, Any]) -> str:
     return verdict.key
 
 
-def _files_fit(folder: Path, signed: dict[str, Any], data: bytes) -> None:
-    wanted = {entry["path"]: entry for entry in signed["files"]}
-    found = dict(manifest.files_of(folder))
-    for name in sorted({*wanted, *found}):
-        if name not in found:
+def _check_files(folder: Path, manifest_data: dict[str, Any], data: bytes) -> None:
+    expected = {entry["path"]: entry for entry in manifest_data["files"]}
+    actual = dict(manifest.files_of(folder))
+    for name in sorted({*expected, *actual}):
+        if name not in actual:
             raise AuditMismatch(f"{name} is missing")
-        if name not in wanted:
+        if name not in expected:
             raise AuditMismatch(f"{name} was added: it is not listed in the manifest")
-        if found[name].is_symlink() or not found[name].is_file():
+        if actual[name].is_symlink() or not actual[name].is_file():
             raise AuditMismatch(f"{name} was replaced: it is not a regular file")
-        if manifest.hash_of(found[name]) != (wanted[name]["sha256"], wanted[name]["size"]):
-            raise AuditMismatch(f"{name} was changed{_where_in_ledger(data, signed) if name == ledger.FILE else ''}")
+        if manifest.hash_of(actual[name]) != (expected[name]["sha256"], expected[name]["size"]):
+            raise AuditMismatch(
+                f"{name} was changed{_locate_ledger_change(data, manifest_data) if name == ledger.FILE else ''}"
+            )
 
 
-def _where_in_ledger(data: bytes, signed: dict[str, Any]) -> str:
-    """Say where the ledger was changed: where it breaks its own chain, that line can be named."""
+def _locate_ledger_change(data: bytes, manifest_data: dict[str, Any]) -> str:
+    """Describe where the ledger was changed. If its hash chain is broken, name the line."""
     try:
         chain = read_chain(data)
     except BrokenChain as error:
         return f": {error}"
-    lines = signed["ledger"]["lines"]
+    lines = manifest_data["ledger"]["lines"]
     return (
         f": {chain.lines} lines where the manifest has {lines}"
         if chain.lines != lines
@@ -278,14 +282,14 @@ def _where_in_ledger(data: bytes, signed: dict[str, Any]) -> str:
     )
 
 
-def _chain(data: bytes) -> Chain:
+def _parse_ledger(data: bytes) -> Chain:
     try:
         return read_chain(data)
     except BrokenChain as error:
         raise AuditMismatch(f"{ledger.FILE}: {error}") from None
 
 
-def _torn(chain: Chain, facts: dict[str, Any]) -> None:
+def _note_torn_lines(chain: Chain, facts: dict[str, Any]) -> None:
     if chain.torn:
         lines = ", ".join(map(str, chain.torn))
         facts["notes"] = (
@@ -296,7 +300,7 @@ def _torn(chain: Chain, facts: dict[str, Any]) -> None:
         raise AuditMismatch(f"{ledger.FILE}: line 1 does not identify the run")
 
 
-def _ledger_fits(chain: Chain, signed: dict[str, Any] | None, facts: dict[str, Any]) -> None:
+def _check_ledger(chain: Chain, manifest_data: dict[str, Any] | None, facts: dict[str, Any]) -> None:
     run = chain.run
     if chain.end is None:
         raise AuditMismatch(
@@ -305,18 +309,20 @@ def _ledger_fits(chain: Chain, signed: dict[str, Any] | None, facts: dict[str, A
             code=Code.RECORD_UNFINISHED,
         )
     facts["status"] = str(chain.end.get("status", ""))
-    if signed is None:
+    if manifest_data is None:
         raise AuditMismatch(
             f"{manifest.FILE} is missing although the ledger is complete: the file was deleted, or the run was killed before writing it",
             code=Code.RECORD_UNFINISHED,
         )
-    for name, here in (
+    for name, recorded in (
         ("run", run.get("run")),
         ("cluster", run.get("cluster")),
         ("ledger", {"head": chain.head, "lines": chain.lines}),
     ):
-        if signed[name] != here:
-            raise AuditMismatch(f"{manifest.FILE}: its {name} does not match the ledger: {signed[name]}, {here}")
+        if manifest_data[name] != recorded:
+            raise AuditMismatch(
+                f"{manifest.FILE}: its {name} does not match the ledger: {manifest_data[name]}, {recorded}"
+            )
 
 
 def _load(folder: Path, name: str) -> dict[str, Any]:
@@ -331,8 +337,8 @@ def _load(folder: Path, name: str) -> dict[str, Any]:
     return data
 
 
-def _results_fit(folder: Path, chain: Chain) -> None:
-    """Compare summary and notebooks with the ledger: they tell the same story."""
+def _check_results(folder: Path, chain: Chain) -> None:
+    """Check that the summary and the notebooks agree with the ledger."""
     end = chain.end or {}
     try:
         reported = {chapter.number: chapter.status for chapter in from_chain(folder, chain).reached}
@@ -364,9 +370,9 @@ def _results_fit(folder: Path, chain: Chain) -> None:
         ) from None
 
 
-def _trusted(folder: Path, raw: bytes, signed: dict[str, Any], chain: Chain, policy: Policy) -> Verdict:
-    """Identify the signer by the lists that count. Without a list, the verdict names only the key."""
-    cluster = policy.cluster or signed["cluster"]
+def _identify_signer(folder: Path, raw: bytes, manifest_data: dict[str, Any], chain: Chain, policy: Policy) -> Verdict:
+    """Identify the signer from the allowed_signers files. Without such a file, the verdict has only the key."""
+    cluster = policy.cluster or manifest_data["cluster"]
     try:
         when = datetime.strptime((chain.end or {})["time"], "%Y-%m-%dT%H:%M:%S.%fZ").replace(tzinfo=timezone.utc)
         verdict = verify(raw, folder / manifest.SIGNATURE, policy.signers, when, cluster)

@@ -13,21 +13,20 @@ from swarmbook.base.text import many
 from swarmbook.model import ledger
 from swarmbook.model.ledger import BrokenChain, Chain, read_chain
 from swarmbook.record.audit import Report, audit
-from swarmbook.record.chain import names_run_before
+from swarmbook.record.chain import previous_link
 from swarmbook.record.journal import Journal
-from swarmbook.record.mismatch import CHANGED, UNREAD, UNVOUCHED
+from swarmbook.record.mismatch import CHANGED, UNREADABLE, UNVOUCHED
 from swarmbook.record.policy import policy_for
 from swarmbook.record.runs import runs_in
 
 
 @dataclass(frozen=True)
 class HistoryAudit:
-    """What became of an audit of a cluster's folder of runs.
+    """The result of auditing all of a cluster's runs.
 
     Args:
-        folder: The folder.
-        reports: Of each run, in their order.
-        findings: What does not fit between them; each with its code.
+        reports: Each run's report, in order.
+        findings: The inconsistencies between runs, each with its error code.
     """
 
     folder: str
@@ -36,24 +35,24 @@ class HistoryAudit:
 
     @property
     def exit_code(self) -> int:
-        """Return the worst of all: something does not fit, cannot be read, no ssh-keygen, nothing vouches."""
+        """The most severe exit code, in this order: mismatch, unreadable, no ssh-keygen, not trusted."""
         codes = {report.exit_code for report in self.reports} | ({CHANGED} if self.findings else set())
-        return next((code for code in (CHANGED, UNREAD, 3, UNVOUCHED) if code in codes), 0)
+        return next((code for code in (CHANGED, UNREADABLE, 3, UNVOUCHED) if code in codes), 0)
 
     def to_json(self) -> dict[str, Any]:
-        """Return the report for programs."""
-        found = [{"finding": finding, "code": code.value} for finding, code in self.findings]
+        """Return the report as JSON data."""
+        findings = [{"finding": finding, "code": code.value} for finding, code in self.findings]
         runs = [report.to_json() for report in self.reports]
         return {
             "ok": not self.exit_code,
             "exit_code": self.exit_code,
             "folder": self.folder,
-            "findings": found,
+            "findings": findings,
             "runs": runs,
         }
 
     def to_text(self) -> str:
-        """Render the report for people."""
+        """Render the report as text."""
         head = {0: "all of them unchanged, and none missing", UNVOUCHED: "all intact, but some are not trusted"}
         lines = [f"{self.folder}: {many(len(self.reports), 'run')}: {head.get(self.exit_code, 'verification failed')}"]
         for report in self.reports:
@@ -66,19 +65,13 @@ class HistoryAudit:
 def audit_all(
     folder: Path, root: Path, named: str | None = None, *, cluster: str | None = None, second_approver: bool = False
 ) -> HistoryAudit:
-    """Audit every run in a cluster's folder of runs, and their order.
+    """Audit every run in ``runs/CLUSTER``, and their order.
 
-    A run that was killed has no signature; the next run that is believed vouches for it, since it holds its head.
-
-    Args:
-        folder: ``runs/CLUSTER``.
-        root: The book's folder.
-        named: The allowed_signers file to use.
-        cluster: Whose runs they have to be; by default the folder's name says it.
-        second_approver: As for :func:`swarmbook.record.audit.audit`.
+    A killed run has no signature. It is accepted if a later trusted run recorded the head of its ledger. The other
+    arguments are as for :func:`swarmbook.record.audit.audit`.
 
     Raises:
-        UsageError: There are no runs in it, or the named list is not there.
+        UsageError: The folder contains no runs, or the allowed_signers file is missing.
     """
     runs = runs_in(folder)
     if not runs:
@@ -90,61 +83,62 @@ def audit_all(
             code=Code.RECORD_NOT_READ,
         )
     reports = [audit(run, root, named, cluster=cluster, second_approver=second_approver) for run in runs]
-    chains = {run.name: _chain(run) for run in runs}
+    chains = {run.name: _read_chain(run) for run in runs}
     for at, report in enumerate(reports):
-        heirs = [r for r in reports[at + 1 :] if r.exit_code == 0 and _before(chains, r) == runs[at].name]
-        if report.code == Code.RECORD_UNFINISHED and heirs and _grown(chains, runs[at].name, heirs[0]):
-            finding = f"{report.finding}; lines were appended after {Path(heirs[0].folder).name} started"
+        successors = [r for r in reports[at + 1 :] if r.exit_code == 0 and _previous_run(chains, r) == runs[at].name]
+        if report.code == Code.RECORD_UNFINISHED and successors and _was_extended(chains, runs[at].name, successors[0]):
+            finding = f"{report.finding}; lines were appended after {Path(successors[0].folder).name} started"
             reports[at] = replace(report, finding=finding)
-        elif report.code == Code.RECORD_UNFINISHED and heirs:
-            note = f"it was killed, and {Path(heirs[0].folder).name}, which is trusted, recorded its last hash"
+        elif report.code == Code.RECORD_UNFINISHED and successors:
+            note = f"it was killed, and {Path(successors[0].folder).name}, which is trusted, recorded its last hash"
             reports[at] = replace(report, exit_code=0, status="killed", signature="none", notes=(*report.notes, note))
-    found = [*_out_of_place(list(chains), chains), *_one_key(reports)]
+    findings = [*_order_findings(list(chains), chains), *_key_findings(reports)]
     policy = policy_for(runs[0], root, signers=named, cluster=cluster)
     if policy.in_place:
-        found += [
+        findings += [
             (f"{run} is missing: this computer recorded it", Code.RUN_BEFORE_MISSING)
             for run in Journal(root, policy.cluster).heads()
             if not (folder / run).is_dir()
         ]
-    return HistoryAudit(str(folder), tuple(reports), tuple(found))
+    return HistoryAudit(str(folder), tuple(reports), tuple(findings))
 
 
-def _chain(run: Path) -> Chain | None:
+def _read_chain(run: Path) -> Chain | None:
     try:
         return read_chain((run / ledger.FILE).read_bytes())
     except (OSError, BrokenChain):
         return None
 
 
-def _before(chains: Mapping[str, Chain | None], report: Report) -> str:
+def _previous_run(chains: Mapping[str, Chain | None], report: Report) -> str:
     chain = chains[Path(report.folder).name]
-    return str((names_run_before(chain) or {}).get("run") or "") if chain is not None else ""
+    return str((previous_link(chain) or {}).get("run") or "") if chain is not None else ""
 
 
-def _grown(chains: Mapping[str, Chain | None], name: str, heir: Report) -> bool:
-    """Tell whether a ledger goes on behind the head that the run after it holds."""
-    chain, after = chains[name], chains[Path(heir.folder).name]
-    held = (names_run_before(after) or {}).get("head") if after is not None else None
-    return chain is not None and chain.head != held
+def _was_extended(chains: Mapping[str, Chain | None], name: str, successor: Report) -> bool:
+    """Tell whether a ledger has lines after the head that the next run recorded."""
+    chain, after = chains[name], chains[Path(successor.folder).name]
+    recorded_head = (previous_link(after) or {}).get("head") if after is not None else None
+    return chain is not None and chain.head != recorded_head
 
 
-def _out_of_place(names: list[str], chains: Mapping[str, Chain | None]) -> list[tuple[str, Code]]:
-    """List the runs that do not name the one that lies before them: one was added, or had its date changed."""
-    found = []
+def _order_findings(names: list[str], chains: Mapping[str, Chain | None]) -> list[tuple[str, Code]]:
+    """List the runs whose recorded predecessor is not the preceding folder, as when a run was added or redated."""
+    findings = []
     for before, name in zip([None, *names], names):
         chain = chains[name]
-        if chain is None or "before" not in chain.run:  # damaged, which its own report says; or too old to say
+        if chain is None or "before" not in chain.run:  # a damaged run has its own report, and old runs have no link
             continue
-        named = (names_run_before(chain) or {}).get("run")
-        if named != before and not (named is not None and named not in chains):  # a missing one its own report names
-            said = f"{name} records {named or 'none'} as the previous run, but {before or 'none'} was found"
-            found.append((f"{said}: a run was added or replaced", Code.RUN_BEFORE_DIFFERS))
-    return found
+        named = (previous_link(chain) or {}).get("run")
+        # The run's own report covers a missing predecessor.
+        if named != before and not (named is not None and named not in chains):
+            message = f"{name} records {named or 'none'} as the previous run, but {before or 'none'} was found"
+            findings.append((f"{message}: a run was added or replaced", Code.RUN_BEFORE_DIFFERS))
+    return findings
 
 
-def _one_key(reports: list[Report]) -> list[tuple[str, Code]]:
-    """Take the first key that signed for the right one, where no list says otherwise."""
+def _key_findings(reports: list[Report]) -> list[tuple[str, Code]]:
+    """Without an allowed_signers file, report each run that was signed with another key than the first."""
     keys = [
         (report, report.signature.split()[2].rstrip(","))
         for report in reports

@@ -15,25 +15,19 @@ from swarmbook.record.policy import Policy
 from swarmbook.record.runs import STAMP, runs_in
 
 
-def link_to_last(folder: Path) -> dict[str, str] | None:
-    """Return what the first event of a new run says of the run before it: its id, and the head of its ledger now.
+def link_to_previous(folder: Path) -> dict[str, str] | None:
+    """Return the link from the new run in ``folder`` to the previous run; None for the first run.
 
-    A run that was killed counts. Of a ledger that does not hold together, the hash of the whole file stands for the
-    head.
-
-    Args:
-        folder: The new run's folder, in its cluster's folder of runs.
-
-    Returns:
-        None for the first run.
+    The link has the previous run's ID and the current head of its ledger, even if that run was killed. If its hash
+    chain is broken, the hash of the whole ledger file is used instead.
     """
     others = [path for path in runs_in(folder.parent) if path.name != folder.name]
     if not others:
         return None
-    return {"run": others[-1].name, **_end_of(others[-1])}
+    return {"run": others[-1].name, **_ledger_digest(others[-1])}
 
 
-def _end_of(folder: Path) -> dict[str, str]:
+def _ledger_digest(folder: Path) -> dict[str, str]:
     try:
         data = (folder / ledger.FILE).read_bytes()
     except OSError:
@@ -44,11 +38,11 @@ def _end_of(folder: Path) -> dict[str, str]:
         return {"sha256": hashlib.sha256(data).hexdigest()}
 
 
-def identity_fits(chain: Chain, policy: Policy) -> None:
-    """Hold a run's own word on which run of which cluster it is against what it has to be.
+def check_identity(chain: Chain, policy: Policy) -> None:
+    """Check that the ledger names the expected run and cluster.
 
     Raises:
-        Misfit: It is another cluster's, or another run.
+        AuditMismatch: The ledger belongs to another cluster or another run.
     """
     run, cluster = str(chain.run.get("run", "")), str(chain.run.get("cluster", ""))
     if policy.cluster and cluster != policy.cluster:
@@ -64,43 +58,37 @@ def identity_fits(chain: Chain, policy: Policy) -> None:
         )
 
 
-def seen_here(chain: Chain, policy: Policy) -> Chain | None:
-    """Return the part of a ledger that this computer saw being recorded: up to the head that was noted last.
-
-    Returns:
-        None where this computer knows nothing of the run.
+def journaled_part(chain: Chain, policy: Policy) -> Chain | None:
+    """Return the ledger up to the last head in this computer's journal; None if the journal lacks the run.
 
     Raises:
-        Misfit: This computer saw another run of that name.
+        AuditMismatch: The ledger does not contain that head.
     """
     head = Journal(policy.root, policy.cluster).heads().get(policy.run) if policy.in_place else None
     if head is None:
         return None
-    if (seen := chain.up_to(head)) is None:
+    if (recorded := chain.up_to(head)) is None:
         raise AuditMismatch(
             f"{ledger.FILE} differs from what this computer recorded: it was rewritten or truncated",
         )
-    return seen
+    return recorded
 
 
-def names_run_before(chain: Chain) -> dict[str, Any] | None:
-    """Return what a run says of the one before it; None for the first, and for one of a swarmbook that did not say."""
+def previous_link(chain: Chain) -> dict[str, Any] | None:
+    """Return a run's link to the previous run; None for the first run, and for versions that recorded no link."""
     before = chain.run.get("before")
     return before if isinstance(before, dict) else None
 
 
-def run_before_fits(folder: Path, chain: Chain, policy: Policy) -> str:
-    """Hold the run before it against what a run says of it.
-
-    Returns:
-        What was found, for people; empty where the run is too old to say.
+def check_previous_run(folder: Path, chain: Chain, policy: Policy) -> str:
+    """Check the previous run against this run's link, and describe the result; empty if there is no link field.
 
     Raises:
-        Misfit: It is not there, or is not the one that it was.
+        AuditMismatch: The previous run is missing or has changed.
     """
     if "before" not in chain.run:
         return ""
-    before = names_run_before(chain)
+    before = previous_link(chain)
     if before is None:
         return "none: the first run of its cluster"
     name = str(before.get("run"))
@@ -109,15 +97,15 @@ def run_before_fits(folder: Path, chain: Chain, policy: Policy) -> str:
     if not STAMP.fullmatch(name) or not (folder.resolve().parent / name).is_dir():
         raise AuditMismatch(f"the previous run is missing: {name}", code=Code.RUN_BEFORE_MISSING)
     other = folder.resolve().parent / name
-    found = _end_of(other)
-    if "head" in before and "head" in found:
-        fits = read_chain((other / ledger.FILE).read_bytes()).up_to(str(before["head"])) is not None
+    actual = _ledger_digest(other)
+    if "head" in before and "head" in actual:
+        matches = read_chain((other / ledger.FILE).read_bytes()).up_to(str(before["head"])) is not None
     else:
-        fits = found == {key: value for key, value in before.items() if key != "run"}
-    if not fits:
+        matches = actual == {key: value for key, value in before.items() if key != "run"}
+    if not matches:
         raise AuditMismatch(
             f"the previous run, {name}, has changed: its ledger was replaced or truncated",
             code=Code.RUN_BEFORE_DIFFERS,
         )
-    same = "head" not in found or found["head"] == before.get("head")
+    same = "head" not in actual or actual["head"] == before.get("head")
     return f"{name}, unchanged" if same else f"{name}, unchanged except for lines appended later"

@@ -1,7 +1,7 @@
 """Describe a run as a Process Run Crate (RO-Crate).
 
-The run is one action, and each of its notebooks is another; files, parameters, people and what was deployed are
-entities beside them. Hashes are the manifest's matter, which covers this file as well. https://w3id.org/ro/crate/1.1,
+The run and each of its notebooks are actions. Files, parameters, people and deployed software are separate entities.
+File hashes are left to the manifest, which also covers this file. See https://w3id.org/ro/crate/1.1 and
 https://w3id.org/ro/wfrun/process/0.5.
 """
 
@@ -26,12 +26,12 @@ _CONTEXT = ("https://w3id.org/ro/crate/1.1/context", "https://w3id.org/ro/terms/
 _SPECIFICATION = "https://w3id.org/ro/crate/1.1"
 _PROFILE = "https://w3id.org/ro/wfrun/process/0.5"
 _MANIFEST = "manifest.json"
-#: What mimetypes does not know.
+#: Media types that the mimetypes module lacks.
 _TYPES = {
     ".ipynb": "application/x-ipynb+json", ".jsonl": "application/jsonl", ".yaml": "application/yaml",
     ".pub": "text/plain",
 }  # fmt: skip
-_ABOUT = {
+_DESCRIPTIONS = {
     _MANIFEST: "SHA-256 of every file, including this crate's metadata; signed if a key was available",
     "ledger.jsonl": "every event, command and check, each line with the hash of the previous line",
     "plan.json": "the plan that the run was restricted to",
@@ -42,15 +42,7 @@ Entity = dict[str, Any]
 
 
 def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
-    """Describe a run that has ended.
-
-    Args:
-        record: The run.
-        files: What lies in its folder: sizes in bytes, by name.
-
-    Returns:
-        The metadata document, in the same order each time.
-    """
+    """Return the deterministic metadata document of a finished run, given its files' sizes in bytes by name."""
     files = {name: size for name, size in files.items() if name not in (FILE, _MANIFEST)}
     parameters = list(_parameters(record))
     notebooks = [entity for chapter in record.reached for entity in _notebook(record, chapter, files)]
@@ -67,13 +59,13 @@ def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
         "@id": "#run",
         "@type": "CreateAction",
         "name": record.facts.get("command") or f"run {record.run}",
-        "description": _counted(record),
+        "description": _describe_counts(record),
         **_span(record.began, record.seconds),
         **_status(record.status, "; ".join(failure.text() for failure in record.failures)),
-        "agent": _to("#agent"),
-        "instrument": _to(software["@id"]),
-        "object": _all(parameters),
-        "result": [_to(_id(name)) for name in files],
+        "agent": _reference("#agent"),
+        "instrument": _reference(software["@id"]),
+        "object": _references(parameters),
+        "result": [_reference(_id(name)) for name in files],
     }
     cluster = record.cluster or "no cluster"
     root = {
@@ -83,14 +75,14 @@ def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
         "description": record.note
         or f"Record of a swarmbook run on {cluster}: executed notebooks, a ledger and a report",
         "datePublished": _time(record.began + record.seconds),
-        "author": _to("#agent"),
-        "license": _to("#license"),
-        "conformsTo": _to(_PROFILE),
-        "hasPart": [_to(_id(name)) for name in (*files, _MANIFEST)],
-        "mentions": _all([run, *actions, *deployed]),
+        "author": _reference("#agent"),
+        "license": _reference("#license"),
+        "conformsTo": _reference(_PROFILE),
+        "hasPart": [_reference(_id(name)) for name in (*files, _MANIFEST)],
+        "mentions": _references([run, *actions, *deployed]),
     }
     graph: list[Entity] = [
-        {"@id": FILE, "@type": "CreativeWork", "conformsTo": _to(_SPECIFICATION), "about": _to("./")},
+        {"@id": FILE, "@type": "CreativeWork", "conformsTo": _reference(_SPECIFICATION), "about": _reference("./")},
         root,
         {"@id": _PROFILE, "@type": "CreativeWork", "name": "Process Run Crate", "version": "0.5"},
         {
@@ -113,14 +105,7 @@ def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
 
 
 def write(record: Record) -> None:
-    """Write the metadata into the run's folder, before the manifest is made, which covers it.
-
-    Args:
-        record: The run, ended.
-
-    Raises:
-        OSError: It cannot be written.
-    """
+    """Write a finished run's metadata into its folder. Call this before creating the manifest, which covers it."""
     files = {
         path.relative_to(record.folder).as_posix(): path.stat().st_size
         for path in sorted(record.folder.rglob("*"))
@@ -130,7 +115,7 @@ def write(record: Record) -> None:
 
 
 def _notebook(record: Record, chapter: ChapterRecord, files: Mapping[str, int]) -> Iterator[Entity]:
-    """Yield what was executed, and the execution."""
+    """Yield the entities for a notebook's source and for its execution."""
     source = f"urn:swarmbook:notebook:{quote(chapter.notebook)}"
     digest = record.notebooks.get(chapter.notebook, "")
     yield {
@@ -146,12 +131,12 @@ def _notebook(record: Record, chapter: ChapterRecord, files: Mapping[str, int]) 
         "@id": f"#notebook-{chapter.number}",
         "@type": "CreateAction",
         "name": f"{chapter.number} {chapter.name}",
-        "description": _counted(chapter),
+        "description": _describe_counts(chapter),
         **_span(began, chapter.seconds),
         **_status(chapter.status, failed),
-        "agent": _to("#agent"),
-        "instrument": _to(source),
-        **({"result": _to(_id(chapter.notebook))} if chapter.notebook in files else {}),
+        "agent": _reference("#agent"),
+        "instrument": _reference(source),
+        **({"result": _reference(_id(chapter.notebook))} if chapter.notebook in files else {}),
     }
 
 
@@ -162,12 +147,12 @@ def _parameters(record: Record) -> Iterator[Entity]:
 
 
 def _deployed(record: Record) -> Iterator[Entity]:
-    """Yield what was deployed, once for all hosts that have the same."""
+    """Yield one entity for each deployed software version, with its hosts."""
     hosts: dict[tuple[str, str, str], set[str]] = {}
-    for found in record.materials:
-        hosts.setdefault((found.uri, found.name, found.version), set()).add(found.host)
-    for (uri, name, version), on in sorted(hosts.items()):
-        where = f"deployed on {', '.join(sorted(on))}"
+    for material in record.materials:
+        hosts.setdefault((material.uri, material.name, material.version), set()).add(material.host)
+    for (uri, name, version), host_names in sorted(hosts.items()):
+        where = f"deployed on {', '.join(sorted(host_names))}"
         yield {
             "@id": uri,
             "@type": "SoftwareApplication",
@@ -185,14 +170,14 @@ def _file(name: str, size: int | None) -> Entity:
         "name": name,
         "encodingFormat": _TYPES.get(ending) or mimetypes.types_map.get(ending, "application/octet-stream"),
         **({"contentSize": str(size)} if size is not None else {}),
-        **({"description": _ABOUT[name]} if name in _ABOUT else {}),
+        **({"description": _DESCRIPTIONS[name]} if name in _DESCRIPTIONS else {}),
     }
 
 
-def _counted(what: Record | ChapterRecord) -> str:
-    checks = sum(step.checks for step in what.steps)
-    failed = sum(step.failed for step in what.steps)
-    return f"{many(len(what.steps), 'step')}, {many(what.changes, 'change')}, {many(checks, 'check')}, of which {failed} failed"
+def _describe_counts(part: Record | ChapterRecord) -> str:
+    checks = sum(step.checks for step in part.steps)
+    failed = sum(step.failed for step in part.steps)
+    return f"{many(len(part.steps), 'step')}, {many(part.changes, 'change')}, {many(checks, 'check')}, of which {failed} failed"
 
 
 def _status(status: str, error: str) -> Entity:
@@ -213,9 +198,9 @@ def _id(name: str) -> str:
     return quote(name)
 
 
-def _to(id: str) -> Entity:
+def _reference(id: str) -> Entity:
     return {"@id": id}
 
 
-def _all(entities: list[Entity]) -> list[Entity]:
-    return [_to(entity["@id"]) for entity in entities]
+def _references(entities: list[Entity]) -> list[Entity]:
+    return [_reference(entity["@id"]) for entity in entities]

@@ -19,12 +19,12 @@ from swarmbook.record.reader import read_unbroken
 
 
 class State(str, Enum):
-    """How a check or a parameter of the later run stands to that of the earlier one."""
+    """How a check or a parameter changed between the earlier and the later run."""
 
     SAME = "same"
-    CHANGED = "changed"  # another value; a check is as good or as bad as before
-    FIXED = "fixed"  # a check that failed is as wanted
-    BROKE = "broke"  # a check that was as wanted failed
+    CHANGED = "changed"  # a different value; for a check, with the same result
+    FIXED = "fixed"  # a check that failed now passes
+    BROKE = "broke"  # a check that passed now fails
     NEW = "new"
     GONE = "gone"
 
@@ -38,13 +38,10 @@ class Difference:
 
     Args:
         kind: ``check`` or ``parameter``.
-        state: How they differ.
-        chapter: Number and name of its notebook; empty for a parameter.
-        step: Its step.
-        host: Its host.
-        name: Its name; what comes again in one step is numbered.
-        before: The earlier value as text; empty where there is none.
-        after: The later one.
+        chapter: The notebook's number and name; empty for a parameter.
+        name: The check's or parameter's name. Repeated names within a step are numbered.
+        before: The earlier value as text; empty if there is none.
+        after: The later value as text; empty if there is none.
     """
 
     kind: str
@@ -58,7 +55,7 @@ class Difference:
 
     @property
     def where(self) -> str:
-        """Notebook, step and host, as far as there are any."""
+        """The notebook, step and host, omitting the empty ones."""
         return " / ".join(part for part in (self.chapter, self.step, self.host) if part)
 
     def displayed(self) -> Difference:
@@ -84,13 +81,13 @@ def _displayed(text: str) -> str:
 
 @dataclass(frozen=True)
 class Comparison:
-    """What two runs have in common, by number, and in what they differ.
+    """The result of comparing two runs.
 
     Args:
-        before: Id of the earlier run.
-        after: Id of the later one.
-        counts: By kind and state.
-        differences: Everything that is not the same, in the order of the notebooks.
+        before: The earlier run's ID.
+        after: The later run's ID.
+        counts: The number of items, by kind and state.
+        differences: The items that differ, in notebook order.
     """
 
     before: str
@@ -104,17 +101,19 @@ class Comparison:
         return 1 if self.differences else 0
 
     def to_json(self) -> dict[str, Any]:
-        """Return it for programs."""
-        counts = {kind: {state.value: number for state, number in own.items()} for kind, own in self.counts.items()}
+        """Return the comparison as JSON data."""
+        counts = {
+            kind: {state.value: number for state, number in by_state.items()} for kind, by_state in self.counts.items()
+        }
         differences = [{**asdict(d), "state": d.state.value} for d in self.differences]
         return {"before": self.before, "after": self.after, "counts": counts, "differences": differences}
 
     def counted(self, kind: str) -> str:
-        """Return the counts of one kind in words: ``4 same, 0 changed, ...``; a parameter is never fixed."""
+        """Describe the counts of one kind, as in ``4 same, 0 changed, ...``."""
         return ", ".join(f"{number} {state}" for state, number in self.counts[kind].items())
 
     def to_text(self) -> str:
-        """Return a table of what differs, and the counts."""
+        """Render a table of the differences, followed by the counts."""
         columns = ["", "state", "where", "name", self.before, self.after]
         shown = (d.displayed() for d in self.differences)
         rows = [[d.kind, d.state, d.where, d.name, _short(d.before), _short(d.after)] for d in shown]
@@ -134,24 +133,14 @@ def compare_folders(before: Path, after: Path) -> Comparison:
         >>> compare_folders(run, run).differences
         ()
 
-    Args:
-        before: Folder of the earlier run.
-        after: Folder of the later one.
-
     Raises:
-        UsageError: One of them is no run's folder, or its ledger does not hold together.
+        UsageError: A folder is not a run's folder, or its ledger's hash chain is broken.
     """
     return compare(read_unbroken(before), read_unbroken(after))
 
 
 def compare(before: Record, after: Record, numbers: Collection[str] | None = None) -> Comparison:
-    """Compare two runs.
-
-    Args:
-        before: The earlier one.
-        after: The later one.
-        numbers: Of the notebooks whose checks are compared; all by default.
-    """
+    """Compare two runs. ``numbers`` limits the compared checks to those notebooks."""
     pairs: dict[str, tuple[Mapping[_Key, Any], Mapping[_Key, Any]]] = {
         "parameter": (_parameters(before), _parameters(after)),
         "check": (_checks(before, numbers), _checks(after, numbers)),
@@ -159,8 +148,8 @@ def compare(before: Record, after: Record, numbers: Collection[str] | None = Non
     counts: dict[str, dict[State, int]] = {}
     differences: list[Difference] = []
     for kind, (old, new) in pairs.items():
-        verdicts = kind == "check"
-        states = Counter(dict.fromkeys((s for s in State if verdicts or s not in (State.FIXED, State.BROKE)), 0))
+        is_check = kind == "check"
+        states = Counter(dict.fromkeys((s for s in State if is_check or s not in (State.FIXED, State.BROKE)), 0))
         for key in _in_order(new, old):
             state = _state(old.get(key), new.get(key))
             states[state] += 1
@@ -186,8 +175,8 @@ def _state(old: Check | str | None, new: Check | str | None) -> State:
     return State.SAME if old == new else State.CHANGED
 
 
-def _text(found: Mapping[_Key, Any], key: _Key) -> str:
-    value = found.get(key, "")
+def _text(values: Mapping[_Key, Any], key: _Key) -> str:
+    value = values.get(key, "")
     if not isinstance(value, Check):
         return str(value)
     if value.ok and value.wanted == value.seen:
@@ -196,7 +185,7 @@ def _text(found: Mapping[_Key, Any], key: _Key) -> str:
 
 
 def _in_order(new: Iterable[_Key], old: Iterable[_Key]) -> list[_Key]:
-    return sorted(dict.fromkeys([*new, *old]), key=lambda key: key[0])  # by chapter, within it as they came
+    return sorted(dict.fromkeys([*new, *old]), key=lambda key: key[0])  # by notebook, then in original order
 
 
 def _parameters(record: Record) -> dict[_Key, str]:
@@ -207,12 +196,12 @@ def _parameters(record: Record) -> dict[_Key, str]:
 
 
 def _checks(record: Record, numbers: Collection[str] | None) -> dict[_Key, Check]:
-    found: dict[_Key, Check] = {}
-    again: Counter[_Key] = Counter()
+    values: dict[_Key, Check] = {}
+    occurrences: Counter[_Key] = Counter()
     for step, check in record.checks:
         if numbers is not None and step.number not in numbers:
             continue
         key = (f"{step.number} {step.chapter}", step.title, check.host, check.name)
-        again[key] += 1
-        found[key if again[key] == 1 else (*key[:3], f"{check.name} ({again[key]})")] = check
-    return found
+        occurrences[key] += 1
+        values[key if occurrences[key] == 1 else (*key[:3], f"{check.name} ({occurrences[key]})")] = check
+    return values

@@ -1,8 +1,8 @@
 """Export the manifest as an in-toto statement in a DSSE envelope.
 
-The statement's subjects are the manifest and the files it names; its predicate is SLSA's provenance, whose resolved
-dependencies are what was deployed, and what did the deploying. https://in-toto.io/Statement/v1,
-https://slsa.dev/spec/v1.0/provenance, https://github.com/secure-systems-lab/dsse/blob/master/protocol.md.
+The statement's subjects are the manifest and the files that it lists. Its predicate is SLSA provenance, whose resolved
+dependencies are the deployed software, the notebooks and the Python packages. See https://in-toto.io/Statement/v1,
+https://slsa.dev/spec/v1.0/provenance and https://github.com/secure-systems-lab/dsse/blob/master/protocol.md.
 """
 
 from __future__ import annotations
@@ -23,16 +23,16 @@ from swarmbook.base.files import write_atomic
 from swarmbook.model import ledger
 from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import Chain, read_chain
-from swarmbook.record.mismatch import UNREAD, AuditMismatch
+from swarmbook.record.mismatch import UNREADABLE, AuditMismatch
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import Signing, fingerprint
 
-#: One envelope on one line, as in-toto's bundles are.
+#: One envelope on one line, as in an in-toto bundle.
 FILE = "manifest.intoto.jsonl"
 PAYLOAD_TYPE = "application/vnd.in-toto+json"
 _STATEMENT = "https://in-toto.io/Statement/v1"
 _PREDICATE = "https://slsa.dev/provenance/v1"
-#: Names what a run's parameters and dependencies mean; docs/records.md describes it.
+#: The build type, which defines the meaning of the parameters and dependencies; see docs/records.md.
 _BUILD = "urn:swarmbook:run:v1"
 _BUILDER = "urn:swarmbook"
 _MANIFEST, _SIGNER = "manifest.json", "signer.pub"
@@ -45,13 +45,7 @@ def pae(payload_type: str, payload: bytes) -> bytes:
 
 
 def statement(raw: bytes, chain: Chain, materials: Iterable[Material]) -> dict[str, Any]:
-    """Build the statement of a sealed run.
-
-    Args:
-        raw: The manifest, as it lies in the folder.
-        chain: The run's ledger.
-        materials: What was found deployed.
-    """
+    """Build the statement of a sealed run from its manifest file's bytes, its ledger and the deployed software."""
     manifest, run, end = json.loads(raw), chain.run, chain.end or {}
     files = [(entry["path"], entry["sha256"]) for entry in manifest["files"]]
     subjects = [(_MANIFEST, hashlib.sha256(raw).hexdigest()), *files]
@@ -101,35 +95,30 @@ def _python(run: Mapping[str, Any]) -> list[dict[str, Any]]:
 
 
 def _deployed(materials: Iterable[Material]) -> list[dict[str, Any]]:
-    """List what was deployed, once for all hosts that have the same."""
+    """List each deployed artifact once, with its hosts."""
     hosts: dict[tuple[str, str, str], set[str]] = {}
-    for found in materials:
-        hosts.setdefault((found.uri, found.name, found.digest), set()).add(found.host)
+    for material in materials:
+        hosts.setdefault((material.uri, material.name, material.digest), set()).add(material.host)
     return [
         {
             "name": name,
             "uri": uri,
             **({"digest": {"sha256": digest}} if digest else {}),
-            "annotations": {"hosts": sorted(on)},
+            "annotations": {"hosts": sorted(host_names)},
         }
-        for (uri, name, digest), on in sorted(hosts.items())
+        for (uri, name, digest), host_names in sorted(hosts.items())
     ]
 
 
 def write(folder: Path, raw: bytes, signing: Signing) -> None:
-    """Write the envelope beside the manifest.
-
-    Args:
-        folder: The run's folder.
-        raw: The manifest.
-        signing: The key that signed the manifest.
+    """Write the envelope for the manifest's bytes ``raw``, signed with the same key as the manifest.
 
     Raises:
-        Unsigned: The key cannot sign an envelope; there is none then.
+        Unsigned: The key cannot sign an envelope, so none was written.
     """
     chain = read_chain((folder / ledger.FILE).read_bytes())
-    made = statement(raw, chain, from_chain(folder, chain).materials)
-    payload = json.dumps(made, sort_keys=True, separators=(",", ":")).encode()
+    document = statement(raw, chain, from_chain(folder, chain).materials)
+    payload = json.dumps(document, sort_keys=True, separators=(",", ":")).encode()
     signature = signing.sign_ed25519(pae(PAYLOAD_TYPE, payload))
     envelope = {
         "payloadType": PAYLOAD_TYPE,
@@ -139,25 +128,21 @@ def write(folder: Path, raw: bytes, signing: Signing) -> None:
     write_atomic(folder / FILE, json.dumps(envelope) + "\n")
 
 
-def fits(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> str:
-    """Hold the envelope, if there is one, against the manifest.
+def check(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> str:
+    """Check the envelope against the manifest, and describe the result; empty if there is no envelope.
 
     Args:
-        folder: The run's folder.
-        raw: The manifest, which fits the folder.
-        manifest: The same, read.
-        key: Fingerprint of the key that signed it; empty if none did.
-
-    Returns:
-        What was found, for people; empty where there is no envelope.
+        raw: The bytes of the manifest, which has already been checked against the folder.
+        manifest: The parsed manifest.
+        key: The fingerprint of the key that signed the manifest; empty if it is unsigned.
 
     Raises:
-        Misfit: It is damaged, signed by another key, or says something else than the manifest.
+        AuditMismatch: The envelope is damaged, signed by another key, or disagrees with the manifest.
     """
     if not (folder / FILE).is_file():
         return ""
     if not key:
-        raise _wrong("it is signed, but the manifest is not")
+        raise _invalid("it is signed, but the manifest is not")
     try:
         envelope = json.loads((folder / FILE).read_bytes())
         kind, payload = envelope["payloadType"], base64.b64decode(envelope["payload"], validate=True)
@@ -167,37 +152,37 @@ def fits(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> str
         if kind != PAYLOAD_TYPE or not isinstance(signer, Ed25519PublicKey):
             raise ValueError("no in-toto statement under an ed25519 key")
         if fingerprint(public) != key or signature["keyid"] != key:
-            raise _wrong(
+            raise _invalid(
                 f"it is signed by a different key than the manifest: {signature['keyid']}, {key or 'unsigned'}"
             )
         signer.verify(base64.b64decode(signature["sig"], validate=True), pae(kind, payload))
-        said = json.loads(payload)
-        _require_ours(said)
-        subjects = {entry["name"]: entry["digest"]["sha256"] for entry in said["subject"]}
-        about = said["predicate"]["runDetails"]["metadata"]["invocationId"]
+        document = json.loads(payload)
+        _require_known_format(document)
+        subjects = {entry["name"]: entry["digest"]["sha256"] for entry in document["subject"]}
+        run_id = document["predicate"]["runDetails"]["metadata"]["invocationId"]
     except InvalidSignature:
-        raise _wrong("its signature does not match its payload") from None
+        raise _invalid("its signature does not match its payload") from None
     except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
-        raise _wrong("it is not in the format that swarmbook writes") from None
-    if about != manifest["run"]:
-        raise _wrong(f"it belongs to a different run: {about}")
-    wanted = {entry["path"]: entry["sha256"] for entry in manifest["files"]}
-    if subjects != {_MANIFEST: hashlib.sha256(raw).hexdigest(), **wanted}:
-        raise _wrong("its file list differs from the manifest")
+        raise _invalid("it is not in the format that swarmbook writes") from None
+    if run_id != manifest["run"]:
+        raise _invalid(f"it belongs to a different run: {run_id}")
+    expected = {entry["path"]: entry["sha256"] for entry in manifest["files"]}
+    if subjects != {_MANIFEST: hashlib.sha256(raw).hexdigest(), **expected}:
+        raise _invalid("its file list differs from the manifest")
     return f"{FILE} matches the manifest and is signed by the same key"
 
 
-def _require_ours(said: Mapping[str, Any]) -> None:
-    """Refuse a statement of another format, which may say its things elsewhere."""
-    build = said.get("predicate", {}).get("buildDefinition", {})
-    for found, known in (
-        (said.get("_type"), _STATEMENT),
-        (said.get("predicateType"), _PREDICATE),
+def _require_known_format(document: Mapping[str, Any]) -> None:
+    """Refuse a statement of another type, whose fields may be structured differently."""
+    build = document.get("predicate", {}).get("buildDefinition", {})
+    for actual, expected in (
+        (document.get("_type"), _STATEMENT),
+        (document.get("predicateType"), _PREDICATE),
         (build.get("buildType"), _BUILD),
     ):
-        if found != known:
-            raise AuditMismatch(f"{FILE} has an unsupported format: found {found}, expected {known}", UNREAD)
+        if actual != expected:
+            raise AuditMismatch(f"{FILE} has an unsupported format: found {actual}, expected {expected}", UNREADABLE)
 
 
-def _wrong(why: str) -> AuditMismatch:
-    return AuditMismatch(f"{FILE} is invalid: {why}", code=Code.ENVELOPE_WRONG)
+def _invalid(reason: str) -> AuditMismatch:
+    return AuditMismatch(f"{FILE} is invalid: {reason}", code=Code.ENVELOPE_WRONG)

@@ -13,11 +13,11 @@ FILE = "sbom/python.cdx.json"
 
 
 def python_sbom() -> str:
-    """Return the bill of materials of this environment, as CycloneDX's JSON."""
+    """Return this environment's bill of materials as CycloneDX JSON."""
     components = []
-    for found in metadata.distributions():
-        # Parsing all of METADATA, descriptions included, for two lines of it would take a second.
-        text = found.read_text("METADATA") or found.read_text("PKG-INFO") or ""
+    for distribution in metadata.distributions():
+        # Parse only the headers. A full parse of METADATA, with its description, would take a second.
+        text = distribution.read_text("METADATA") or distribution.read_text("PKG-INFO") or ""
         head = dict(line.partition(": ")[::2] for line in text.partition("\n\n")[0].splitlines())
         if head.get("Name") and head.get("Version") and head["Name"].lower() != "swarmbook":
             components.append(Component.python(head["Name"], head["Version"]))

@@ -26,7 +26,7 @@ from swarmbook.model.ledger import FORMAT, Ledger
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.record import environment
-from swarmbook.record.chain import link_to_last
+from swarmbook.record.chain import link_to_previous
 from swarmbook.record.journal import Journal
 from swarmbook.record.manifest import seal
 from swarmbook.record.resume import Parent
@@ -37,16 +37,12 @@ if TYPE_CHECKING:
     from swarmbook.model.results import Chapter, ChapterRecord, RunResult, StepRecord
 
 
-#: Begins the note of a record whose cells a person ran.
+#: The prefix of the note in a record of an interactive notebook session.
 BY_HAND = "BY HAND"
 
 
 def circumstances(root: Path) -> dict[str, Any]:
-    """Return who runs what, from where, with which versions.
-
-    Args:
-        root: The book's folder.
-    """
+    """Return the run's context: the user, host, command, git commit and software versions."""
     return {
         "user": user(),
         "sudo_user": os.environ.get("SUDO_USER"),
@@ -62,16 +58,16 @@ def circumstances(root: Path) -> dict[str, Any]:
 
 
 def user() -> str:
-    """Return who runs this, by name; by number where the system knows no name."""
+    """Return the current user's name, or the numeric ID if it has no name."""
     try:
         return pwd.getpwuid(os.getuid()).pw_name
-    except KeyError:  # a container that was given any number
+    except KeyError:  # such as in a container with an arbitrary user ID
         return str(os.getuid())
 
 
 def _git(root: Path) -> dict[str, Any] | None:
-    def ask(*words: str) -> str:
-        done = subprocess.run(
+    def git(*words: str) -> str:
+        result = subprocess.run(
             ["git", "-C", str(root), *words],
             capture_output=True,
             text=True,
@@ -79,42 +75,42 @@ def _git(root: Path) -> dict[str, Any] | None:
             check=True,
             env={**os.environ, "GIT_OPTIONAL_LOCKS": "0"},
         )
-        return done.stdout.strip()
+        return result.stdout.strip()
 
     try:
-        return {"commit": ask("rev-parse", "HEAD"), "dirty": bool(ask("status", "--porcelain", "--", "."))}
-    except (OSError, subprocess.SubprocessError):  # no git, no repository, or another user's
+        return {"commit": git("rev-parse", "HEAD"), "dirty": bool(git("status", "--porcelain", "--", "."))}
+    except (OSError, subprocess.SubprocessError):  # git is missing, or the repository is missing or another user's
         return None
 
 
 def _packages() -> dict[str, str]:
     try:
-        needed = metadata.requires("swarmbook") or []
+        requirements = metadata.requires("swarmbook") or []
     except metadata.PackageNotFoundError:
-        needed = []
-    found = {}
-    for requirement in needed:
+        requirements = []
+    versions = {}
+    for requirement in requirements:
         name = re.split(r"[^A-Za-z0-9._-]", requirement, maxsplit=1)[0]
         if "extra ==" not in requirement:
             try:
-                found[name] = metadata.version(name)
+                versions[name] = metadata.version(name)
             except metadata.PackageNotFoundError:
                 continue
-    return dict(sorted(found.items()))
+    return dict(sorted(versions.items()))
 
 
 class Evidence:
-    """Writes the ledger of one run, as the runner sees it, and seals the run's folder at its end.
+    """Writes a run's ledger from the runner's events, and seals the run's folder at the end.
 
-    A ledger that cannot be written does not stop the run; it is said once, and such a folder is never sealed.
+    A failure to write the ledger does not stop the run. It is reported once, and the folder is not sealed.
 
     Args:
         folder: The run's folder.
-        cluster: Whose run it is; None for notebooks that belong to none.
+        cluster: The run's cluster; None for notebooks without one.
         signing: Signs the manifest; None leaves it unsigned.
         parent: The run that this one resumes.
-        note: What every reader of the record must see, such as that it is one of a rehearsal.
-        reason: Why the run is made; by default the environment variable SWARMBOOK_REASON.
+        note: A notice for every reader of the record, such as that the run is a rehearsal.
+        reason: The reason for the run; by default the environment variable SWARMBOOK_REASON.
         signatures: The signed approvals of its plan.
     """
 
@@ -141,70 +137,76 @@ class Evidence:
         self._nodes: dict[str, dict[str, str]] = {"host_keys": {}, "addresses": {}}
         self._existed = False
 
-    def _tell(self, event: str, **fields: Any) -> None:
+    def _append(self, event: str, **fields: Any) -> None:
         if self.trouble is None:
             try:
                 self.ledger.append(event, **fields)
             except WorldError as error:
                 self.trouble = error
 
-    def _new_nodes(self) -> dict[str, Any]:
-        """Return the nodes' host keys and addresses, where they are not those that were recorded last."""
+    def _changed_nodes(self) -> dict[str, Any]:
+        """Return the nodes' host keys and addresses if they have changed since they were last recorded."""
         try:
             nodes = self.cluster.nodes if self.cluster else []
             if self.cluster:
-                self.cluster.register_secrets()  # what was generated since: the mask has to know it
+                self.cluster.register_secrets()  # so that newly generated secrets are redacted
         except (SwarmbookError, OSError):
             return {}
-        found = {
+        current = {
             "host_keys": {node.name: node.host_key for node in nodes},
             "addresses": {node.name: node.private_address for node in nodes},
         }
-        changed, self._nodes = found != self._nodes, found
-        return dict(found) if changed else {}
+        changed, self._nodes = current != self._nodes, current
+        return dict(current) if changed else {}
 
-    def _note_head(self) -> None:
-        """Note in the cluster's journal how far the ledger is: so that another one put in its place is noticed."""
+    def _save_head(self) -> None:
+        """Save the ledger's head in the cluster's journal, so that a substituted ledger is detected."""
         if self.cluster is not None and self.trouble is None:
             Journal(self.cluster.root, self.cluster.name).note(self.folder.name, self.ledger.head)
 
-    # -- the run, in the order it happens --------------------------------------------------------------------------
+    # -- the run's events, in order ------------------------------------------------------------------------------------
 
     def began(self, chapters: Sequence[Chapter], parameters: Mapping[str, Any]) -> None:
         sources = [
-            {"number": c.number, "name": c.name, "notebook": c.notebook, "sha256": _source(c.path), **self._own(c)}
+            {
+                "number": c.number,
+                "name": c.name,
+                "notebook": c.notebook,
+                "sha256": _file_hash(c.path),
+                **self._copy_modules(c),
+            }
             for c in chapters
         ]
         root = self.cluster.root if self.cluster else Path.cwd()
         self._existed = self.cluster is not None and self.cluster.exists()
-        about: dict[str, Any] = {
+        fields: dict[str, Any] = {
             "format": FORMAT,
             "run": self.folder.name,
             "cluster": self.cluster.name if self.cluster else "",
         }
         if self.note:
-            about["note"] = self.note
+            fields["note"] = self.note
         if self._reason:
-            about["reason"] = self._reason
+            fields["reason"] = self._reason
         if chapters and all(chapter.checks_only for chapter in chapters):
-            about["checks_only"] = True
+            fields["checks_only"] = True
         if self.cluster is not None:
-            about["before"] = link_to_last(self.folder)
+            fields["before"] = link_to_previous(self.folder)
         if self.parent is not None:
-            about["parent"] = asdict(self.parent.link())
-        self._tell(
+            fields["parent"] = asdict(self.parent.link())
+        self._append(
             "run",
-            **about,
+            **fields,
             **circumstances(root),
             parameters=parameters,
             chapters=sources,
-            **{"host_keys": {}, "addresses": {}, **self._new_nodes()},
+            **{"host_keys": {}, "addresses": {}, **self._changed_nodes()},
         )
-        self._note_head()
+        self._save_head()
         with contextlib.suppress(OSError):  # the ledger reports a folder that cannot be written
             write_atomic(self.folder / environment.FILE, environment.python_sbom())
 
-    def _own(self, chapter: Chapter) -> dict[str, Any]:
+    def _copy_modules(self, chapter: Chapter) -> dict[str, Any]:
         """Copy the modules of a user's notebook into the record, and return the notebook's path and their hashes."""
         if chapter.own is None:
             return {}
@@ -212,32 +214,32 @@ class Evidence:
         for name, path in modules.items():
             with contextlib.suppress(OSError):  # the ledger reports a folder that cannot be written
                 write_atomic(self.folder / "modules" / name, mask(path.read_text("utf-8", "replace")))
-        return {"path": chapter.own.reference, "modules": {name: _source(path) for name, path in modules.items()}}
+        return {"path": chapter.own.reference, "modules": {name: _file_hash(path) for name, path in modules.items()}}
 
     def planned(self, plan: Plan | None, approvals: Sequence[Approval]) -> None:
-        """Record the plan that the run is held to, which is kept beside the ledger, and who approved what."""
+        """Save the run's plan next to the ledger, and record it and its approvals."""
         if plan is not None:
             plan.save(self.folder / PLAN_FILE)
-            self._tell("plan", digest=plan.digest, file=PLAN_FILE, changes=len(plan.changes), partial=plan.partial)
+            self._append("plan", digest=plan.digest, file=PLAN_FILE, changes=len(plan.changes), partial=plan.partial)
             for path, signer in self._signatures:
                 name = PLAN_FILE + path.name[path.name.rindex(".approval-") :]
                 write_atomic(self.folder / name, path.read_bytes())
                 by = f"{signer.who} ({signer.key})" if signer.who else signer.key
-                self._tell(
+                self._append(
                     "approval", word="", by=by, how="signature", what=["the whole plan"], digest=plan.digest, file=name
                 )
         for approval in approvals:
-            self._tell("approval", **asdict(approval), **({"digest": plan.digest} if plan is not None else {}))
+            self._append("approval", **asdict(approval), **({"digest": plan.digest} if plan is not None else {}))
 
     def chapter_began(self, chapter: Chapter) -> None:
-        self._tell("chapter", number=chapter.number, name=chapter.name, status="running")
+        self._append("chapter", number=chapter.number, name=chapter.name, status="running")
 
     def step_began(self, chapter: Chapter, title: str) -> None:
-        self._tell("step", number=chapter.number, chapter=chapter.name, title=title, status="running")
+        self._append("step", number=chapter.number, chapter=chapter.name, title=title, status="running")
 
     def step_ended(self, step: StepRecord) -> None:
         counts = {"hosts": step.hosts, "changes": step.changes, "checks": step.checks, "failed": step.failed}
-        self._tell(
+        self._append(
             "step",
             number=step.number,
             chapter=step.chapter,
@@ -248,21 +250,21 @@ class Evidence:
         )
 
     def chapter_ended(self, record: ChapterRecord) -> None:
-        new = self._new_nodes()
+        new = self._changed_nodes()
         if record.error is not None and record.status != "interrupted":
             code = {"code": record.error["code"]} if "code" in record.error else {}
-            said = {"lines": list(record.lines)} if record.lines else {}
-            self._tell(
+            lines = {"lines": list(record.lines)} if record.lines else {}
+            self._append(
                 "failure",
                 number=record.number,
                 status=record.status,
                 what=record.error["ename"],
                 detail=record.error["evalue"],
                 **code,
-                **said,
+                **lines,
             )
         proof = {"proof": record.proof} if record.proof else {}
-        self._tell(
+        self._append(
             "chapter",
             number=record.number,
             name=record.name,
@@ -272,27 +274,23 @@ class Evidence:
             **proof,
             **new,
         )
-        self._note_head()
+        self._save_head()
 
     def interrupted(self, signal: str) -> None:
-        self._tell("interruption", signal=signal)
+        self._append("interruption", signal=signal)
 
     def ended(self, result: RunResult) -> str:
-        """Write the last event, the manifest and the signature.
-
-        Returns:
-            One line: what the record of this run is worth.
-        """
-        self._tell(
+        """Write the last event, the manifest and the signature, and return one line about the record's status."""
+        self._append(
             "end", status=result.status, exit_code=result.exit_code, seconds=result.seconds, changes=result.changes
         )
-        self._note_head()
+        self._save_head()
         if self.trouble is None:
             try:
-                said = seal(self.folder, self.cluster.name if self.cluster else "", self.signing)
+                outcome = seal(self.folder, self.cluster.name if self.cluster else "", self.signing)
                 if self.signing and self.cluster and self._existed and not self.cluster.exists():
                     self.signing.retire()
-                return said
+                return outcome
             except OSError as error:
                 self.trouble = WorldError(
                     "the manifest could not be written", where=str(self.folder), seen=error.strerror or repr(error)
@@ -300,8 +298,8 @@ class Evidence:
         return f"no complete record: {self.trouble}"
 
 
-def _source(path: Path) -> str | None:
+def _file_hash(path: Path) -> str | None:
     try:
         return hashlib.sha256(path.read_bytes()).hexdigest()
-    except OSError:  # reported when its turn comes
+    except OSError:  # reported when the notebook is run
         return None

@@ -19,11 +19,7 @@ _COLUMNS = ("run (UTC)", "notebooks", "result", "seconds", "changes", "failed ch
 
 
 def index_html(parent: Path) -> str:
-    """Return the history of a cluster's runs, newest first.
-
-    Args:
-        parent: The cluster's folder of runs.
-    """
+    """Render the history of the runs in a cluster's runs directory, newest first."""
     rows = [_row(folder) for folder in reversed(runs_in(parent))]
     title = f"Runs of {parent.name}"
     head = tag("h1", title), tag("p", f"{many(len(rows), 'run')}, newest first.")
@@ -31,7 +27,7 @@ def index_html(parent: Path) -> str:
 
 
 def _overview_html(root: Path) -> str:
-    """Return the newest run of each cluster."""
+    """Render the latest run of each cluster."""
     rows = []
     for parent in sorted(path for path in root.glob("[!.]*/")):
         if runs := runs_in(parent):
@@ -42,27 +38,19 @@ def _overview_html(root: Path) -> str:
 
 
 def write_index(parent: Path) -> Path:
-    """Write ``index.html`` over a cluster's runs.
-
-    Args:
-        parent: The cluster's folder of runs.
-    """
+    """Write ``index.html`` in a cluster's runs directory."""
     path = parent / "index.html"
     write_atomic(path, index_html(parent))
     return path
 
 
 def write_overview(root: Path) -> None:
-    """Write ``index.html`` over the runs of all clusters.
-
-    Args:
-        root: The folder of all runs.
-    """
+    """Write ``index.html`` in the directory that contains all clusters' runs."""
     write_atomic(root / "index.html", _overview_html(root))
 
 
-def _row(folder: Path, below: str = "") -> tuple[str, list[object]]:
-    """Render one run from its summary alone: an index over a thousand runs must not read a thousand records."""
+def _row(folder: Path, prefix: str = "") -> tuple[str, list[object]]:
+    """Render one run from its summary alone, because reading a thousand full records would be too slow."""
     try:
         summary = json.loads((folder / SUMMARY).read_text("utf-8"))
         chapters = [chapter for c in summary["chapters"] if (chapter := ChapterRecord.from_json(c)).reached]
@@ -72,7 +60,7 @@ def _row(folder: Path, below: str = "") -> tuple[str, list[object]]:
     failed = sum(step.failed for chapter in chapters for step in chapter.steps)
     page = f"{folder.name}/report.html" if (folder / "report.html").exists() else f"{folder.name}/"
     cells: list[object] = [
-        tag("a", folder.name, href=below + page),
+        tag("a", folder.name, href=prefix + page),
         " ".join(chapter.number for chapter in chapters) or "nothing recorded",
         mark(status),
         f"{seconds:,.1f}",

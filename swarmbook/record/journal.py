@@ -1,7 +1,7 @@
 """A local journal of recorded runs and signing keys, stored outside the run folders.
 
-It lies in ``clusters/``, which is as private as the keys to the nodes, and outlives the cluster: so a run that was
-begun here and killed is not mistaken for one that was put there, and the newest run cannot be deleted unseen.
+The journal is in ``clusters/``, which is as private as the nodes' keys, and it outlives the cluster. It distinguishes a
+run that was killed on this computer from a planted one, and reveals the deletion of the latest run.
 """
 
 from __future__ import annotations
@@ -16,14 +16,10 @@ _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
 
 
 class Journal:
-    """The heads that the runs of one cluster went through, as they were written.
-
-    Args:
-        root: The book's folder.
-        cluster: Name of the cluster.
+    """The successive ledger heads of a cluster's runs.
 
     Raises:
-        ValueError: The name could lead out of the folder.
+        ValueError: The cluster's name is not a safe directory name.
     """
 
     def __init__(self, root: Path, cluster: str) -> None:
@@ -34,31 +30,31 @@ class Journal:
 
     @property
     def signers(self) -> Path:
-        """The keys that signed this cluster's runs here, and those that an audit was asked to remember."""
+        """The file of keys that signed this cluster's runs on this computer, or that an audit was told to remember."""
         return self.folder / "allowed_signers"
 
     def note(self, run: str, head: str) -> None:
-        """Note where a run's ledger is now; without a disk to write on, nothing is noted and the run goes on."""
+        """Append a run's current ledger head. Write errors are ignored, so that the run continues."""
         with contextlib.suppress(OSError):
             self.folder.mkdir(parents=True, exist_ok=True, mode=0o700)
             self.folder.parent.chmod(0o700)
             file = os.open(self._file, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
             try:
-                # A line of its own even behind one that a full disk cut short.
+                # The leading newline separates this entry from one that a full disk truncated.
                 os.write(file, b"\n" + json.dumps({"run": run, "head": head}).encode() + b"\n")
                 os.fdatasync(file)
             finally:
                 os.close(file)
 
     def heads(self) -> dict[str, str]:
-        """Return the last head that was noted of each run, in the order in which they began."""
-        found: dict[str, str] = {}
+        """Return each run's last recorded head, in the order in which the runs began."""
+        heads: dict[str, str] = {}
         try:
             lines = self._file.read_bytes().splitlines()
         except OSError:
-            return found
+            return heads
         for line in lines:
-            with contextlib.suppress(ValueError, KeyError, TypeError):  # a line that was cut short
+            with contextlib.suppress(ValueError, KeyError, TypeError):  # a truncated line
                 entry = json.loads(line)
-                found[str(entry["run"])] = str(entry["head"])
-        return found
+                heads[str(entry["run"])] = str(entry["head"])
+        return heads

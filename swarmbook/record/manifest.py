@@ -16,27 +16,27 @@ from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import Signing, Unsigned, pem
 
 FILE, SIGNATURE = "manifest.json", "manifest.json.sig"
-#: The key that signed, as OpenSSH and as everybody else writes it.
+#: The signer's public key, in OpenSSH and PEM format.
 SIGNER, SIGNER_PEM = "signer.pub", "signer.pem"
 
 
 def canonical(manifest: Mapping[str, Any]) -> bytes:
-    """Encode a manifest in the one way in which it is written."""
+    """Encode a manifest in its canonical form."""
     return (json.dumps(manifest, sort_keys=True, indent=1) + "\n").encode()
 
 
 def files_of(folder: Path) -> Iterator[tuple[str, Path]]:
-    """Yield everything in a run's folder that is no folder, by name, except the manifest and its signatures."""
-    found = (
+    """Yield each file and symlink in a run's folder with its name, except the manifest and its signatures."""
+    entries = (
         (path.relative_to(folder).as_posix(), path)
         for path in folder.rglob("*")
         if path.is_symlink() or not path.is_dir()
     )
-    return iter(sorted((name, path) for name, path in found if name not in (FILE, SIGNATURE, envelope.FILE)))
+    return iter(sorted((name, path) for name, path in entries if name not in (FILE, SIGNATURE, envelope.FILE)))
 
 
 def hash_of(path: Path) -> tuple[str, int]:
-    """Return SHA-256 and size of a file."""
+    """Return a file's SHA-256 and size."""
     digest, size = hashlib.sha256(), 0
     with path.open("rb") as stream:
         while chunk := stream.read(1 << 20):
@@ -46,30 +46,20 @@ def hash_of(path: Path) -> tuple[str, int]:
 
 
 def make(folder: Path, cluster: str, signer: str | None) -> bytes:
-    """Build the manifest of a run's folder as it is now.
-
-    Args:
-        folder: The run's folder.
-        cluster: Name of the cluster.
-        signer: Fingerprint of the key that will sign it.
-    """
+    """Build the manifest of a run's folder. ``signer`` is the fingerprint of the key that will sign it."""
     chain = read_chain((folder / ledger.FILE).read_bytes())
     files = []
     for name, path in files_of(folder):
         if path.is_file() and not path.is_symlink():
             digest, size = hash_of(path)
             files.append({"path": name, "sha256": digest, "size": size})
-    about = {"format": FORMAT, "cluster": cluster, "run": chain.run.get("run"), "signer": signer}
-    return canonical({**about, "files": files, "ledger": {"head": chain.head, "lines": chain.lines}})
+    header = {"format": FORMAT, "cluster": cluster, "run": chain.run.get("run"), "signer": signer}
+    return canonical({**header, "files": files, "ledger": {"head": chain.head, "lines": chain.lines}})
 
 
 def seal(folder: Path, cluster: str, signing: Signing | None) -> str:
-    """Write the manifest of a run that has ended, signed if it can be.
-
-    Returns:
-        One line that says so.
-    """
-    why = "no key to sign with"
+    """Write a finished run's manifest, sign it if possible, and return one line that describes the result."""
+    unsigned_reason = "no key to sign with"
     try:
         crate.write(from_chain(folder, read_chain((folder / ledger.FILE).read_bytes())))
         if signing is not None:
@@ -82,17 +72,17 @@ def seal(folder: Path, cluster: str, signing: Signing | None) -> str:
                 signature = signing.sign(manifest)
                 write_atomic(folder / FILE, manifest)
                 write_atomic(folder / SIGNATURE, signature)
-                said = f"signed by {signing.fingerprint()} ({signing.source})"
+                outcome = f"signed by {signing.fingerprint()} ({signing.source})"
                 try:
                     envelope.write(folder, manifest, signing)
                 except Unsigned as reason:
-                    return f"{said}; no {envelope.FILE}: {reason}"
-                return said
+                    return f"{outcome}; no {envelope.FILE}: {reason}"
+                return outcome
             except Unsigned as reason:
-                why = str(reason)
+                unsigned_reason = str(reason)
                 for name in (SIGNER, SIGNER_PEM):
                     (folder / name).unlink(missing_ok=True)
         write_atomic(folder / FILE, make(folder, cluster, None))
     except BrokenChain as error:
         return f"no manifest: the ledger failed verification: {error}"
-    return f"unsigned: {why}"
+    return f"unsigned: {unsigned_reason}"

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from swarmbook.base.codes import Code
 
-#: Exit codes of an audit: something does not fit; no run that can be audited; all fits, and nothing vouches for it.
-CHANGED, UNREAD, UNVOUCHED = 1, 2, 4
+#: An audit's exit codes for a mismatch, an unreadable run, and an intact but untrusted run.
+CHANGED, UNREADABLE, UNVOUCHED = 1, 2, 4
 
 
 class AuditMismatch(Exception):
-    """What does not fit.
+    """A mismatch that an audit found.
 
     Args:
-        finding: One sentence.
-        exit_code: Of the audit.
-        code: What programs know it by; by default that something was changed, or could not be read.
+        finding: A one-sentence description.
+        exit_code: The audit's exit code.
+        code: The error code; by default ``record-changed`` or ``record-not-read``, depending on the exit code.
         next: What to do about it.
     """
 
     def __init__(self, finding: str, exit_code: int = CHANGED, code: Code | None = None, next: str = "") -> None:
         super().__init__(finding)
         self.exit_code, self.next = exit_code, next
-        self.code = code or (Code.RECORD_NOT_READ if exit_code == UNREAD else Code.RECORD_CHANGED)
+        self.code = code or (Code.RECORD_NOT_READ if exit_code == UNREADABLE else Code.RECORD_CHANGED)

@@ -21,47 +21,40 @@ _COLOURS = re.compile(r"\x1b\[[0-9;]*m")
 
 
 def outputs_html(outputs: Sequence[Mapping[str, Any]]) -> Markup:
-    """Return what a cell showed.
-
-    Args:
-        outputs: The cell's outputs, as the notebook has them.
-    """
+    """Render a cell's outputs."""
     return joined(filter(None, map(_output, outputs)), "\n")
 
 
 def _output(output: Mapping[str, Any]) -> Markup:
     if output["output_type"] == "error":
-        said = "\n".join(output["traceback"]) or f"{output['ename']}: {output['evalue']}"
-        return tag("pre", _COLOURS.sub("", said), class_="error")
+        message = "\n".join(output["traceback"]) or f"{output['ename']}: {output['evalue']}"
+        return tag("pre", _COLOURS.sub("", message), class_="error")
     if output["output_type"] == "stream":
         return tag("pre", _COLOURS.sub("", _text(output["text"])))
     data = output["data"]
     if "text/html" in data:
-        # Our own steps write this HTML, and escape in it what hosts say.
+        # swarmbook's steps generate this HTML, and escape all host output in it.
         return tag("div", Markup(_text(data["text/html"])), class_="output")
-    words = _text(data.get("text/plain", ""))
-    return tag("pre", words) if words.strip() else Markup("")  # a line that said how far a step was is gone at its end
+    text = _text(data.get("text/plain", ""))
+    return tag("pre", text) if text.strip() else Markup("")  # a progress line is blank once its step ends
 
 
 def _text(value: str | Sequence[str]) -> str:
     return value if isinstance(value, str) else "".join(value)
 
 
-def notebook_html(notebook: Any, title: str, there: Callable[[str], bool] = lambda name: False) -> str:
-    """Return an executed notebook as one page.
+def notebook_html(notebook: Any, title: str, exists: Callable[[str], bool] = lambda name: False) -> str:
+    """Render an executed notebook as one page.
 
-    Args:
-        notebook: The notebook.
-        title: Of the page.
-        there: Whether a file of this name lies beside the page. What leads elsewhere in the book is no link here.
+    ``exists`` tells whether a file of a given name is next to the page. Links to other local files become plain text.
     """
     markdown = MarkdownIt("commonmark", {"html": False}).enable("table")
-    parts = [tag("p", tag("a", "Run report", href="report.html"))] if there("report.html") else []
+    parts = [tag("p", tag("a", "Run report", href="report.html"))] if exists("report.html") else []
     for cell in notebook.cells:
         if cell.cell_type == "markdown":
             tokens = markdown.parse(cell.source)
             for token in tokens:
-                _lead(token.children or (), there)
+                _rewrite_links(token.children or (), exists)
             parts.append(Markup(markdown.renderer.render(tokens, markdown.options, {})))
         elif cell.cell_type == "code" and cell.source.strip():
             parts.append(_code(cell))
@@ -72,34 +65,27 @@ def _code(cell: Any) -> Markup:
     source, tags = tag("pre", tag("code", cell.source)), cell.metadata.get("tags", [])
     if set(tags) & set(PARAMETER_TAGS):
         return folded("Parameters" if "parameters" in tags else "Parameters of this run", "", source)
-    done = cell.metadata.get("papermill", {})
-    status = str(done.get("status") or states.NOT_RUN)
-    ran = (mark(status), f" {span(float(done['duration']))}" if done.get("duration") else "")
-    return joined((source, muted(joined(ran)), outputs_html(cell.outputs)), "\n")
+    metadata = cell.metadata.get("papermill", {})
+    status = str(metadata.get("status") or states.NOT_RUN)
+    badge = (mark(status), f" {span(float(metadata['duration']))}" if metadata.get("duration") else "")
+    return joined((source, muted(joined(badge)), outputs_html(cell.outputs)), "\n")
 
 
-def _lead(tokens: Sequence[Token], there: Callable[[str], bool]) -> None:
-    """Lead links to notebooks to their pages, and take out those that lead to nothing from here."""
-    inside = False
+def _rewrite_links(tokens: Sequence[Token], exists: Callable[[str], bool]) -> None:
+    """Point links to notebooks at their HTML pages, and disable links whose targets are not next to the page."""
+    is_dead = False
     for token in tokens:
         if token.type == "link_open":
             target = str(token.attrs["href"])
             page = re.sub(r"\.ipynb$", ".html", target)
-            inside = not (re.match(r"https?:|#", target) or there(target))
-            token.attrs = {} if inside else {"href": page}
-        if token.type in ("link_open", "link_close") and inside:
+            is_dead = not (re.match(r"https?:|#", target) or exists(target))
+            token.attrs = {} if is_dead else {"href": page}
+        if token.type in ("link_open", "link_close") and is_dead:
             token.tag = "span"
 
 
 def write_notebooks(folder: Path) -> list[Path]:
-    """Write a page beside each notebook that a run has saved.
-
-    Args:
-        folder: The run's folder, not sealed yet.
-
-    Raises:
-        OSError: One cannot be written.
-    """
+    """Write an HTML page next to each notebook in a run's folder, which must not be sealed yet."""
     files = {path.name: path for path in sorted(folder.glob("*.ipynb"))}
     written = []
     for name, path in files.items():

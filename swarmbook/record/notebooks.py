@@ -23,10 +23,10 @@ PARAMETER_TAGS = ("parameters", "injected-parameters")
 
 
 def read_notebook(path: Path) -> Any:
-    """Read a notebook that is about to be executed.
+    """Read and validate a notebook that is about to be executed.
 
     Raises:
-        UsageError: It cannot be read, or is none.
+        UsageError: The file cannot be read, or is not a notebook.
     """
     try:
         nb = nbformat.reads(read_settled(path), as_version=4)
@@ -34,14 +34,14 @@ def read_notebook(path: Path) -> Any:
         return nb
     except OSError as error:
         raise UsageError("the notebook cannot be read", where=str(path), seen=str(error.strerror)) from error
-    except Exception as error:  # nbformat meets malformed files with errors of many kinds
+    except Exception as error:  # nbformat raises many exception types for malformed files
         raise UsageError("this file is not a notebook", where=str(path), seen=repr(error)[:200]) from error
 
 
 def read_executed(path: Path) -> Any:
-    """Read a notebook that a run has saved; None if it is not there, or damaged."""
+    """Read a notebook that a run has saved; None if it is missing or damaged."""
     try:
-        # Without the check against the schema, which takes 10 times as long.
+        # Skip schema validation, which makes reading 10 times slower.
         nb = nbformat.v4.reads_json(path.read_text("utf-8"))
         return nb if isinstance(nb.get("cells"), list) else None
     except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
@@ -49,22 +49,15 @@ def read_executed(path: Path) -> Any:
 
 
 def recorded_step(cell: Any, number: str, chapter: str, title: str) -> StepRecord:
-    """Read what became of a step from its executed cell.
-
-    Args:
-        cell: The cell.
-        number: Number of its notebook.
-        chapter: Name of its notebook.
-        title: The step's title.
-    """
-    done, shown = cell.metadata.get("papermill", {}), read_outputs(cell.get("outputs", []))
+    """Read a step's result from its executed cell. ``number`` and ``chapter`` identify the notebook."""
+    metadata, shown = cell.metadata.get("papermill", {}), read_outputs(cell.get("outputs", []))
     step = StepRecord(
         number,
         chapter,
         title,
-        str(done.get("status") or states.NOT_RUN),
-        seconds=round(float(done.get("duration") or 0.0), 3),
-        began=datetime.fromisoformat(done["start_time"]).timestamp() if done.get("start_time") else 0.0,
+        str(metadata.get("status") or states.NOT_RUN),
+        seconds=round(float(metadata.get("duration") or 0.0), 3),
+        began=datetime.fromisoformat(metadata["start_time"]).timestamp() if metadata.get("start_time") else 0.0,
         summary=shown.summary,
         planned=shown.changes,
         checked=shown.checks,
@@ -74,25 +67,19 @@ def recorded_step(cell: Any, number: str, chapter: str, title: str) -> StepRecor
 
 
 def recorded_steps(nb: Any, number: str, chapter: str) -> tuple[StepRecord, ...]:
-    """Read the steps of an executed notebook, also those that it did not reach.
-
-    Args:
-        nb: The notebook.
-        number: Its number.
-        chapter: Its name.
-    """
+    """Read the steps of an executed notebook, including those that it did not reach."""
     cells = zip(nb.cells, step_titles(nb))
     return tuple(recorded_step(cell, number, chapter, title) for cell, title in cells if title)
 
 
 def step_titles(nb: Any) -> list[str | None]:
-    """Return for every cell the ID of the step it belongs to; None for cells that are no step's code.
+    """Return each cell's step ID, or None if the cell is not a step's code.
 
-    Headings above the ``parameters`` cell are front matter. The cell that opens the book is no step.
-    After that cell, code without a heading is named by its position.
+    Headings above the ``parameters`` cell are front matter, and the cell that opens the book is not a step. After that
+    cell, code without a heading is named by its position.
     """
     tags = [cell.metadata.get("tags", []) for cell in nb.cells]
-    start = max((i for i, found in enumerate(tags) if set(found) & set(PARAMETER_TAGS)), default=-1)
+    start = max((i for i, cell_tags in enumerate(tags) if set(cell_tags) & set(PARAMETER_TAGS)), default=-1)
     titles: list[str | None] = []
     title: str | None = None
     opened = False
@@ -101,7 +88,7 @@ def step_titles(nb: Any) -> list[str | None]:
             title = _heading(cell.source) or title
         is_step = cell.cell_type == "code" and cell.source.strip() and "bootstrap" not in tags[index]
         if cell.cell_type == "code" and not opened and "open_book(" in cell.source:
-            # A user's cell may go on to do work, which the record must not omit.
+            # A user's cell may also do work after opening the book, which the record must include.
             opened, is_step = True, re.search(r"\bbook\b", cell.source.partition("open_book(")[2])
         untitled = f"Code cell {1 + sum(map(bool, titles))}" if opened else None
         titles.append((title or untitled) if is_step and index > start else None)
@@ -109,13 +96,13 @@ def step_titles(nb: Any) -> list[str | None]:
 
 
 def _heading(source: str) -> str | None:
-    found, fenced = None, False
+    heading, fenced = None, False
     for line in source.splitlines():
         if line.lstrip().startswith(("```", "~~~")):
             fenced = not fenced
         elif line.startswith("## ") and not fenced:
-            found = step_id(line[3:].strip().strip("#").strip())
-    return found
+            heading = step_id(line[3:].strip().strip("#").strip())
+    return heading
 
 
 def parameter_names(nb: Any, path: Path) -> set[str]:
@@ -139,7 +126,7 @@ def parameter_names(nb: Any, path: Path) -> set[str]:
 
 
 def plain(value: Any) -> Any:
-    """Return a value as papermill can write it as a literal: it refuses paths and dates, and makes text of tuples."""
+    """Convert a value so that papermill can inject it. It rejects paths and dates, and turns tuples into strings."""
     if isinstance(value, Mapping):
         return {str(key): plain(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
@@ -150,7 +137,7 @@ def plain(value: Any) -> Any:
 
 
 def count_steps(path: Path) -> int:
-    """Count a notebook's steps; 0 when it cannot be read, which is reported when its turn comes."""
+    """Count a notebook's steps; 0 if it cannot be read, which is reported when it is run."""
     try:
         nb = nbformat.reads(read_settled(path), as_version=4)
     except Exception:

@@ -10,35 +10,27 @@ from swarmbook.model.states import COMPLETED, INTERRUPTED, RUNNING
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import runs_in
 
-#: Each thing that is not as wanted: a check by notebook, host and name; a notebook that broke off by its number and the
-#: error's code.
+#: A run's failures: each failed check as (notebook, host, name), and each aborted notebook as (notebook, "", error
+#: code).
 Outcome = frozenset[tuple[str, str, str]]
 
 
 def outcome(record: Record) -> Outcome:
-    """Return what is not as wanted; empty where all is.
-
-    Args:
-        record: A run.
-    """
+    """Return a run's failures; empty if it had none."""
     checks = {(step.number, check.host, check.name) for step, check in record.checks if not check.ok}
-    silent = {
+    aborted = {
         (chapter.number, "", str((chapter.error or {}).get("code") or chapter.status))
         for chapter in record.reached
         if chapter.status != COMPLETED and not any(number == chapter.number for number, _, _ in checks)
     }
-    return frozenset(checks | silent)
+    return frozenset(checks | aborted)
 
 
 def is_news(folder: Path) -> bool:
-    """Tell whether a run's outcome differs from that of the last run that checked the same things.
+    """Tell whether a run's failures differ from those of the last run of the same notebooks.
 
-    A difference is a new problem, a different problem, or a resolved problem.
-
-    The first run is news where it found trouble. One that was interrupted found nothing, and is passed over.
-
-    Args:
-        folder: The run's folder, among those of its cluster.
+    A difference is a new, changed or resolved problem. Interrupted runs are skipped. If there is no earlier run, any
+    failure counts as a difference.
     """
     record = read_record(folder)
     numbers = [chapter.number for chapter in record.chapters]
@@ -46,7 +38,7 @@ def is_news(folder: Path) -> bool:
     for name in reversed(runs[: runs.index(folder.name)]):
         try:
             before = read_record(folder.parent / name)
-        except SwarmbookError:  # cut off, or of another format: as if it were not there
+        except SwarmbookError:  # skip a truncated record, or one in another format
             continue
         if [chapter.number for chapter in before.chapters] == numbers and before.status not in (INTERRUPTED, RUNNING):
             return outcome(before) != outcome(record)

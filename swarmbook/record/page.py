@@ -12,7 +12,7 @@ from typing import Any
 from swarmbook.base.markup import Markup, escape, joined, tag
 from swarmbook.model import states
 
-#: Characters that fit into the narrowest column.
+#: The number of characters that fit into the narrowest column.
 _LONG_WORD = 20
 _VERDICTS: Mapping[str, tuple[str, str, str]] = {
     states.COMPLETED: ("good", "✔", "Completed"),
@@ -28,27 +28,27 @@ _VERDICTS: Mapping[str, tuple[str, str, str]] = {
 
 
 def verdict(status: str) -> tuple[str, str, str]:
-    """Return class, sign and words of a status."""
+    """Return the CSS class, symbol and label of a status."""
     return _VERDICTS.get(status, ("warn", "?", status))
 
 
 def mark(status: str) -> Markup:
-    """Return a status as a coloured word."""
-    kind, sign, words = verdict(status)
-    return tag("span", f"{sign} {words if kind != 'good' else 'ok'}", class_=f"mark {kind}")
+    """Render a status as a coloured label."""
+    kind, sign, text = verdict(status)
+    return tag("span", f"{sign} {text if kind != 'good' else 'ok'}", class_=f"mark {kind}")
 
 
-def note(good: bool, words: str) -> Markup:
-    """Return words after a tick or a cross."""
-    return tag("span", f"{'✔' if good else '✘'} {words}", class_=f"mark {'good' if good else 'bad'}")
+def note(good: bool, text: str) -> Markup:
+    """Render text after a tick or a cross."""
+    return tag("span", f"{'✔' if good else '✘'} {text}", class_=f"mark {'good' if good else 'bad'}")
 
 
-def muted(words: object) -> Markup:
-    """Return a paragraph that stands back."""
-    return tag("p", words, class_="muted")
+def muted(text: object) -> Markup:
+    """Render a de-emphasized paragraph."""
+    return tag("p", text, class_="muted")
 
 
-#: Behind what a long value may go on in the next line: options, paths, addresses.
+#: The positions at which a long value may wrap: after the separators in options, paths and addresses.
 _BREAKS = re.compile(r"(?<=[,;:/=&|])(?=[^\s,;:/=&|])")
 
 
@@ -63,13 +63,13 @@ def code(text: object) -> Markup:
     )
 
 
-def utc(moment: float) -> str:
-    """Return a moment in words."""
-    return datetime.fromtimestamp(moment, timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC") if moment else "unknown"
+def utc(timestamp: float) -> str:
+    """Format a timestamp as a UTC date and time."""
+    return datetime.fromtimestamp(timestamp, timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC") if timestamp else "unknown"
 
 
 def span(seconds: float) -> str:
-    """Return a length of time in words."""
+    """Format a duration."""
     if seconds < 60:
         return f"{seconds:.1f} s"
     minutes, rest = divmod(round(seconds), 60)
@@ -77,26 +77,26 @@ def span(seconds: float) -> str:
 
 
 def folded(head: object, tail: object, body: object, *, opened: bool = False, printed: bool = False) -> Markup:
-    """Return a part that opens on a click.
+    """Render a collapsible section.
 
     Args:
-        head: What stands left in its line.
-        tail: What stands right.
-        body: What is in it.
-        opened: Whether it is open at first.
-        printed: Whether it is open on paper.
+        head: The left part of its summary line.
+        tail: The right part of its summary line.
+        body: The content.
+        opened: Whether it is expanded initially.
+        printed: Whether it is expanded when printed.
     """
     line = tag("summary", tag("span", head, class_="what"), tag("span", tail, class_="tail"))
     return tag("details", line, body, class_="open" if printed else None, open=opened)
 
 
 def table(columns: Sequence[str], rows: Iterable[tuple[str, Sequence[object]]], numbers: Sequence[int] = ()) -> Markup:
-    """Return a table.
+    """Render a table.
 
     Args:
-        columns: Their names.
-        rows: Each a class, which may be empty, and its cells.
-        numbers: Which columns hold numbers.
+        columns: The column headings.
+        rows: Each row's CSS class, which may be empty, and its cells.
+        numbers: The indexes of the numeric columns.
     """
     kinds = ["num" if at in numbers else None for at in range(len(columns))]
     head = tag("tr", *(tag("th", column, class_=kind) for column, kind in zip(columns, kinds)))
@@ -117,13 +117,7 @@ def _text(value: Any) -> str:
 
 
 def framed(title: str, body: Markup, *, pictures: bool = False) -> str:
-    """Return a whole page, which has no scripts and loads nothing.
-
-    Args:
-        title: Of the page.
-        body: What is on it.
-        pictures: Whether images that it carries itself may show.
-    """
+    """Render a complete page that has no scripts and loads no resources. ``pictures`` allows embedded images."""
     style = files("swarmbook.record").joinpath("report.css").read_text(encoding="utf-8")
     images = "img-src data:; " if pictures else ""
     policy = f"default-src 'none'; {images}style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'"

@@ -1,6 +1,7 @@
 """Draw a report's timeline and topology.
 
-Not those of ``drawing``: these are parts of a page, as wide as it is, down to a telephone, and take its colours.
+Unlike the pictures in ``drawing``, these are part of the page: they scale with it down to a phone's width, and use its
+colours.
 """
 
 from __future__ import annotations
@@ -16,26 +17,26 @@ from swarmbook.model.results import StepRecord
 from swarmbook.record.page import muted, verdict
 from swarmbook.render.drawing import HERE, busy, stretches, without
 
-_WIDE = 1000
-_FINE = (states.COMPLETED, *states.UNREACHED)
+_WIDTH = 1000
+_NOT_FAILED = (states.COMPLETED, *states.UNREACHED)
 
 
 def _lane(name: str, bars: Iterable[tuple[float, float, str, str]], seconds: float, note: str) -> Markup:
-    """Draw one row of bars, stretched to whatever width there is.
+    """Draw one row of bars, stretched to the available width.
 
-    A bar is (begin, end, class, title), in seconds since the run's begin.
+    A bar is (begin, end, CSS class, title), with times in seconds since the start of the run.
     """
-    scale = _WIDE / max(seconds, 0.001)
+    scale = _WIDTH / max(seconds, 0.001)
     drawn = []
     for begin, end, kind, title in bars:
-        x = min(max(begin * scale, 0), _WIDE - 2)
-        width = min(max((end - begin) * scale, 2), _WIDE - x)
-        words = [tag("title", title)] if title else []
-        drawn.append(tag("rect", *words, class_=kind, x=f"{x:.1f}", y=3, width=f"{width:.1f}", height=14))
+        x = min(max(begin * scale, 0), _WIDTH - 2)
+        width = min(max((end - begin) * scale, 2), _WIDTH - x)
+        tooltip = [tag("title", title)] if title else []
+        drawn.append(tag("rect", *tooltip, class_=kind, x=f"{x:.1f}", y=3, width=f"{width:.1f}", height=14))
     picture = tag(
         "svg",
         *drawn,
-        viewBox=f"0 0 {_WIDE} 20",
+        viewBox=f"0 0 {_WIDTH} 20",
         preserveAspectRatio="none",
         role="img",
         aria_label=f"{name}: {note}",
@@ -53,32 +54,32 @@ def lanes(record: Record) -> Markup:
         return muted("No step timings were recorded.")
     begin = min([record.began] * bool(record.began) + [step.began for step in timed])
     seconds = max([record.seconds] + [step.began + step.seconds - begin for step in timed])
-    words = (
+    caption = (
         "Time runs from left to right. Each bar is a step, and adjacent steps have different shades. "
         "In the gaps, kernels start and notebooks are saved."
     )
-    parts: list[object] = [muted(words)]
+    parts: list[object] = [muted(caption)]
     for chapter in record.chapters:
-        own = [step for step in chapter.steps if step.began]
-        bars = [_bar(step, step.began - begin, at) for at, step in enumerate(own)]
-        sign = "" if chapter.status in _FINE else f" {verdict(chapter.status)[1]} {chapter.status}"
-        took = f"{chapter.seconds:.1f} s" if own else "not run"
+        chapter_steps = [step for step in chapter.steps if step.began]
+        bars = [_bar(step, step.began - begin, at) for at, step in enumerate(chapter_steps)]
+        sign = "" if chapter.status in _NOT_FAILED else f" {verdict(chapter.status)[1]} {chapter.status}"
+        took = f"{chapter.seconds:.1f} s" if chapter_steps else "not run"
         parts.append(_lane(f"{chapter.number} {chapter.name}{sign}", bars, seconds, took))
     hosts: dict[str, list[tuple[float, float]]] = {}
     for command in record.commands:
         hosts.setdefault(command.host, []).append((command.began - begin, command.began + command.seconds - begin))
     if hosts:
-        words = (
+        caption = (
             "The right column shows busy time in seconds. For this computer, it covers the time in which no host was running a command: "
             "building images, creating machines, calling the Docker API or waiting."
         )
-        parts += [tag("h3", "Commands, host by host"), muted(words)]
+        parts += [tag("h3", "Commands, host by host"), muted(caption)]
         steps = [(step.began - begin, step.began + step.seconds - begin) for step in timed]
-        alone = without(steps, [span for spans in hosts.values() for span in spans])
-        work = [(*bar, "work", "") for bar in stretches(alone, seconds / _WIDE)]
-        parts.append(_lane(HERE, work, seconds, f"{busy(alone):.1f} s"))
+        local_work = without(steps, [span for spans in hosts.values() for span in spans])
+        work = [(*bar, "work", "") for bar in stretches(local_work, seconds / _WIDTH)]
+        parts.append(_lane(HERE, work, seconds, f"{busy(local_work):.1f} s"))
     for host, spans in sorted(hosts.items(), key=lambda item: by_number(item[0])):
-        work = [(*bar, "work", "") for bar in stretches(spans, seconds / _WIDE)]
+        work = [(*bar, "work", "") for bar in stretches(spans, seconds / _WIDTH)]
         parts.append(_lane(f"{host}, {many(len(spans), 'command')}", work, seconds, f"{busy(spans):.1f} s"))
     ticks = tag("span", *(tag("span", f"{seconds * part / 4:.0f} s") for part in range(5)), class_="axis")
     parts.append(tag("div", tag("span", class_="name"), ticks, tag("span"), class_="lane", aria_hidden="true"))
@@ -86,40 +87,42 @@ def lanes(record: Record) -> Markup:
 
 
 def _bar(step: StepRecord, start: float, at: int) -> tuple[float, float, str, str]:
-    kind = "badstep" if step.status not in _FINE else "step odd" if at % 2 else "step"
+    kind = "badstep" if step.status not in _NOT_FAILED else "step odd" if at % 2 else "step"
     title = f"{step.heading}: {step.status}, {step.seconds:.1f} s, started at {start:.1f} s"
     return start, start + step.seconds, kind, title
 
 
 def topology(record: Record) -> Markup:
-    """Return a card per node, in the swarm's frame, on the overlay network that joins them."""
-    known = record.parameters
-    nodes = [str(node) for node in known.get("nodes") or []]
+    """Draw a card for each node inside the swarm's frame, connected by the overlay network."""
+    parameters = record.parameters
+    nodes = [str(node) for node in parameters.get("nodes") or []]
     if not nodes:
         return muted("The run's parameters list no nodes.")
-    managers = nodes[: int(known["swarm_managers"])] if isinstance(known.get("swarm_managers"), int) else []
-    members = [str(node) for node in known.get("galera_nodes") or nodes] if "mariadb_cluster_name" in known else []
+    managers = nodes[: int(parameters["swarm_managers"])] if isinstance(parameters.get("swarm_managers"), int) else []
+    members = (
+        [str(node) for node in parameters.get("galera_nodes") or nodes] if "mariadb_cluster_name" in parameters else []
+    )
     cards = []
     for at, node in enumerate(nodes, 1):
-        own = [check for _, check in record.checks if check.host == node]
+        node_checks = [check for _, check in record.checks if check.host == node]
         roles = []
         if managers:
             roles.append("◆ swarm manager" if node in managers else "◇ swarm worker")
-        if "consul_https_port" in known:
+        if "consul_https_port" in parameters:
             roles.append("◆ Consul server" if node in managers else "◇ Consul client")
         if node in members:
-            roles.append(f"◆ Galera: {known['mariadb_cluster_name']}")
-        bad, joins, place = (
-            sum(not check.ok for check in own),
-            bool(known.get("overlay_subnet")),
+            roles.append(f"◆ Galera: {parameters['mariadb_cluster_name']}")
+        bad, on_overlay, place = (
+            sum(not check.ok for check in node_checks),
+            bool(parameters.get("overlay_subnet")),
             f"{at} of {len(nodes)}",
         )
-        cards.append(_card(node, record.addresses.get(node, ""), roles, len(own), bad, place, joins))
+        cards.append(_card(node, record.addresses.get(node, ""), roles, len(node_checks), bad, place, on_overlay))
     names = [
-        f"cluster {known.get('cluster', '')}",
-        f"datacenter {known['datacenter']}" if known.get("datacenter") else "",
-        f"overlay network {known.get('overlay_network', '')}, {known['overlay_subnet']}"
-        if known.get("overlay_subnet")
+        f"cluster {parameters.get('cluster', '')}",
+        f"datacenter {parameters['datacenter']}" if parameters.get("datacenter") else "",
+        f"overlay network {parameters.get('overlay_network', '')}, {parameters['overlay_subnet']}"
+        if parameters.get("overlay_subnet")
         else "",
     ]
     frame = tag("div", tag("b", " · ".join(filter(None, names))), tag("div", *cards, class_="nodes"), class_="frame")
@@ -129,7 +132,7 @@ def topology(record: Record) -> Markup:
     return joined((frame, muted("Drawn from the parameters. This run did not build or check every component.")))
 
 
-def _card(node: str, address: str, roles: list[str], checks: int, bad: int, place: str, joins: bool) -> Markup:
+def _card(node: str, address: str, roles: list[str], checks: int, bad: int, place: str, on_overlay: bool) -> Markup:
     height, bus = 86 + 30 * len(roles), 78 + 30 * len(roles)
     drawn: list[object] = [
         tag("rect", class_="box boxbad" if bad else "box", x=6, y=4, width=198, height=bus - 20, rx=8),
@@ -140,14 +143,14 @@ def _card(node: str, address: str, roles: list[str], checks: int, bad: int, plac
         y = 36 + 30 * row
         drawn.append(tag("rect", class_="role", x=16, y=y, width=178, height=25, rx=4))
         drawn.append(tag("text", cut(role, 24), x=26, y=y + 17))
-    sign, words, kind = ("", "not checked", "s") if not checks else ("✔ ", f"{many(checks, 'check')} ok", "tg")
+    sign, result, kind = ("", "not checked", "s") if not checks else ("✔ ", f"{many(checks, 'check')} ok", "tg")
     if bad:
-        sign, words, kind = "✘ ", f"{bad} of {many(checks, 'check')} failed", "tb"
-    drawn.append(tag("text", f"{sign}{words}", class_=kind, x=18, y=bus - 25))
-    if joins:
+        sign, result, kind = "✘ ", f"{bad} of {many(checks, 'check')} failed", "tb"
+    drawn.append(tag("text", f"{sign}{result}", class_=kind, x=18, y=bus - 25))
+    if on_overlay:
         drawn.append(tag("line", class_="drop", x1=105, y1=bus - 16, x2=105, y2=bus))
         drawn.append(tag("line", class_="bus", x1=0, y1=bus, x2=210, y2=bus))
-    label = f"{node} {address}".strip() + f": {', '.join(role[2:] for role in roles)}; {words}; node {place}"
+    label = f"{node} {address}".strip() + f": {', '.join(role[2:] for role in roles)}; {result}; node {place}"
     return tag(
         "svg", *drawn, width=210, height=height, viewBox=f"0 0 210 {height}", role="img", aria_label=label
     )  # fmt: skip

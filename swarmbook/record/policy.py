@@ -1,6 +1,6 @@
 """The audit policy: the expected cluster, run and signers.
 
-All of it comes from who asks, and from where the folder lies; nothing from the record that is being doubted.
+The policy comes from the auditor and from the folder's location, and never from the record under audit.
 """
 
 from __future__ import annotations
@@ -15,15 +15,15 @@ from swarmbook.record.signing import allowed_signers
 
 @dataclass(frozen=True)
 class Policy:
-    """What a run's folder is held to.
+    """The requirements that a run's folder must meet.
 
     Args:
-        root: The book's folder.
-        run: Id of the run that it has to be.
-        cluster: Whose run it has to be; empty where neither the folder's place nor an option says it.
-        in_place: It lies in ``runs/CLUSTER``, where the run before it has to lie as well.
-        signers: The lists of keys that count; empty where there is none.
-        named: The auditor supplied the list, so every approver must be in it.
+        root: The project directory.
+        run: The expected run ID.
+        cluster: The expected cluster; empty if neither the folder's location nor an option determines it.
+        in_place: The folder is in ``runs/CLUSTER``, so the previous run must be there too.
+        signers: The allowed_signers files that apply.
+        named: The auditor supplied the allowed_signers file, so every approver must be in it.
         second_approver: Someone other than the operator must have signed the plan.
     """
 
@@ -42,31 +42,32 @@ def policy_for(
     """Return the policy for a run's folder.
 
     Args:
-        folder: The run's folder.
-        root: The book's folder.
-        signers: The list of keys that counts, alone; by default SWARMBOOK_ALLOWED_SIGNERS, or else git's, the
-            cluster's, and the one that outlives the cluster.
-        cluster: Whose run it has to be; by default that of ``runs/CLUSTER``.
-        run: Which run it has to be; by default that of the folder's name.
+        root: The project directory.
+        signers: The only allowed_signers file to use. By default it is SWARMBOOK_ALLOWED_SIGNERS, or else git's, the
+            cluster's and the journal's files together.
+        cluster: The expected cluster; by default the one in the path ``runs/CLUSTER``.
+        run: The expected run ID; by default the folder's name.
 
     Raises:
-        UsageError: The named list is not there.
+        UsageError: The allowed_signers file is missing.
     """
-    here = folder.resolve()
-    in_place = here.parent.parent == (root / "runs").resolve()
-    name = cluster or (here.parent.name if in_place else "")
-    if in_place and cluster and cluster != here.parent.name:
+    resolved = folder.resolve()
+    in_place = resolved.parent.parent == (root / "runs").resolve()
+    name = cluster or (resolved.parent.name if in_place else "")
+    if in_place and cluster and cluster != resolved.parent.name:
         raise UsageError(
             "the run directory belongs to a different cluster",
             where=str(folder),
             wanted=cluster,
-            seen=here.parent.name,
+            seen=resolved.parent.name,
             next="omit --cluster, or choose a run of that cluster",
         )
     signers = signers or named_list()
-    return Policy(root, run or here.name, name, in_place, tuple(allowed_signers(root, name, signers)), bool(signers))
+    return Policy(
+        root, run or resolved.name, name, in_place, tuple(allowed_signers(root, name, signers)), bool(signers)
+    )
 
 
 def named_list() -> str | None:
-    """Return the list of signers that the environment names, if it names one."""
+    """Return the allowed_signers file that the environment specifies, or None."""
     return os.environ.get("SWARMBOOK_ALLOWED_SIGNERS") or None

@@ -1,6 +1,6 @@
 """Build a record from a run's ledger, summary and notebooks.
 
-The ledger is believed first. Without one, the summary and the notebooks' outputs tell the same.
+The ledger takes precedence. Without one, the same information is read from the summary and the notebooks' outputs.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ Event = Mapping[str, Any]
 
 
 def read_record(folder: Path) -> Record:
-    """Read what a run's folder tells, also where parts of it are missing or damaged.
+    """Read a run's folder, even if parts of it are missing or damaged.
 
     Example:
         >>> record = read_record(Path("tests/unit/kept/run-format-1"))
@@ -38,10 +38,10 @@ def read_record(folder: Path) -> Record:
         ('failed', ['02', '03', '05'])
 
     Args:
-        folder: One folder of ``runs/CLUSTER``.
+        folder: A run's folder in ``runs/CLUSTER``.
 
     Raises:
-        UsageError: It is no run's folder, or a newer swarmbook wrote it.
+        UsageError: The folder is not a run's folder, or a newer version of swarmbook wrote it.
     """
     folder = folder.resolve()
     try:
@@ -49,38 +49,39 @@ def read_record(folder: Path) -> Record:
     except UsageError:
         raise
     except (LookupError, TypeError, ValueError, AttributeError) as error:
-        what, seen = "the record of this run cannot be read: it is damaged", repr(error)[:200]
-        raise UsageError(what, where=str(folder), seen=seen, next=f"swarmbook audit {typed(folder)}") from error
+        what, details = "the record of this run cannot be read: it is damaged", repr(error)[:200]
+        raise UsageError(what, where=str(folder), seen=details, next=f"swarmbook audit {typed(folder)}") from error
 
 
 def read_unbroken(folder: Path) -> Record:
-    """Read a run from its ledger alone, for any code that builds on what it says.
+    """Read a run from its verified ledger alone, for code that acts on the record.
 
     Args:
-        folder: The run's folder; a run that was killed will do.
+        folder: The run's folder. A run that was killed is accepted.
 
     Raises:
-        UsageError: It is no run's folder, its ledger does not hold together, or a newer swarmbook wrote it.
+        UsageError: The folder is not a run's folder, its ledger's hash chain is broken, or a newer version of swarmbook
+            wrote it.
     """
     chain = read_run(folder)
     try:
         return from_chain(folder, chain)
     except (LookupError, TypeError, ValueError, AttributeError) as error:
-        what, seen = "the run's ledger is intact, but has an unexpected format", repr(error)[:200]
-        raise UsageError(what, where=str(folder), seen=seen, next=f"swarmbook audit {typed(folder)}") from error
+        what, details = "the run's ledger is intact, but has an unexpected format", repr(error)[:200]
+        raise UsageError(what, where=str(folder), seen=details, next=f"swarmbook audit {typed(folder)}") from error
 
 
 def from_chain(folder: Path, chain: Chain) -> Record:
-    """Make a record of a ledger that holds together.
+    """Build a record from a verified ledger.
 
     Args:
         folder: The run's folder.
-        chain: Its ledger.
+        chain: The run's ledger.
 
     Raises:
-        LookupError, TypeError, ValueError, AttributeError: An event is not as swarmbook writes it.
+        LookupError, TypeError, ValueError, AttributeError: An event has an unexpected format.
     """
-    return replace(_Walk(chain.events).record(folder), head=chain.head)
+    return replace(_RecordBuilder(chain.events).record(folder), head=chain.head)
 
 
 def _read(folder: Path) -> Record:
@@ -94,14 +95,14 @@ def _read(folder: Path) -> Record:
         )
     if events:
         ledger.RUN_FORMAT.require(events[0].get("format"), str(folder))
-    record = replace(_Walk(events).record(folder), broken=broken, head=head)
+    record = replace(_RecordBuilder(events).record(folder), broken=broken, head=head)
     if summary:
         record = _with_summary(record, summary)
     return _with_notebooks(record)
 
 
 def _events(path: Path) -> tuple[Sequence[Event], str, str]:
-    """Read the events, why the ledger does not hold together, and its last hash; of a broken one what can be read."""
+    """Return the events, the reason if the hash chain is broken, and the head. A broken ledger is read leniently."""
     try:
         data = path.read_bytes()
     except OSError:
@@ -116,37 +117,37 @@ def _events(path: Path) -> tuple[Sequence[Event], str, str]:
 def _objects(text: str) -> Iterable[dict[str, Any]]:
     for line in text.splitlines():
         try:
-            found = json.loads(line)
+            data = json.loads(line)
         except (ValueError, RecursionError):
             continue
-        if isinstance(found, dict):
-            yield found
+        if isinstance(data, dict):
+            yield data
 
 
 def _json(path: Path) -> dict[str, Any]:
     try:
-        found = json.loads(path.read_text(encoding="utf-8"))
+        data = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError, RecursionError):
         return {}
-    return found if isinstance(found, dict) else {}
+    return data if isinstance(data, dict) else {}
 
 
 def _time(text: Any) -> float:
     try:
-        moment = datetime.fromisoformat(str(text).replace("Z", "+00:00"))
+        parsed = datetime.fromisoformat(str(text).replace("Z", "+00:00"))
     except ValueError:
         return 0.0
-    return (moment if moment.tzinfo else moment.replace(tzinfo=timezone.utc)).timestamp()
+    return (parsed if parsed.tzinfo else parsed.replace(tzinfo=timezone.utc)).timestamp()
 
 
 # -- the ledger --------------------------------------------------------------------------------------------------------
 
 
-class _Walk:
-    """Goes through the events once. What belongs to which step is decided here, and nowhere else.
+class _RecordBuilder:
+    """Builds a record in one pass over the events, and assigns each event to its step.
 
-    The kernel that writes a check, a command or a plan does not know its step: it is the one that the runner last said
-    it began, until the runner says that it ended.
+    The kernel that logs a check, a command or a plan does not know its step. The event belongs to the step that the
+    runner has started and not yet ended.
     """
 
     def __init__(self, events: Iterable[Event]) -> None:
@@ -154,7 +155,7 @@ class _Walk:
         self._end: Event = {}
         self._chapters: dict[str, ChapterRecord] = {}
         self._steps: list[StepRecord] = []
-        self._open: int | None = None  # of the steps, the one that is going on
+        self._open: int | None = None  # the index of the current step
         self._checked: dict[int, list[Any]] = {}
         self._planned: dict[int, list[RecordedChange]] = {}
         self._ran: dict[int, list[Command]] = {}
@@ -168,7 +169,7 @@ class _Walk:
         self._last = 0.0
         for event in events:
             self._last = _time(event.get("time")) or self._last
-            getattr(self, f"_see_{event.get('event')}", self._pass_over)(event)
+            getattr(self, f"_see_{event.get('event')}", self._ignore)(event)
 
     def record(self, folder: Path) -> Record:
         run, end = self._run, self._end
@@ -179,7 +180,7 @@ class _Walk:
                 planned=tuple(self._planned.get(at, ())),
                 commands=tuple(self._ran.get(at, ())),
             )
-        began = _time(run.get("time")) or _stamp(folder)
+        began = _time(run.get("time")) or _folder_time(folder)
         parent, chapters = run.get("parent") or {}, run.get("chapters") or ()
         versions = {name: run[name] for name in ("swarmbook", "python", "interpreter") if run.get(name)}
         return Record(
@@ -218,8 +219,8 @@ class _Walk:
             checks_only=bool(run.get("checks_only")),
         )
 
-    def _pass_over(self, event: Event) -> None:
-        """Ignore an event that says nothing of what a record holds, or that a later swarmbook has added."""
+    def _ignore(self, event: Event) -> None:
+        """Ignore an event that a record does not need, or that a later version of swarmbook added."""
 
     def _see_run(self, event: Event) -> None:
         self._run = event
@@ -230,7 +231,7 @@ class _Walk:
             self._chapters[number] = ChapterRecord(number, name, states.NOT_RUN, notebook=notebook)
 
     def _see_nodes(self, event: Event) -> None:
-        """Note where the nodes are: a run, and a notebook that has ended, say so if that is not what was said last."""
+        """Update the nodes' host keys and addresses, which run and notebook events include when they have changed."""
         if "host_keys" in event:
             self._host_keys = _texts(event["host_keys"] or {})
         if "addresses" in event:
@@ -258,8 +259,8 @@ class _Walk:
             notebook = f"{number}_{chapter}.ipynb"
             self._chapters[number] = ChapterRecord(number, chapter, states.RUNNING, notebook=notebook)
         when, seconds = _time(event.get("time")), float(event.get("seconds") or 0)
-        going_on = self._steps[self._open] if self._open is not None else None
-        if going_on is None or (going_on.number, going_on.title) != (number, title) or status == states.RUNNING:
+        current = self._steps[self._open] if self._open is not None else None
+        if current is None or (current.number, current.title) != (number, title) or status == states.RUNNING:
             self._steps.append(StepRecord(number, chapter, title, states.RUNNING, began=when - seconds))
             self._open = len(self._steps) - 1
         if status != states.RUNNING:
@@ -290,8 +291,8 @@ class _Walk:
             self._planned.setdefault(self._open, []).extend(changed)
 
     def _see_material(self, event: Event) -> None:
-        found = Material.from_json(event)
-        self._materials[found.host, found.kind, found.name] = found
+        material = Material.from_json(event)
+        self._materials[material.host, material.kind, material.name] = material
 
     def _see_approval(self, event: Event) -> None:
         time, word, by, how = (str(event.get(key) or "") for key in ("time", "word", "by", "how"))
@@ -304,9 +305,9 @@ class _Walk:
         self._failures.append(Failure(number, what, detail, code, tuple(str(t) for t in event.get("lines") or ())))
 
 
-def _stamp(folder: Path) -> float:
-    found = re.match(r"(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d)Z", folder.name)
-    return _time(f"{found[1]}T{found[2]}:{found[3]}:{found[4]}Z") if found else 0.0
+def _folder_time(folder: Path) -> float:
+    match = re.match(r"(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d)Z", folder.name)
+    return _time(f"{match[1]}T{match[2]}:{match[3]}:{match[4]}Z") if match else 0.0
 
 
 def _texts(values: Mapping[str, Any]) -> dict[str, str]:
@@ -316,18 +317,21 @@ def _texts(values: Mapping[str, Any]) -> dict[str, str]:
     }
 
 
-# -- what the ledger does not say --------------------------------------------------------------------------------------
+# -- data that is not in the ledger ------------------------------------------------------------------------------------
 
 
 def _with_summary(record: Record, summary: Mapping[str, Any]) -> Record:
-    """Add what only the summary knows; of a run without a ledger that is all of it."""
+    """Add the information that only the summary has. For a run without a ledger, that is everything."""
     known = {chapter.number: chapter for chapter in record.chapters}
     reported = [ChapterRecord.from_json(chapter) for chapter in summary.get("chapters") or ()]
     for chapter in reported:
-        mine = known.get(chapter.number, chapter)
-        mine = chapter if mine.status in states.UNREACHED and chapter.reached else mine
+        recorded = known.get(chapter.number, chapter)
+        recorded = chapter if recorded.status in states.UNREACHED and chapter.reached else recorded
         known[chapter.number] = replace(
-            chapter, status=mine.status, proof=mine.proof or chapter.proof, steps=mine.steps or chapter.steps
+            chapter,
+            status=recorded.status,
+            proof=recorded.proof or chapter.proof,
+            steps=recorded.steps or chapter.steps,
         )
     failed = {failure.number for failure in record.failures}
     failures = [
@@ -357,7 +361,7 @@ def _with_notebooks(record: Record) -> Record:
     chapters: list[ChapterRecord] = []
     parameters: dict[str, Any] = {}
     python = ""
-    believed = any(step.began for step in record.steps)
+    has_ledger = any(step.began for step in record.steps)
     for chapter in record.chapters:
         nb = read_executed(record.folder / (chapter.notebook or f"{chapter.number}_{chapter.name}.ipynb"))
         shown: Sequence[StepRecord] = ()
@@ -365,7 +369,7 @@ def _with_notebooks(record: Record) -> Record:
             parameters.update((nb.metadata.get("papermill") or {}).get("parameters") or {})
             python = str((nb.metadata.get("language_info") or {}).get("version", "")) or python
             shown = recorded_steps(nb, chapter.number, chapter.name)
-        chapters.append(replace(chapter, steps=tuple(_joined(chapter.steps, shown, believed))))
+        chapters.append(replace(chapter, steps=tuple(_merge_steps(chapter.steps, shown, has_ledger))))
     steps = [step for chapter in chapters for step in chapter.steps]
     commands = record.commands or tuple(command for step in steps for command in step.commands)
     began = record.began or min((step.began for step in steps if step.began), default=0.0)
@@ -381,30 +385,30 @@ def _with_notebooks(record: Record) -> Record:
     )
 
 
-def _joined(reported: Sequence[StepRecord], shown: Sequence[StepRecord], believed: bool) -> Iterable[StepRecord]:
-    """Yield the steps in the notebook's order: what the ledger says of each, completed by what the notebook shows.
+def _merge_steps(reported: Sequence[StepRecord], shown: Sequence[StepRecord], has_ledger: bool) -> Iterable[StepRecord]:
+    """Yield the steps in the notebook's order, combining the ledger's data with the notebook's.
 
     Args:
-        reported: What the ledger says, or a summary.
-        shown: What the notebook shows.
-        believed: There is a ledger, and what it does not know did not happen.
+        reported: The steps from the ledger or the summary.
+        shown: The steps from the notebook.
+        has_ledger: Whether there is a ledger. If so, details of steps that it lacks are discarded.
     """
-    left = list(reported)
+    remaining = list(reported)
     for step in shown:
-        at = next((at for at, mine in enumerate(left) if mine.title == step.title), None)
-        if at is None:  # not reached, or nothing that the ledger knows of
-            yield replace(step, planned=(), checked=(), commands=()) if believed else step
+        at = next((at for at, recorded in enumerate(remaining) if recorded.title == step.title), None)
+        if at is None:  # the step was not reached, or is not in the ledger
+            yield replace(step, planned=(), checked=(), commands=()) if has_ledger else step
             continue
-        mine = left.pop(at)
-        if not mine.began:  # it is the summary that says it: counts, and no more
-            counts = Counts(mine.hosts, mine.changes, mine.checks, mine.failed)
-            yield replace(step, status=mine.status).counted(counts)
+        recorded = remaining.pop(at)
+        if not recorded.began:  # this comes from the summary, which has only counts
+            counts = Counts(recorded.hosts, recorded.changes, recorded.checks, recorded.failed)
+            yield replace(step, status=recorded.status).counted(counts)
         else:
             yield replace(
-                mine,
+                recorded,
                 summary=step.summary,
-                planned=mine.planned or step.planned,
-                checked=mine.checked or step.checked,
-                commands=mine.commands or step.commands,
+                planned=recorded.planned or step.planned,
+                checked=recorded.checked or step.checked,
+                commands=recorded.commands or step.commands,
             )
-    yield from left
+    yield from remaining

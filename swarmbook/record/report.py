@@ -18,13 +18,12 @@ from swarmbook.record.runs import earlier
 
 
 def report_html(record: Record, *, before: Record | None = None, signature: str = "") -> str:
-    """Return the report as one page.
+    """Render the report as one page.
 
     Args:
-        record: The run.
         before: The run to compare with.
-        signature: What is known of the run's signature; nothing means unsigned,
-            :data:`~swarmbook.record.sections.LATER` that the run is not sealed yet.
+        signature: A description of the run's signature: empty if it is unsigned, or
+            :data:`~swarmbook.record.sections.LATER` if the run is not sealed yet.
     """
     cluster = str(record.parameters.get("cluster") or record.folder.parent.name)
     signature = signature or "unsigned"
@@ -49,17 +48,15 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
 
 
 def write_report(folder: Path, *, before: Path | None = None, signature: str = "", out: Path | None = None) -> Path:
-    """Write ``report.html`` into a run's folder, or elsewhere.
+    """Write ``report.html`` into a run's folder, or to ``out``.
 
     Args:
-        folder: The run's folder.
-        before: Folder of the run to compare with; by default the last one that ran the same notebooks.
-        signature: What is known of the run's signature; nothing means unsigned.
-        out: The file to write, for a folder that is sealed already.
+        before: The folder of the run to compare with; by default the last run of the same notebooks.
+        signature: A description of the run's signature; empty if it is unsigned.
+        out: The file to write. Required if the run is already sealed.
 
     Raises:
-        UsageError: It is no run's folder, or it is sealed and no other file is named.
-        OSError: It cannot be written.
+        UsageError: The folder is not a run's folder, or it is sealed and ``out`` was not given.
     """
     record = read_record(folder)
     if out is None and (record.folder / "manifest.json").exists():

@@ -18,18 +18,18 @@ from swarmbook.record.reader import from_chain, read_unbroken
 
 @dataclass(frozen=True)
 class Parent:
-    """The run that is resumed: the view of its record that a resuming run needs.
+    """The parts of an earlier run's record that are needed to resume it.
 
     Args:
-        folder: Its folder.
-        run: Its id.
+        folder: The earlier run's folder.
+        run: Its ID.
         cluster: Its cluster.
-        status: How it ended; ``running`` when it was killed.
-        head: Hash of its ledger's last line, so that the two records hold together.
-        parameters: As they were resolved; secrets are references.
-        chapters: Numbers or paths of its notebooks, in order.
-        completed: Those that it says it completed.
-        checks_only: It was a verification.
+        status: How it ended; ``running`` if it was killed.
+        head: The hash of its ledger's last line, which links the two records.
+        parameters: Its resolved parameters, with secrets as references.
+        chapters: The numbers or paths of its notebooks, in order.
+        completed: The notebooks that it recorded as completed.
+        checks_only: Whether it was a verification.
     """
 
     folder: Path
@@ -43,16 +43,16 @@ class Parent:
     checks_only: bool = False
 
     def link(self) -> Link:
-        """Return what the resuming run's ledger says of it."""
+        """Return the link that the resuming run stores in its ledger."""
         return Link(self.run, self.status, self.head)
 
     def left(self) -> list[str]:
-        """List the numbers of the notebooks to run: all of them, since what was completed is proven again.
+        """List the notebooks to run. Completed ones are included, so that they are verified again.
 
-        Left out are those that took something away and were completed: what was built after them would go.
+        Completed destructive notebooks are excluded, because they would remove what was built after them.
 
         Raises:
-            UsageError: Nothing is left to do.
+            UsageError: No notebook remains.
         """
         numbers = [
             number
@@ -69,19 +69,17 @@ class Parent:
         return numbers
 
 
-def read_parent(folder: Path, believed: Chain | None = None) -> Parent:
-    """Read the run that is to be resumed.
+def read_parent(folder: Path, trusted: Chain | None = None) -> Parent:
+    """Read the run to resume, which may have been killed.
 
-    Args:
-        folder: Its folder, also of a run that was killed.
-        believed: The part of its ledger that tells what to do; by default all of it.
+    ``trusted`` is the part of its ledger that determines what to run; by default all of it.
 
     Raises:
-        UsageError: It is no run's folder, or its ledger does not hold together, or does not say what it ran.
+        UsageError: The folder is not a run's folder, or its ledger is broken or does not record what was run.
     """
-    record = whole = read_unbroken(folder)
-    if believed is not None:
-        record = from_chain(folder, believed)
+    record = full_record = read_unbroken(folder)
+    if trusted is not None:
+        record = from_chain(folder, trusted)
     if not (record.run and record.chapters):
         raise UsageError(
             "the run's ledger does not record what was run",
@@ -93,8 +91,8 @@ def read_parent(folder: Path, believed: Chain | None = None) -> Parent:
         folder,
         record.run,
         record.cluster,
-        whole.status,
-        whole.head,
+        full_record.status,
+        full_record.head,
         record.parameters,
         tuple(record.paths.get(chapter.number, chapter.number) for chapter in record.chapters),
         frozenset(record.paths.get(c.number, c.number) for c in record.chapters if c.status == states.COMPLETED),

@@ -12,48 +12,40 @@ from swarmbook.model.record import Record
 from swarmbook.model.states import UNREACHED
 from swarmbook.record.reader import SUMMARY, read_record
 
-#: What a run's folder is called.
+#: Matches the name of a run's folder.
 STAMP = re.compile(r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ(-\d+)?")
 
 
 def runs_in(parent: Path) -> list[Path]:
-    """List the runs' folders, the oldest first.
-
-    Args:
-        parent: The cluster's folder of runs.
-    """
+    """List the run folders in a cluster's runs directory, oldest first."""
     if not parent.is_dir():
         return []
-    found = (
+    folders = (
         path
         for path in parent.iterdir()
         if STAMP.fullmatch(path.name) and any((path / name).exists() for name in (SUMMARY, ledger.FILE))
     )
-    return sorted(found, key=lambda path: _order(path.name))
+    return sorted(folders, key=lambda path: _order(path.name))
 
 
 def _order(name: str) -> tuple[str, int]:
-    """Sort the tenth run of a second behind its ninth."""
+    """Return a sort key that orders runs from the same second numerically."""
     stamp, _, suffix = name.partition("Z")
     return stamp, int(suffix.lstrip("-") or 1)
 
 
 def earlier(record: Record) -> Record | None:
-    """Find the last run before this one that ran at least one of its notebooks.
-
-    Args:
-        record: A run.
-    """
+    """Find the last run before this one that ran at least one of its notebooks."""
     numbers = {chapter.number for chapter in record.chapters}
     for folder in reversed([path for path in runs_in(record.folder.parent) if path.name < record.folder.name]):
-        ran = _ran(folder)
+        ran = _reached_notebooks(folder)
         if not ran or ran & numbers:
             return read_record(folder)
     return None
 
 
-def _ran(folder: Path) -> set[str]:
-    """Return the numbers of the notebooks that a run reached, from its summary alone: there may be a thousand runs."""
+def _reached_notebooks(folder: Path) -> set[str]:
+    """Return the numbers of the notebooks that a run reached. For speed, read only its summary."""
     try:
         summary = json.loads((folder / SUMMARY).read_text("utf-8"))
         return {str(c["number"]) for c in summary["chapters"] if c["status"] not in UNREACHED}
@@ -62,11 +54,7 @@ def _ran(folder: Path) -> set[str]:
 
 
 def new_folder(parent: Path) -> Path:
-    """Make a folder for a run that starts now.
-
-    Args:
-        parent: The cluster's folder of runs.
-    """
+    """Create the folder for a new run in a cluster's runs directory."""
     stamp = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H-%M-%SZ")
     for suffix in ("", *(f"-{n}" for n in range(2, 100))):
         folder = parent / f"{stamp}{suffix}"

@@ -17,12 +17,12 @@ from swarmbook.model.transcript import Command
 from swarmbook.record.diff import Difference, State, compare
 from swarmbook.record.page import code, folded, mark, muted, note, span, table, utc, value_table, verdict
 
-#: Said of the signature by a page that is itself among what is signed.
+#: The signature status in a report that is itself covered by the signature.
 LATER = "added after this report was written; to verify it, run: swarmbook audit FOLDER"
-_COMMANDS_LIMIT = 800_000  # characters; what is beyond stays in the ledger, and the report says so
+_COMMANDS_LIMIT = 800_000  # in characters; beyond this, the report refers to the ledger
 _CHECKS_LIMIT = 700_000
-_ROWS_LIMIT = 60  # of the difference to the last run
-_LONG = 4_000
+_ROWS_LIMIT = 60  # for the comparison with the previous run
+_MAX_TEXT_LENGTH = 4_000
 _PROOFS = {"verified": "unchanged since the earlier run", "drifted": "had drifted, and was fixed"}
 _SIGNS = {State.FIXED: "✔ ", State.BROKE: "✘ "}
 
@@ -31,19 +31,14 @@ _SIGNS = {State.FIXED: "✔ ", State.BROKE: "✘ "}
 
 
 def head(record: Record, signature: str) -> Markup:
-    """Return the verdict, what ended the run, and the figures.
-
-    Args:
-        record: The run.
-        signature: What is known of its signature.
-    """
+    """Render the verdict, the failures and the key figures. ``signature`` describes the signature's status."""
     kind, sign, words = verdict(record.status)
     ended = next((c for c in record.reached if c.status != states.COMPLETED), None)
     where = f" in {ended.number} {ended.name}" if ended and record.status != states.COMPLETED else ""
     parts: list[object] = [tag("b", f"{sign} {words}{where}")]
     if record.note:
         parts.append(tag("p", tag("b", record.note)))
-    parts += [tag("p", _authorization(record)), tag("p", _counted(record))]
+    parts += [tag("p", _authorization(record)), tag("p", _describe_counts(record))]
     if skipped := [
         step.heading for step in record.steps if step.status == states.NOT_RUN and record.status == states.PARTIAL
     ]:
@@ -56,7 +51,7 @@ def head(record: Record, signature: str) -> Markup:
 
 
 def _authorization(record: Record) -> str:
-    """Say who ran it and why, whether there was a plan, and who approved it."""
+    """Describe who started the run and why, whether it had a plan, and who approved it."""
     signers = ", ".join(each.by for each in record.approvals if each.how == "signature")
     confirmers = ", ".join(dict.fromkeys(each.by for each in record.approvals if each.how != "signature"))
     plan = record.plan
@@ -73,7 +68,7 @@ def _authorization(record: Record) -> str:
     return " ".join(filter(None, sentences))
 
 
-def _counted(record: Record) -> str:
+def _describe_counts(record: Record) -> str:
     total = max(sum(step.checks for step in record.steps), len(record.checks))
     missed = len(record.chapters) - len(record.reached)
     words = f"{many(total, 'check')}, {record.failed} failed"
@@ -91,13 +86,13 @@ def _tiles(record: Record, signature: str) -> Markup:
         "exit code": "none" if record.exit_code is None else record.exit_code,
         "notebooks run": ", ".join(chapter.number for chapter in record.reached) or "none",
         "commands on hosts": f"{len(record.commands):,}",
-        **({} if signature == LATER else {"signature": _briefly(signature)}),
+        **({} if signature == LATER else {"signature": _short_signature(signature)}),
     }
     return tag("dl", *(tag("div", tag("dt", name), tag("dd", value)) for name, value in tiles.items()), class_="tiles")
 
 
-def _briefly(signature: str) -> str:
-    """Shorten what is said of the signature: the whole of it stands in the record's section."""
+def _short_signature(signature: str) -> str:
+    """Shorten the signature's status. The Record section shows it in full."""
     if signature.startswith("signed by "):
         return "signed; signer not checked"
     return signature.partition(":" if signature.startswith("failed verification") else ",")[0]
@@ -107,22 +102,17 @@ def _briefly(signature: str) -> str:
 
 
 def difference(record: Record, before: Record | None) -> Markup:
-    """Return how the run differs from an earlier one, in what both ran.
-
-    Args:
-        record: The run.
-        before: The earlier one, if there is one.
-    """
+    """Render the differences from an earlier run, in the notebooks that both ran."""
     if before is None:
         return muted("There is no earlier run of these notebooks to compare with.")
     both = {chapter.number for chapter in record.reached} & {chapter.number for chapter in before.reached}
-    found = compare(before, record, both)
-    changed = [d for d in found.differences if d.kind == "check" and d.state not in (State.NEW, State.GONE)]
-    turned = [d for d in changed if d.state is not State.CHANGED]
-    # Free space, milliseconds: as good or as bad as before.
+    comparison = compare(before, record, both)
+    changed = [d for d in comparison.differences if d.kind == "check" and d.state not in (State.NEW, State.GONE)]
+    flipped = [d for d in changed if d.state is not State.CHANGED]
+    # Measurements such as free space or latency: a different value with the same result.
     measured = [d for d in changed if d.state is State.CHANGED]
-    # A run of other notebooks declares other parameters: only those that both have can differ.
-    other = [d for d in found.differences if d.kind == "parameter" and d.state is State.CHANGED]
+    # Different notebooks declare different parameters, so compare only those that both runs have.
+    changed_parameters = [d for d in comparison.differences if d.kind == "parameter" and d.state is State.CHANGED]
     name = before.folder.name
     link = tag("a", name, href=f"../{name}/report.html") if (before.folder / "report.html").exists() else name
     earlier = f" ({before.status}, {span(before.seconds)}, {many(before.changes, 'change')}): "
@@ -130,19 +120,19 @@ def difference(record: Record, before: Record | None) -> Markup:
     ran = ", ".join(sorted(both)) or "none"
     return joined((
         tag("p", "Compared with ", link, earlier, now),
-        tag("p", f"Checks in the notebooks common to both runs ({ran}): {found.counted('check')}."),
-        table(("parameter", "before", "after"), (("", (d.name, code(d.before), code(d.after))) for d in other))
-        if other
+        tag("p", f"Checks in the notebooks common to both runs ({ran}): {comparison.counted('check')}."),
+        table(("parameter", "before", "after"), (("", (d.name, code(d.before), code(d.after))) for d in changed_parameters))
+        if changed_parameters
         else tag("p", "Parameters: no difference."),
-        _changed(turned),
-        folded("Different value, same result", many(len(measured), "check"), _changed(measured)) if measured else "",
+        _changed_checks(flipped),
+        folded("Different value, same result", many(len(measured), "check"), _changed_checks(measured)) if measured else "",
     ))  # fmt: skip
 
 
-def _changed(found: Sequence[Difference]) -> Markup:
-    """Return the checks that differ, up to a limit; what changed alike on several hosts is one row."""
+def _changed_checks(differences: Sequence[Difference]) -> Markup:
+    """Render the changed checks, up to a limit. The same change on several hosts is one row."""
     groups: dict[Difference, list[str]] = {}
-    for difference in found:
+    for difference in differences:
         groups.setdefault(replace(difference.displayed(), host=""), []).append(difference.host)
     rows = [
         (
@@ -179,7 +169,16 @@ def approval(record: Record) -> Markup:
         parts.append(tag("p", f"{held} the plan ", code(plan.digest), f" ({many(plan.changes, 'change')})."))
     if record.approvals:
         rows = [
-            ("", (a.time[:19], a.by, tag("span", a.word, class_="mark"), code(_how(a.how)), joined(a.what, tag("br"))))
+            (
+                "",
+                (
+                    a.time[:19],
+                    a.by,
+                    tag("span", a.word, class_="mark"),
+                    code(_shorten_method(a.how)),
+                    joined(a.what, tag("br")),
+                ),
+            )
             for a in record.approvals
         ]
         parts += [tag("h3", "Approved"), table(("time", "user", "confirmation", "method", "changes"), rows)]
@@ -196,8 +195,8 @@ def approval(record: Record) -> Markup:
     return joined(parts)
 
 
-def _how(how: str) -> str:
-    return f"{how[:30]}…" if how.startswith("--approve") else how  # the whole digest stands above
+def _shorten_method(how: str) -> str:
+    return f"{how[:30]}…" if how.startswith("--approve") else how  # the full digest is shown above
 
 
 # -- checks ------------------------------------------------------------------------------------------------------------
@@ -215,19 +214,19 @@ def checks(record: Record) -> Markup:
     if failed:
         rows = [
             (kind, (f"{step.number} {step.heading}", *cells))
-            for step, own in _by_step(failed)
-            for kind, cells in _check_rows(own)
+            for step, step_checks in _by_step(failed)
+            for kind, cells in _check_rows(step_checks)
         ]
         parts += [tag("h3", f"{many(len(failed), 'check')} failed"), table(("step", *_CHECK), rows)]
     size = left = 0
-    for step, own in _by_step(record.checks):
-        bad = sum(not check.ok for check in own)
-        body = table(_CHECK, _check_rows(own))
+    for step, step_checks in _by_step(record.checks):
+        bad = sum(not check.ok for check in step_checks)
+        body = table(_CHECK, _check_rows(step_checks))
         if size + len(body) > _CHECKS_LIMIT:
-            left += len(own)
+            left += len(step_checks)
             continue
         size += len(body)
-        count = note(False, f"{bad} of {len(own)} failed") if bad else note(True, f"{len(own)} ok")
+        count = note(False, f"{bad} of {len(step_checks)} failed") if bad else note(True, f"{len(step_checks)} ok")
         parts.append(folded(f"{step.number} {step.heading}", count, body, opened=bool(bad), printed=True))
     if left:
         parts.append(
@@ -236,16 +235,16 @@ def checks(record: Record) -> Markup:
     return joined(parts) or muted("No checks were run.")
 
 
-def _by_step(found: Iterable[tuple[StepRecord, Check]]) -> list[tuple[StepRecord, list[Check]]]:
+def _by_step(pairs: Iterable[tuple[StepRecord, Check]]) -> list[tuple[StepRecord, list[Check]]]:
     groups: dict[int, tuple[StepRecord, list[Check]]] = {}
-    for step, check in found:
+    for step, check in pairs:
         groups.setdefault(id(step), (step, []))[1].append(check)
     return list(groups.values())
 
 
-def _check_rows(own: Iterable[Check]) -> list[tuple[str, tuple[object, ...]]]:
+def _check_rows(step_checks: Iterable[Check]) -> list[tuple[str, tuple[object, ...]]]:
     rows: list[tuple[str, tuple[object, ...]]] = []
-    for hosts, check in alike(own):
+    for hosts, check in alike(step_checks):
         title, expected, actual = check.displayed()
         result = note(check.ok, "ok" if check.ok else "FAILED")
         rows.append(("" if check.ok else "bad", (hosts, title, code(expected), code(actual), result)))
@@ -266,15 +265,15 @@ def steps(record: Record) -> Markup:
             tag("h3", joined((name, mark(chapter.status), tag("small", proof) if proof else "", took), " "))
         )  # fmt: skip
         file = chapter.notebook or f"{chapter.number}_{chapter.name}.ipynb"
-        own = [name for name in (file.replace(".ipynb", ".html"), file) if (record.folder / name).exists()]
-        if own:
-            parts.append(tag("p", joined((tag("a", name, href=name) for name in own), " · ")))
+        pages = [name for name in (file.replace(".ipynb", ".html"), file) if (record.folder / name).exists()]
+        if pages:
+            parts.append(tag("p", joined((tag("a", name, href=name) for name in pages), " · ")))
         parts += [_step(step, budget) for step in chapter.steps] or [muted("No steps were recorded.")]
     return joined(parts)
 
 
 class _Budget:
-    """How many characters of commands there is room for."""
+    """The number of characters that remain for commands."""
 
     def __init__(self, left: int) -> None:
         self.left = left
@@ -288,7 +287,7 @@ def _step(step: StepRecord, budget: _Budget) -> Markup:
         span(step.seconds),
     ]
     tail = joined(tag("span", text) for text in counts if text)
-    summary = tag("p", step.summary[:_LONG]) if step.summary else ""
+    summary = tag("p", step.summary[:_MAX_TEXT_LENGTH]) if step.summary else ""
     return folded(
         joined((step.heading, mark(step.status)), " "), tail, joined((summary, _commands(step.commands, budget))),
         printed=True
@@ -296,7 +295,7 @@ def _step(step: StepRecord, budget: _Budget) -> Markup:
 
 
 def _commands(commands: Sequence[Command], budget: _Budget) -> Markup:
-    """Render the commands; the same command on several hosts stands there once."""
+    """Render the commands. The same command on several hosts appears once."""
     if not commands:
         return muted("No command was sent over SSH.")
     groups: dict[tuple[str, int, str], list[Command]] = {}
@@ -305,16 +304,18 @@ def _commands(commands: Sequence[Command], budget: _Budget) -> Markup:
     parts = []
     for at, ((text, exit_code, tail), ran) in enumerate(groups.items()):
         hosts = Counter(command.host for command in ran)
-        often: dict[int, list[str]] = {}
+        hosts_by_count: dict[int, list[str]] = {}
         for host, count in hosts.items():
-            often.setdefault(count, []).append(host)
+            hosts_by_count.setdefault(count, []).append(host)
         where = "; ".join(
-            named(own) + (f" ({'each ' if len(own) > 1 else ''}{count} times)" if count > 1 else "")
-            for count, own in often.items()
+            named(same_count) + (f" ({'each ' if len(same_count) > 1 else ''}{count} times)" if count > 1 else "")
+            for count, same_count in hosts_by_count.items()
         )
         ended = "exit 0" if exit_code == 0 else f"EXIT {exit_code}"
-        left_out = len(text) - _LONG
-        shown = text if left_out <= 0 else f"{text[:_LONG]}\n# ... {left_out:,} more characters in the ledger"
+        left_out = len(text) - _MAX_TEXT_LENGTH
+        shown = (
+            text if left_out <= 0 else f"{text[:_MAX_TEXT_LENGTH]}\n# ... {left_out:,} more characters in the ledger"
+        )
         block = f"# {where}: {ended}, {max(command.seconds for command in ran):.2f} s\n{shown}"
         block += f"\n{tail}" if tail else ""
         budget.left -= len(block)
@@ -329,7 +330,7 @@ def _commands(commands: Sequence[Command], budget: _Budget) -> Markup:
 
 
 def parameters(record: Record) -> Markup:
-    """Return the parameters, which few readers want and which are many."""
+    """Render the parameters, collapsed because there are many and few readers need them."""
     values = dict(sorted(record.parameters.items()))
     return folded("Values used by the notebooks", many(len(values), "parameter"), value_table(values), printed=True)
 
@@ -338,17 +339,12 @@ def parameters(record: Record) -> Markup:
 
 
 def evidence(record: Record, signature: str) -> Markup:
-    """Return what an auditor asks for: who, with which versions, which files, and whether it is signed.
-
-    Args:
-        record: The run.
-        signature: What is known of its signature.
-    """
+    """Render the details for auditors: the operator, software versions, files and signature status."""
     parts: list[object] = [value_table({**record.facts, "signature": signature, "folder": record.folder.name})]
     if record.materials:
         hosts: dict[tuple[str, str], list[str]] = {}
-        for found in record.materials:
-            hosts.setdefault((found.name, found.version), []).append(found.host)
+        for material in record.materials:
+            hosts.setdefault((material.name, material.version), []).append(material.host)
         deployed = [("", (named(where), name, code(version))) for (name, version), where in hosts.items()]
         parts += [tag("h3", "Deployed software"), table(("hosts", "component", "version"), deployed)]
     for title, noun, values in (

@@ -32,54 +32,55 @@ from swarmbook.base.secrets import watch
 from swarmbook.record.journal import Journal
 from swarmbook.state.cluster import Cluster
 
-#: What an SSH signature says it is for; one made for anything else is refused.
+#: The SSH signature namespace. A signature in any other namespace is rejected.
 NAMESPACE = "swarmbook-run"
-#: How a list calls the own key of a cluster, whose name follows: it counts for runs of that cluster alone.
+#: The prefix of the principal for a cluster's own key, followed by the cluster's name. Such a key is valid only for
+#: that cluster's runs.
 CLUSTER_KEY = "swarmbook@"
 _KEY = re.compile(r"(?:sk-)?(?:ssh|ecdsa)-[a-z0-9@.-]+ [A-Za-z0-9+/=]+")
 
 
 class Unsigned(Exception):
-    """Why there is no signature, in a few words."""
+    """Signing was not possible. The message briefly says why."""
 
 
 class BadSignature(Exception):
-    """Why a signature does not fit, in a few words."""
+    """A signature is invalid. The message briefly says why."""
 
 
-def _ssh_keygen(*words: str, stdin: bytes = b"") -> bytes:
-    """Run ssh-keygen away from the terminal: nothing is asked, and Ctrl-C does not reach it.
+def _ssh_keygen(*arguments: str, stdin: bytes = b"") -> bytes:
+    """Run ssh-keygen detached from the terminal, so that it cannot prompt and Ctrl-C does not reach it.
 
     Raises:
-        WorldError: It is not there, does not end, or says no; ``seen`` is what it said.
+        WorldError: ssh-keygen is missing, timed out or failed. ``seen`` has its message.
     """
     try:
-        done = subprocess.run(
-            ["ssh-keygen", *words], input=stdin, capture_output=True, timeout=60, start_new_session=True
+        result = subprocess.run(
+            ["ssh-keygen", *arguments], input=stdin, capture_output=True, timeout=60, start_new_session=True
         )
     except FileNotFoundError:
         raise WorldError("ssh-keygen is not installed", next="install the OpenSSH client") from None
     except (OSError, subprocess.SubprocessError) as error:
         raise WorldError("ssh-keygen could not be run", seen=type(error).__name__) from None
-    if done.returncode:
-        said = (done.stderr or done.stdout).decode("utf-8", "replace").strip().splitlines()
-        raise WorldError("ssh-keygen failed", seen=said[-1].rstrip() if said else f"exit code {done.returncode}")
-    return done.stdout
+    if result.returncode:
+        output = (result.stderr or result.stdout).decode("utf-8", "replace").strip().splitlines()
+        raise WorldError("ssh-keygen failed", seen=output[-1].rstrip() if output else f"exit code {result.returncode}")
+    return result.stdout
 
 
 def git_config(root: Path, name: str) -> str:
-    """Read a setting of git, seen from the book's folder; empty if there is none, or no git."""
+    """Read a git setting as seen from the project directory; empty if it is unset or git is missing."""
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             ["git", "-C", str(root), "config", "--get", name], capture_output=True, text=True, timeout=20
         )
     except (OSError, subprocess.SubprocessError):
         return ""
-    return done.stdout.strip() if done.returncode == 0 else ""
+    return result.stdout.strip() if result.returncode == 0 else ""
 
 
 def fingerprint(public: str) -> str:
-    """Return a public key's fingerprint, as ssh-keygen writes it."""
+    """Return a public key's fingerprint in ssh-keygen's format."""
     try:
         blob = base64.b64decode(public.split()[1], validate=True)
     except (IndexError, binascii.Error):
@@ -88,10 +89,10 @@ def fingerprint(public: str) -> str:
 
 
 def pem(public: str) -> bytes:
-    """Return an OpenSSH public key as PEM, for tools that know no OpenSSH; empty for a type that has none."""
+    """Convert an OpenSSH public key to PEM, for other tools; empty if the key type has no PEM form."""
     try:
         key = load_ssh_public_key(public.encode())
-    except (ValueError, UnsupportedAlgorithm):  # one that lives in a token
+    except (ValueError, UnsupportedAlgorithm):  # such as a security key
         return b""
     return key.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo)
 
@@ -99,15 +100,15 @@ def pem(public: str) -> bytes:
 class Signing:
     """The key that signs a cluster's runs.
 
-    In this order: the one that is named, git's ``user.signingkey`` where ``gpg.format`` is ``ssh``, the cluster's own,
-    which is made when a run ends for the first time. A public key means: the agent has the other half.
+    The first available of these is used: the given key; git's ``user.signingkey`` if ``gpg.format`` is ``ssh``; the
+    cluster's own key, which is created at the end of its first run. Given a public key, the SSH agent signs.
 
     Args:
-        cluster: Whose runs are signed.
-        key: Path of a key, from the command line or SWARMBOOK_SIGNING_KEY.
+        cluster: The cluster whose runs are signed.
+        key: A key's path; by default SWARMBOOK_SIGNING_KEY.
 
     Raises:
-        UsageError: The key that is named is not there.
+        UsageError: The given key does not exist.
     """
 
     def __init__(self, cluster: Cluster, key: str | None = None) -> None:
@@ -136,7 +137,7 @@ class Signing:
         else:
             self.source = f"the key of cluster {cluster.name}"
             watch(self.own_key.parent)
-            self._own()
+            self._load_own_key()
 
     @property
     def own_key(self) -> Path:
@@ -144,11 +145,11 @@ class Signing:
 
         The key is stored next to the journal, because runs are also signed before the cluster exists.
         """
-        earlier = self.cluster.folder / "signing_ed25519"  # where older versions have put it
+        earlier = self.cluster.folder / "signing_ed25519"  # the location in older versions
         return earlier if earlier.exists() else Journal(self.cluster.root, self.cluster.name).folder / earlier.name
 
-    def _own(self) -> bool:
-        """Read the cluster's own key, while it is there: a run that takes the cluster away is signed too."""
+    def _load_own_key(self) -> bool:
+        """Load the cluster's own key into memory, so that a run that deletes the cluster can still be signed."""
         try:
             public = self.own_key.with_suffix(".pub").read_text("utf-8").strip()
             self._private, self._public = self.own_key.read_bytes(), public
@@ -157,7 +158,7 @@ class Signing:
         return True
 
     def retire(self) -> None:
-        """Remove the cluster's own key, whose cluster is gone: what it has signed can no longer be signed again."""
+        """Delete the key of a removed cluster, so that no one can sign altered records with it."""
         own = self.own_key
         for file in (own, own.with_suffix(".pub")):
             file.unlink(missing_ok=True)
@@ -168,38 +169,40 @@ class Signing:
         return self.at_hand() and not self._private
 
     def at_hand(self) -> bool:
-        """Tell whether there is a key already; the cluster's own one may still have to be made."""
+        """Tell whether a key is available already. The cluster's own key may not have been created yet."""
         return bool(self._public or self._path)
 
     def public(self) -> str:
-        """Return the public key; make the cluster's own one if it is to be used and not there.
+        """Return the public key, and create the cluster's own key if it is needed and missing.
 
         Raises:
-            Unsigned: There is none.
+            Unsigned: No key is available.
         """
         if self._public:
             return self._public
         try:
             if self._path is not None:
-                beside = self._path if self._path.suffix == ".pub" else self._path.with_name(self._path.name + ".pub")
+                public_file = (
+                    self._path if self._path.suffix == ".pub" else self._path.with_name(self._path.name + ".pub")
+                )
                 text = (
-                    beside.read_text("utf-8")
-                    if beside.is_file()
+                    public_file.read_text("utf-8")
+                    if public_file.is_file()
                     else _ssh_keygen("-y", "-P", "", "-f", str(self._path)).decode()
                 )
-                found = _KEY.match(text.strip())
-                if found is None:
-                    raise Unsigned(f"{beside} is not an SSH public key")
-                self._public = found[0]
+                match = _KEY.match(text.strip())
+                if match is None:
+                    raise Unsigned(f"{public_file} is not an SSH public key")
+                self._public = match[0]
             else:
                 self.own_key.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
                 self.own_key.unlink(missing_ok=True)
                 _ssh_keygen(
                     "-q", "-t", "ed25519", "-N", "", "-C", f"swarmbook {self.cluster.name}", "-f", str(self.own_key)
                 )
-                self._own()
+                self._load_own_key()
         except (WorldError, OSError, UnicodeDecodeError) as error:
-            raise Unsigned(_short(error)) from None
+            raise Unsigned(_describe_error(error)) from None
         return self._public
 
     def fingerprint(self) -> str:
@@ -210,27 +213,27 @@ class Signing:
         """Sign a message. A key that signs a record or a plan is added to the cluster's allowed signers.
 
         Raises:
-            Unsigned: The key, or the agent, does not sign.
+            Unsigned: The key or the agent failed to sign.
         """
         self.public()
-        with tempfile.TemporaryDirectory(prefix="swarmbook-") as aside:
+        with tempfile.TemporaryDirectory(prefix="swarmbook-") as folder:
             key = self._path
             if key is None:
-                key = Path(aside) / ("key" if self._private else "key.pub")
+                key = Path(folder) / ("key" if self._private else "key.pub")
                 write_private(key, self._private or self._public + "\n")
             try:
                 signature = _ssh_keygen("-Y", "sign", "-q", "-n", namespace, "-f", str(key), stdin=message)
             except WorldError as error:
-                raise Unsigned(f"{self.source}: {_short(error)}") from None
+                raise Unsigned(f"{self.source}: {_describe_error(error)}") from None
         if namespace == NAMESPACE:
             self._remember()
         return signature
 
     def sign_ed25519(self, message: bytes) -> bytes:
-        """Sign bytes as they are, in no SSH envelope: what a DSSE envelope needs.
+        """Return a raw Ed25519 signature, without the SSH wrapping, as DSSE requires.
 
         Raises:
-            Unsigned: The key is of another type, is locked, or only an agent has it.
+            Unsigned: The key is of another type, has a passphrase, or is only in an agent.
         """
         try:
             secret = self._private or (self._path.read_bytes() if self._path is not None else b"")
@@ -242,7 +245,7 @@ class Signing:
         return key.sign(message)
 
     def _remember(self) -> None:
-        """Note the key in the cluster's list, and in the one that outlives the cluster."""
+        """Add the key to the allowed_signers files of the cluster and of the journal, which outlives the cluster."""
         who = (
             f"{CLUSTER_KEY}{self.cluster.name}"
             if self._private
@@ -254,13 +257,7 @@ class Signing:
 
 
 def remember(file: Path, who: str, public: str) -> None:
-    """Add a public key to a list of signers, for runs alone, if it is not in there.
-
-    Args:
-        file: The list; made if it is missing.
-        who: Whose key it is.
-        public: The key.
-    """
+    """Add a public key to an allowed_signers file as ``who``, valid for runs only, unless it is listed."""
     key = " ".join(public.split()[:2])
     known = file.read_text("utf-8") if file.exists() else ""
     if key not in known:
@@ -268,24 +265,24 @@ def remember(file: Path, who: str, public: str) -> None:
         write_atomic(file, f'{known}{who} namespaces="{NAMESPACE}" {key}\n', 0o600)
 
 
-def _short(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     if isinstance(error, WorldError):
         return f"{error.what}: {error.seen}" if error.seen else error.what
     return str(error)
 
 
-# -- checking --------------------------------------------------------------------------------------------------------
+# -- verification ------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True)
 class Verdict:
-    """A signature that fits its message.
+    """A valid signature and its signer.
 
     Args:
         key: The signing key's fingerprint.
-        who: By which name an allowed_signers file knows the key; empty if none does.
-        file: Which file that is.
-        elsewhere: By which name a list knows it as the key of another cluster.
+        who: The key's principal in an allowed_signers file; empty if it is not listed.
+        file: The allowed_signers file that lists it.
+        elsewhere: The key's principal, if it is listed as another cluster's key.
     """
 
     key: str
@@ -295,33 +292,33 @@ class Verdict:
 
 
 def allowed_signers(root: Path, cluster: str, named: str | None = None) -> list[Path]:
-    """List the files that say whose signature counts, where they exist.
+    """List the allowed_signers files that apply and exist.
 
     Args:
-        root: The book's folder.
-        cluster: The cluster whose list counts; empty for none.
-        named: The only one that counts; else git's, the cluster's, and the one that outlives the cluster do.
+        root: The project directory.
+        cluster: The cluster whose files apply; empty for none.
+        named: The only file to use. By default git's, the cluster's and the journal's files are used.
 
     Raises:
-        UsageError: The named one is not there.
+        UsageError: The named file is missing.
     """
     if named:
         if not Path(named).expanduser().is_file():
             raise UsageError("the allowed_signers file was not found", where=named)
         return [Path(named).expanduser()]
-    found = [Path(text).expanduser() for text in [git_config(root, "gpg.ssh.allowedSignersFile")] if text]
-    with contextlib.suppress(ValueError):  # no name of a cluster
-        found += [root / "clusters" / cluster / "allowed_signers", Journal(root, cluster).signers]
-    return [file for file in found if file.is_file()]
+    files = [Path(text).expanduser() for text in [git_config(root, "gpg.ssh.allowedSignersFile")] if text]
+    with contextlib.suppress(ValueError):  # not a valid cluster name
+        files += [root / "clusters" / cluster / "allowed_signers", Journal(root, cluster).signers]
+    return [file for file in files if file.is_file()]
 
 
 def _armoured(signature: bytes) -> bytes:
-    """Return a signature as ssh-keygen writes it: base64 that was changed may still mean the same."""
+    """Re-encode a signature as ssh-keygen writes it, because altered base64 can decode to the same bytes."""
     try:
         blob = base64.b64decode(b"".join(signature.split(b"\n")[1:-2]))
     except binascii.Error:
         return b""
-    if not blob.startswith(b"SSHSIG\0\0\0\1"):  # ssh-keygen takes version 0 for 1
+    if not blob.startswith(b"SSHSIG\0\0\0\1"):  # ssh-keygen also accepts version 0
         return b""
     text = base64.b64encode(blob)
     lines = [text[at : at + 70] for at in range(0, len(text), 70)]
@@ -336,19 +333,19 @@ def verify(
     cluster: str = "",
     namespace: str = NAMESPACE,
 ) -> Verdict:
-    """Hold a signature against its message, then its key against those that are allowed.
+    """Verify a signature, and then look up its key among the allowed signers.
 
     Args:
-        message: What was signed.
+        message: The signed bytes.
         signature: The signature's file.
-        signers: Files of allowed signers.
-        when: When it was signed, for keys that are allowed for a time; now, if not given.
-        cluster: Whose run it is: another cluster's own key does not count. Empty for any.
-        namespace: What the signature must be for.
+        signers: The allowed_signers files.
+        when: The signing time, for keys with a validity period; by default now.
+        cluster: The run's cluster, so that other clusters' own keys are rejected; empty to accept any.
+        namespace: The required signature namespace.
 
     Raises:
-        BadSignature: It does not fit the message, or was made for something else.
-        WorldError: There is no ssh-keygen.
+        BadSignature: The signature does not match the message, or has another namespace.
+        WorldError: ssh-keygen is missing.
     """
     if shutil.which("ssh-keygen") is None:
         raise WorldError(
@@ -356,23 +353,23 @@ def verify(
         )
     sign = ("-n", namespace, "-s", str(signature))
     try:
-        said = _ssh_keygen("-Y", "check-novalidate", *sign, stdin=message).decode("utf-8", "replace")
+        output = _ssh_keygen("-Y", "check-novalidate", *sign, stdin=message).decode("utf-8", "replace")
     except WorldError as error:
         raise BadSignature(error.seen or error.what) from None
     if _armoured(raw := signature.read_bytes()) != raw:
         raise BadSignature("it is not in the format that ssh-keygen writes")
-    at = [f"-Overify-time={when.astimezone():%Y%m%d%H%M%S}"] if when else []  # local time, as git has it
-    key = next(iter(re.findall(r"SHA256:[A-Za-z0-9+/]+", said)), "")
+    time_option = [f"-Overify-time={when.astimezone():%Y%m%d%H%M%S}"] if when else []  # in local time, as git passes it
+    key = next(iter(re.findall(r"SHA256:[A-Za-z0-9+/]+", output)), "")
     elsewhere = ""
     for file in signers:
-        found = b""
-        with contextlib.suppress(WorldError):  # it knows no such key
-            found = _ssh_keygen("-Y", "find-principals", *at, "-s", str(signature), "-f", str(file))
-        for who in filter(None, (line.strip() for line in found.decode("utf-8", "replace").split("\n"))):
+        principals = b""
+        with contextlib.suppress(WorldError):  # the key is not listed
+            principals = _ssh_keygen("-Y", "find-principals", *time_option, "-s", str(signature), "-f", str(file))
+        for who in filter(None, (line.strip() for line in principals.decode("utf-8", "replace").split("\n"))):
             if cluster and who.startswith(CLUSTER_KEY) and who != CLUSTER_KEY + cluster:
                 elsewhere = who
                 continue
-            with contextlib.suppress(WorldError):  # it knows the key for something else
-                _ssh_keygen("-Y", "verify", *at, *sign, "-f", str(file), "-I", who, stdin=message)
+            with contextlib.suppress(WorldError):  # the key is listed for another namespace
+                _ssh_keygen("-Y", "verify", *time_option, *sign, "-f", str(file), "-I", who, stdin=message)
                 return Verdict(key, who, str(file))
     return Verdict(key, elsewhere=elsewhere)

@@ -166,7 +166,7 @@ def test_boards_of_one_cluster_look_once_for_all(tmp_path: Path) -> None:
         return made
 
     one, other, stranger = SharedPoll("lab", tmp_path), SharedPoll("lab", tmp_path), SharedPoll("lab2", tmp_path)
-    with one._turn() as ours:
+    with one._try_lock() as ours:
         assert ours and other.take(look) is None, "one is looking just now"
     assert one.take(look) == made and other.take(look) == made and len(asked) == 1
     assert stranger.take(look) == made and len(asked) == 2
@@ -176,9 +176,9 @@ def test_boards_of_one_cluster_look_once_for_all(tmp_path: Path) -> None:
 def test_one_that_stands_still_does_not_stop_the_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     one, other = SharedPoll("lab", tmp_path), SharedPoll("lab", tmp_path)
     made = Page("<p>", "well", "well", [], time.time(), 60.0)
-    with one._turn():
+    with one._try_lock():
         assert other.take(lambda before: made) is None
-        monkeypatch.setattr(shared_poll, "_STUCK_S", 0.0)
+        monkeypatch.setattr(shared_poll, "_LOCK_TIMEOUT_S", 0.0)
         assert other.take(lambda before: made) == made
 
 
@@ -189,7 +189,7 @@ def test_nothing_is_shared_where_other_users_may_write(tmp_path: Path) -> None:
     assert shared.take(lambda before: foreign) == foreign
     tmp_path.chmod(0o777)
     made = replace(foreign, html="<p>ours")
-    with SharedPoll("lab", tmp_path)._turn():
+    with SharedPoll("lab", tmp_path)._try_lock():
         assert shared.take(lambda before: (asked.append(before), made)[1]) == made
     assert asked == [None]
 
@@ -214,8 +214,8 @@ def test_what_was_well_before_anyone_watched_counts_no_more(home: Path, tmp_path
         shared=SharedPoll("lab", tmp_path),
     )
     before = Page("", "", "", [["sw1", "engine"]], time.time(), 1.0)
-    assert "✘ inactive" in it._page(before).text
-    assert "· inactive" in it._page(replace(before, at=time.time() - 3600)).text
+    assert "✘ inactive" in it._poll(before).text
+    assert "· inactive" in it._poll(replace(before, at=time.time() - 3600)).text
 
 
 @pytest.mark.parametrize("content", ["", "{", "[]", '{"html": 1}', "null"])
@@ -233,7 +233,7 @@ def test_a_file_that_is_none_of_ours_counts_as_none(content: str, tmp_path: Path
 
 def test_without_an_inventory_nothing_is_there(home: Path) -> None:
     it = Board(Params(), Cluster("lab"), lambda page, text: None)
-    assert it._look() == []
+    assert it._query_nodes() == []
 
 
 def test_none_is_shown_outside_of_a_notebook_or_in_a_run(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:

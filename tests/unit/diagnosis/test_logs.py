@@ -50,7 +50,7 @@ def test_page_is_bounded_and_keeps_ends() -> None:
     page = logs._page(
         "sw1", [Section("system: load", "uptime", "up"), Section("galera: g", "docker logs g", big)], "now"
     )
-    assert len(page.encode()) < logs._MOST
+    assert len(page.encode()) < logs._MAX_FILE_BYTES
     assert "line 0 of many" in page and "line 199999 of many" in page and "characters omitted ...]" in page
     assert page.splitlines()[:4] == ["sw1, collected now by swarmbook", "", "   1 system: load", "   2 galera: g"]
     assert "$ uptime\nup\n" in page
@@ -65,7 +65,7 @@ def book(node: Callable[..., Any], home: Path) -> Book:
 
 def answering(monkeypatch: pytest.MonkeyPatch, run: Callable[[Host, str], Output]) -> None:
     monkeypatch.setattr(Host, "run", lambda host, command, **_: run(host, command))
-    monkeypatch.setattr(logs, "_states", lambda book: {"sw2": "container 1a2b is exited"})
+    monkeypatch.setattr(logs, "_machine_states", lambda book: {"sw2": "container 1a2b is exited"})
 
 
 def _mark(script: str) -> str:
@@ -104,7 +104,7 @@ def test_a_node_that_never_ends_is_left(book: Book, tmp_path: Path, monkeypatch:
         return Output(124 if host.name == "sw1" else 0, f"{_mark(script)} system: load\tuptime\nup\n", "")
 
     answering(monkeypatch, run)
-    monkeypatch.setattr(logs, "_ALL_S", 0.3)
+    monkeypatch.setattr(logs, "_TOTAL_TIMEOUT_S", 0.3)
     try:
         found = logs.collect(book, tmp_path, names=["sw1", "sw2"])
         assert [(n.answered, n.trouble) for n in found.nodes] == [

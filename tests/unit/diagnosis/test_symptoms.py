@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from swarmbook.diagnosis.symptoms import MOST, Section, pick
+from swarmbook.diagnosis.symptoms import MAX_LINES, Section, pick
 
 ENGINE = """2026-11-25T02:59:40+00:00 l1 containerd[395]: time="2026-11-25T02:59:40.796234400Z" level=error msg="failed to load cni during init, please check CRI plugin status before setting up network for pods" error="cni config load failed"
 2026-11-25T02:59:42+00:00 l1 dockerd[402]: time="2026-11-25T02:59:42.541009140Z" level=error msg="error reading the kernel parameter net.ipv4.neigh.default.gc_thresh1" error="open /proc/sys/net: no such file or directory"
@@ -106,7 +106,7 @@ def test_bounded_and_no_source_hides_the_others() -> None:
         for number in range(9)
     }
     found = pick(nodes, "07")
-    assert len(found) == MOST
+    assert len(found) == MAX_LINES
     assert [line.text for line in found[:4]] == [
         f"[ERROR] trouble {'abcdefghij'[n % 10]}{'klmnopqrst'[n // 10]}" for n in range(96, 100)
     ]

@@ -140,7 +140,7 @@ def test_ssh_passes_options_to_the_remote_command(
 ) -> None:
     called: list[list[str]] = []
     nodes = [SimpleNamespace(name="sw1")]
-    monkeypatch.setattr(status, "the_cluster", lambda name, node: SimpleNamespace(ssh_config=name, nodes=nodes))
+    monkeypatch.setattr(status, "select_cluster", lambda name, node: SimpleNamespace(ssh_config=name, nodes=nodes))
     monkeypatch.setattr(os, "execvp", lambda program, words: called.append(words))
     assert CliRunner().invoke(main, ["ssh", *line.split()]).exit_code == 0
     assert called == [["ssh", "-F", str(cluster), "sw1", *remote.split()]]

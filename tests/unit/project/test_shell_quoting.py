@@ -14,7 +14,7 @@ import pytest
 
 from swarmbook.base.text import typed
 from swarmbook.book.book import Book
-from swarmbook.diagnosis.status import by_ssh, how_to_reach
+from swarmbook.diagnosis.status import how_to_reach, tunnel_command
 from swarmbook.model.node import Endpoint, Jump, Node
 from swarmbook.params import Params
 from swarmbook.ssh.keys import generate_key
@@ -89,7 +89,7 @@ def test_the_settings_of_openssh_follow_a_folder_that_moves(odd: Cluster, tmp_pa
 def test_what_says_how_to_reach_a_cluster_can_be_pasted(odd: Cluster) -> None:
     params = Params(nodes=["sw1", "sw2"], mariadb_port=3306, mariadb_admin="dba")
     book = Book("", params, cluster=odd)
-    whole = how_to_reach(book) + "\n" + by_ssh(odd, odd.nodes[0], [3306])
+    whole = how_to_reach(book) + "\n" + tunnel_command(odd, odd.nodes[0], [3306])
     words = [word for line in whole.splitlines() for word in shlex.split(line, comments=True)]
     files = [word for word in words if str(odd.folder) in word]
     assert len(files) >= 5 and all("  " not in word and word.count(ODD) == 1 for word in files)

@@ -15,7 +15,7 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import LockHeld, UsageError, WorldError
-from swarmbook.cli.status import the_cluster
+from swarmbook.cli.status import select_cluster
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.rundir import home
 from swarmbook.state.cluster import FORMAT, Cluster
@@ -224,13 +224,13 @@ def test_host_keys_are_pinned_as_ssh_looks_for_them(tmp_path: Path) -> None:
 
 def test_a_node_names_its_cluster_where_only_one_has_it(node: MakeNode) -> None:
     Cluster("lab").save_nodes([node("sw1"), node("sw2")], "lab")
-    assert the_cluster(None).name == "lab"
+    assert select_cluster(None).name == "lab"
     Cluster("away").save_nodes([node("sw2"), node("sw3")], "lab")
-    assert [the_cluster(None, "sw1").name, the_cluster(None, "sw3").name, the_cluster("away", "sw1").name] == [
+    assert [select_cluster(None, "sw1").name, select_cluster(None, "sw3").name, select_cluster("away", "sw1").name] == [
         "lab", "away", "away",
     ]  # fmt: skip
     for name in ("", "sw2", "sw9"):
         with pytest.raises(UsageError, match="no existing cluster was selected"):
-            the_cluster(None, name)
+            select_cluster(None, name)
     (home() / "clusters" / "away" / "cluster.json").write_text("{")
-    assert the_cluster(None, "sw1").name == "lab"
+    assert select_cluster(None, "sw1").name == "lab"
