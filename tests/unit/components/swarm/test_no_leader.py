@@ -10,7 +10,7 @@ import pytest
 
 from swarmbook.base.errors import OutOfOrder, WaitTimeout, WorldError
 from swarmbook.components.galera import sql
-from swarmbook.components.health_gate import _short
+from swarmbook.components.health_gate import _incomplete_services
 from swarmbook.params import Params
 from swarmbook.phases.overlay import step as overlay
 from swarmbook.phases.scale import step as scale
@@ -57,8 +57,8 @@ def test_a_network_is_found_once_the_election_has_ended(monkeypatch: pytest.Monk
 
 
 def test_the_gate_stays_shut() -> None:
-    assert Manager(leader=True).ask(_short("lab")) == []
-    assert Manager(leader=False).ask(_short("lab")) == ["the manager cannot list the services"]
+    assert Manager(leader=True).ask(_incomplete_services("lab")) == []
+    assert Manager(leader=False).ask(_incomplete_services("lab")) == ["the manager cannot list the services"]
 
 
 def test_a_node_that_left_is_not_taken_for_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
