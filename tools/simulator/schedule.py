@@ -222,10 +222,8 @@ class Schedule:
         view = tuple(MemberId(ticket, each.name) for each, ticket in group.members.items()) if group else ()
         candidates = tuple(each.name for each in group.members if each.state is State.PRIMARY) if group else ()
         me, row = MemberId(member.ticket, member.name), galera.row(member.log)
-        peer_reports = Observation(
-            me, primary, primary, False, member.read_only, view, row, member.causal_view is group
-        )
-        decision = election.decide(peer_reports, replace(member.memory, candidates=candidates), self._now)
+        observation = Observation(me, primary, primary, False, member.read_only, view, row, member.causal_view is group)
+        decision = election.decide(observation, replace(member.memory, candidates=candidates), self._now)
         member.memory, action = decision.memory, decision.action
         if action in (election.Action.OPEN, election.Action.FENCE, election.Action.HAND_OVER):
             member.read_only = action is not election.Action.OPEN

@@ -71,10 +71,10 @@ class Bootstrap(Step[Galera, GaleraStack]):
             book.transcript.record(
                 name, f"{probes[name].command}\n# Not run again: the result of the last poll was reused.", 0, 0.0
             )
-        bootstrap = {name: replace(member, spec=specs.get(name, "")) for name, member in known.items()}
-        bootstrap |= book.fleet.each(lambda host: host.ask(probes[host.name]), probes.keys() - known.keys())
+        members = {name: replace(member, spec=specs.get(name, "")) for name, member in known.items()}
+        members |= book.fleet.each(lambda host: host.ask(probes[host.name]), probes.keys() - known.keys())
         return Galera(
-            {name: bootstrap[name] for name in probes},
+            {name: members[name] for name in probes},
             client.secrets(),
             client.configs(),
             _has_token(book),

@@ -140,8 +140,8 @@ class Follow(Step[Pair, DesiredReplication]):
     def _wait(self, book: Book, wanted: DesiredReplication) -> None:
         def poll() -> tuple[bool, str]:
             standby, _ = observe_side(book, gtid_number(book.params))
-            writer_node = standby.agents.get(standby.writer_node(wanted.params))
-            replica = writer_node.replica if writer_node is not None else None
+            writer = standby.agents.get(standby.writer_node(wanted.params))
+            replica = writer.replica if writer is not None else None
             state = "no member is replicating" if replica is None else f"{replica.state} {replica.error}".strip()
             return replica is not None and replica.state == "runs" and not standby.writable, state
 

@@ -195,13 +195,13 @@ def _switch_over(book: Book, seen: Pair, wanted: DesiredPromotion, must_fence: b
         try:
             if must_fence:
                 # When the source becomes the standby, it must skip this cluster's earlier transactions.
-                last_own_seqno = gtid_number(book.params)
+                own_domain = gtid_number(book.params)
                 write_source_row(
                     source_side,
                     seen.upstream,
                     Row(
                         wanted.owner,
-                        start=f"{last_own_seqno}-{last_own_seqno}-{seen.standby.last_own_seqno}",
+                        start=f"{own_domain}-{own_domain}-{seen.standby.last_own_seqno}",
                         history=seen.standby.history,
                     ),
                 )
@@ -237,11 +237,9 @@ def _wait_until_applied(book: Book, domain: int, last: int, wanted: DesiredPromo
 
     def poll() -> tuple[bool, str]:
         standby, _ = observe_side(book, gtid_number(book.params))
-        writer_node = standby.agents.get(standby.writer_node(wanted.params))
+        writer = standby.agents.get(standby.writer_node(wanted.params))
         received = (
-            number_in(writer_node.replica.received, domain)
-            if writer_node is not None and writer_node.replica is not None
-            else 0
+            number_in(writer.replica.received, domain) if writer is not None and writer.replica is not None else 0
         )
         position, goal = number_in(standby.position, domain), max(last, received)
         return position >= goal, f"transaction {position} of {goal}"

@@ -1,4 +1,4 @@
-"""Backups: the stream as it passes, the snapshots and their tags, what is decided from them, and restic itself."""
+"""Backup and restore: stream validation, snapshot tags, planning, and the restic adapter."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.backup.source import choose_backup_source
 from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.model.archive import Segment
-from swarmbook.model.archive import tags_of as tags_of_piece
+from swarmbook.model.archive import tags_of as segment_tags
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.pitr import Obstacle, Part, Refusal, RestorePlan
 from swarmbook.model.snapshots import Snapshot, chosen, kept_by, read_snapshots, tags_of
@@ -64,15 +64,15 @@ def chunk(path: str, content: bytes, offset: int = 0) -> bytes:
     return head + struct.pack("<QQI", len(content), offset, zlib.crc32(content)) + content
 
 
-def ended(path: str) -> bytes:
+def end_of_file(path: str) -> bytes:
     return struct.pack("<8sBcI", b"XBSTCK01", 0, b"E", len(path)) + path.encode()
 
 
 STREAM = b"".join(
     [
-        chunk("ibdata1", b"x" * 900), chunk("app/t.ibd", b"a" * 300), chunk("app/t.ibd", b"b" * 30, 300), ended("app/t.ibd"), ended("ibdata1"),
-        chunk("app/db.opt", b""), ended("app/db.opt"), chunk("mariadb_backup_galera_info", f"{UUID}:30 0\n".encode()), ended("mariadb_backup_galera_info"),
-        chunk("mariadb_backup_info", b"uuid = 1\nserver_version = 11.8.9-MariaDB-0+deb13u1 from Debian\nbinlog_pos = \n"), ended("mariadb_backup_info"),
+        chunk("ibdata1", b"x" * 900), chunk("app/t.ibd", b"a" * 300), chunk("app/t.ibd", b"b" * 30, 300), end_of_file("app/t.ibd"), end_of_file("ibdata1"),
+        chunk("app/db.opt", b""), end_of_file("app/db.opt"), chunk("mariadb_backup_galera_info", f"{UUID}:30 0\n".encode()), end_of_file("mariadb_backup_galera_info"),
+        chunk("mariadb_backup_info", b"uuid = 1\nserver_version = 11.8.9-MariaDB-0+deb13u1 from Debian\nbinlog_pos = \n"), end_of_file("mariadb_backup_info"),
     ]
 )  # fmt: skip
 
@@ -85,14 +85,14 @@ def read(stream: bytes, size: int = 1 << 20) -> Any:
 
 
 @given(st.integers(1, 700))
-def test_a_stream_is_read_in_pieces_of_any_size(size: int) -> None:
-    about = read(STREAM, size)
-    assert (about.size, about.files) == (len(STREAM), 5)
-    assert about.position == f"{UUID}:30" and about.server == "11.8.9-MariaDB-0+deb13u1" and about.gtid == ""
+def test_a_backup_stream_is_parsed_in_chunks_of_any_size(size: int) -> None:
+    info = read(STREAM, size)
+    assert (info.size, info.files) == (len(STREAM), 5)
+    assert info.position == f"{UUID}:30" and info.server == "11.8.9-MariaDB-0+deb13u1" and info.gtid == ""
 
 
 @given(st.integers(1, 60))
-def test_a_stream_may_remove_rename_and_seek(size: int) -> None:
+def test_remove_rename_and_seek_chunks_are_accepted(size: int) -> None:
     def head(kind: bytes) -> bytes:
         return struct.pack("<8sBcI", b"XBSTCK01", 0, kind, 3) + b"old"
 
@@ -100,34 +100,36 @@ def test_a_stream_may_remove_rename_and_seek(size: int) -> None:
     assert read(ddl + STREAM, size).files == 5
 
 
-def test_gtids_are_read_where_there_are_any() -> None:
-    with_gtid = chunk("mariadb_backup_galera_info", f"{UUID}:30 0-1-17".encode()) + ended("mariadb_backup_galera_info")
+def test_gtids_are_read_from_the_backup_metadata() -> None:
+    with_gtid = chunk("mariadb_backup_galera_info", f"{UUID}:30 0-1-17".encode()) + end_of_file(
+        "mariadb_backup_galera_info"
+    )
     info = chunk(
         "mariadb_backup_info", b"binlog_pos = filename 'b.1', position '4', GTID of the last change '0-1-17,1-2-3'\n"
     )
-    assert read(with_gtid + info + ended("mariadb_backup_info")).gtid == "0-1-17,1-2-3"
+    assert read(with_gtid + info + end_of_file("mariadb_backup_info")).gtid == "0-1-17,1-2-3"
 
 
-def test_wherever_it_breaks_off_that_is_seen() -> None:
+def test_a_backup_stream_truncated_at_any_byte_is_rejected() -> None:
     for length in range(len(STREAM)):
         with pytest.raises(InvalidBackupStream):
             read(STREAM[:length])
 
 
-def test_any_byte_that_is_another_one_is_seen_or_harmless() -> None:
-    draw = random.Random(7)
+def test_a_corrupted_byte_is_detected_or_harmless() -> None:
+    rng = random.Random(7)
     for _ in range(400):
-        at = draw.randrange(len(STREAM))
-        other = STREAM[:at] + bytes([STREAM[at] ^ draw.randrange(1, 256)]) + STREAM[at + 1 :]
+        at = rng.randrange(len(STREAM))
+        corrupted = STREAM[:at] + bytes([STREAM[at] ^ rng.randrange(1, 256)]) + STREAM[at + 1 :]
         try:
-            about = read(other)
+            info = read(corrupted)
         except InvalidBackupStream:
             continue
-        assert about.position in ("", f"{UUID}:30"), "a checksum holds the content; flags and offsets it does not"
+        assert info.position in ("", f"{UUID}:30"), "checksums cover the content, but not flags and offsets"
 
 
 @given(st.binary(max_size=300))
-def test_what_is_no_stream_is_refused(junk: bytes) -> None:
+def test_arbitrary_bytes_are_rejected_as_a_backup_stream(junk: bytes) -> None:
     with pytest.raises(InvalidBackupStream):
         read(junk)
     with pytest.raises(InvalidBackupStream):
@@ -140,26 +142,26 @@ def test_what_is_no_stream_is_refused(junk: bytes) -> None:
 @given(
     st.binary(max_size=200), st.integers(1, 50), st.sampled_from([b"", b"Welcome\n"]), st.sampled_from([b"", b"bye\n"])
 )
-def test_a_commands_own_bytes_are_strained_from_what_its_login_says(
+def test_login_messages_are_filtered_out_of_a_commands_output(
     own: bytes, size: int, before: bytes, after: bytes
 ) -> None:
-    marked, got = Frame("swarmbook-0123456789abcdef"), bytearray()
-    strained = FrameFilter(marked, got.extend)
-    whole = before + b"swarmbook-0123456789abcdef-in\n" + marked.begins + own + marked.ends + after
-    for at in range(0, len(whole), size):
-        strained(whole[at : at + size])
-    stage, output = marked.own(strained.rest(Output(0, "", "")))
-    assert bytes(got) == own and stage.name == "ROOT" and output.stdout == ""
+    frame, received = Frame("swarmbook-0123456789abcdef"), bytearray()
+    frame_filter = FrameFilter(frame, received.extend)
+    stream = before + b"swarmbook-0123456789abcdef-in\n" + frame.begins + own + frame.ends + after
+    for at in range(0, len(stream), size):
+        frame_filter(stream[at : at + size])
+    stage, output = frame.own(frame_filter.rest(Output(0, "", "")))
+    assert bytes(received) == own and stage.name == "ROOT" and output.stdout == ""
 
 
-def test_streams_through_a_host(fleet: Callable[..., Fleet]) -> None:
-    host, got = fleet()["sw1"], bytearray()
+def test_a_host_streams_input_and_output_and_propagates_errors(fleet: Callable[..., Fleet]) -> None:
+    host, received = fleet()["sw1"], bytearray()
     sent = [os.urandom(300_000) for _ in range(10)]
-    done = host.run(sh("cat; echo said >&2"), flow=Flow(iter(sent), got.extend))
-    assert bytes(got) == b"".join(sent) and done == Output(0, "", "said\n")
-    got.clear()
-    done = host.run(sh("head -c 20000000 /dev/zero; exit 3"), check=False, flow=Flow(sink=got.extend))
-    assert len(got) == 20_000_000 and done.exit == 3, "more than a command may print by itself"
+    result = host.run(sh("cat; echo said >&2"), flow=Flow(iter(sent), received.extend))
+    assert bytes(received) == b"".join(sent) and result == Output(0, "", "said\n")
+    received.clear()
+    result = host.run(sh("head -c 20000000 /dev/zero; exit 3"), check=False, flow=Flow(sink=received.extend))
+    assert len(received) == 20_000_000 and result.exit == 3, "streamed output is exempt from the size limit"
 
     def full(_: bytes) -> None:
         raise WorldError("full", where="here", code=Code.REPOSITORY_FAILED)
@@ -178,29 +180,31 @@ def test_streams_through_a_host(fleet: Callable[..., Fleet]) -> None:
 # -- snapshots -----------------------------------------------------------------------------------------------------------
 
 
-def one(number: int = 1, **other: Any) -> Snapshot:
-    whole = {
+def snapshot(number: int = 1, **other: Any) -> Snapshot:
+    fields = {
         "cluster": "lab", "database": "galera", "member": "galera-sw3", "position": f"{UUID}:{number}", "server": "11.8.9-MariaDB",
         "size": 1_000_000, "seconds": 2.5, "complete": True,
     }  # fmt: skip
-    return Snapshot(f"{number:064x}", NOW + timedelta(hours=number), **{**whole, **other})
+    return Snapshot(f"{number:064x}", NOW + timedelta(hours=number), **{**fields, **other})
 
 
-def listed(*snapshots: Snapshot) -> list[dict[str, Any]]:
-    """As restic lists them: with nanoseconds, and the offset of the one who made them."""
+def restic_listing(*snapshots: Snapshot) -> list[dict[str, Any]]:
+    """Return snapshots as restic lists them, with nanoseconds and the creator's UTC offset."""
     return [
         {"id": each.id, "tags": tags_of(each), "time": each.time.astimezone(timezone(timedelta(hours=2))).strftime("%Y-%m-%dT%H:%M:%S.123456789+02:00")}
         for each in snapshots
     ]  # fmt: skip
 
 
-def test_tags_say_all_of_a_snapshot() -> None:
-    snapshots = [one(1, gtid="0-1-2,1-1-3"), one(2, complete=False, position="", size=0, seconds=0.0)]
-    back = read_snapshots(
-        [*listed(*reversed(snapshots)), {"id": "f" * 64, "time": "x", "tags": ["others"]}, {"id": "0"}]
+def test_a_snapshot_round_trips_through_its_tags() -> None:
+    snapshots = [snapshot(1, gtid="0-1-2,1-1-3"), snapshot(2, complete=False, position="", size=0, seconds=0.0)]
+    parsed = read_snapshots(
+        [*restic_listing(*reversed(snapshots)), {"id": "f" * 64, "time": "x", "tags": ["others"]}, {"id": "0"}]
     )
-    assert [replace(each, time=each.time.replace(microsecond=0)) for each in back] == snapshots
-    assert not any("," in tag for each in snapshots for tag in tags_of(each)), "it would begin another tag"
+    assert [replace(each, time=each.time.replace(microsecond=0)) for each in parsed] == snapshots
+    assert not any("," in tag for each in snapshots for tag in tags_of(each)), (
+        "restic treats a comma as a tag separator"
+    )
 
 
 @pytest.mark.parametrize(
@@ -208,25 +212,25 @@ def test_tags_say_all_of_a_snapshot() -> None:
     [{}, {"tags": ["swarmbook"]}, {"tags": ["swarmbook"], "id": "../x", "time": "2030-01-01T00:00:00Z"}, {"tags": ["swarmbook"], "id": "f" * 64, "time": "today"},
      {"tags": ["swarmbook", "bytes=many"], "id": "f" * 64, "time": "2030-01-01T00:00:00Z"}],
 )  # fmt: skip
-def test_what_is_no_list_of_snapshots_is_refused(row: dict[str, Any]) -> None:
+def test_a_malformed_snapshot_list_is_rejected(row: dict[str, Any]) -> None:
     with pytest.raises((ValueError, LookupError)):
         read_snapshots([row] if row else {})
 
 
 def test_a_backup_is_complete_only_with_its_marker() -> None:
     data, marker = (
-        one(1, complete=False, position="", token="t"),
-        one(2, token="t", source="7-7", followed="8-8-1,9-9-1"),
+        snapshot(1, complete=False, position="", token="t"),
+        snapshot(2, token="t", source="7-7", followed="8-8-1,9-9-1"),
     )
-    (found,) = read_snapshots(listed(data, marker))
+    (found,) = read_snapshots(restic_listing(data, marker))
     assert replace(found, time=NOW) == replace(marker, id=data.id, marker=marker.id, time=NOW)
     assert found.time.replace(microsecond=0) == data.time
     for alone in (data, marker):
-        assert [(each.id, each.complete) for each in read_snapshots(listed(alone))] == [(alone.id, False)]
+        assert [(each.id, each.complete) for each in read_snapshots(restic_listing(alone))] == [(alone.id, False)]
     assert "swarmbook" not in tags_of(data), "version 0.1.0 would delete it as incomplete"
 
 
-def test_released_backups_are_listed() -> None:
+def test_backups_from_version_0_1_0_are_listed() -> None:
     tags = ["swarmbook", "cluster=lab", "database=galera", f"position={UUID}:5", "gtid=0-1-1;7-7-3", "seconds=2.0"]
     rows = [{"id": digit * 64, "time": "2030-01-01T00:00:00Z", "tags": [*tags, f"state={state}"]} for digit, state in (("a", "complete"), ("b", "incomplete"))]  # fmt: skip
     assert [(each.complete, each.gtid) for each in read_snapshots(rows)] == [
@@ -235,35 +239,35 @@ def test_released_backups_are_listed() -> None:
     ]
 
 
-def test_which_one_is_meant() -> None:
-    snapshots = [one(1), one(2), one(3, cluster="other"), one(4, complete=False)]
+def test_a_snapshot_is_selected_by_latest_or_a_unique_id() -> None:
+    snapshots = [snapshot(1), snapshot(2), snapshot(3, cluster="other"), snapshot(4, complete=False)]
     assert chosen(snapshots, "latest", "lab/galera") == snapshots[1]
     assert chosen(snapshots, "latest", "other/galera") == snapshots[2]
-    assert chosen(snapshots, snapshots[2].id, "lab/galera") == snapshots[2], "whose it is, is judged by who restores it"
-    assert chosen(snapshots, "00000000", "lab/galera") is None, "several begin so"
-    assert chosen(snapshots, snapshots[3].id, "lab/galera") is None, "it was broken off"
+    assert chosen(snapshots, snapshots[2].id, "lab/galera") == snapshots[2], "the restore step checks the owner"
+    assert chosen(snapshots, "00000000", "lab/galera") is None, "the prefix is ambiguous"
+    assert chosen(snapshots, snapshots[3].id, "lab/galera") is None, "the snapshot is incomplete"
     assert chosen([], "latest", "lab/galera") is None
 
 
-def test_what_is_kept() -> None:
-    backups = [one(hours) for hours in (0, 48, 96, 24 * 40, 24 * 42, 24 * 44)]
+def test_kept_by_applies_the_retention_policy() -> None:
+    backups = [snapshot(hours) for hours in (0, 48, 96, 24 * 40, 24 * 42, 24 * 44)]
     assert kept_by("", backups) == backups == kept_by(Params().backup_keep, backups)
     assert kept_by("2 last", backups) == kept_by("2 daily", backups) == backups[-2:]
     assert kept_by("1 last, 2 monthly", backups) == [backups[2], backups[-1]]
 
 
-# -- 26 ------------------------------------------------------------------------------------------------------------------
+# -- backup (phase 26) ---------------------------------------------------------------------------------------------------
 
 
-def test_from_which_member() -> None:
-    reader, joins = AgentStatus("c", reader=True, state="Synced"), AgentStatus("c", state="Joiner")
-    says = {"sw1": reader, "sw2": reader, "sw3": reader}
-    assert choose_backup_source(says, 3, "sw3") == "sw2"
-    assert choose_backup_source(says, 3, "") == "sw3"
-    assert choose_backup_source({"sw1": reader, "sw2": joins}, 2, "") == "sw1"
-    assert choose_backup_source({"sw1": reader}, 1, "sw1") == "sw1", "there is no other"
+def test_the_backup_source_is_the_last_synced_member_that_is_not_the_writer() -> None:
+    reader, joiner = AgentStatus("c", reader=True, state="Synced"), AgentStatus("c", state="Joiner")
+    agents = {"sw1": reader, "sw2": reader, "sw3": reader}
+    assert choose_backup_source(agents, 3, "sw3") == "sw2"
+    assert choose_backup_source(agents, 3, "") == "sw3"
+    assert choose_backup_source({"sw1": reader, "sw2": joiner}, 2, "") == "sw1"
+    assert choose_backup_source({"sw1": reader}, 1, "sw1") == "sw1", "the writer is the only member"
     with raises(Code.MEMBERS_NOT_SYNCED, "sw1", "sw2"):
-        choose_backup_source({"sw1": reader, "sw2": joins}, 2, "sw1")
+        choose_backup_source({"sw1": reader, "sw2": joiner}, 2, "sw1")
 
 
 def backups(*snapshots: Snapshot, **other: Any) -> Backups:
@@ -272,33 +276,33 @@ def backups(*snapshots: Snapshot, **other: Any) -> Backups:
     )
 
 
-def test_what_a_backup_does() -> None:
+def test_the_backup_plan_creates_backs_up_and_cleans_up_as_needed() -> None:
     plan = TakeBackup().plan
     assert [change.action for change in plan(Params(), backups(there=False))] == [
         Action.MAKE_REPOSITORY,
         Action.BACKUP,
         Action.FORGET_BACKUPS,
     ]
-    assert plan(Params(backup_keep=""), backups(one(-1))) == [Change("sw3", Action.BACKUP, ("/b",))]
-    assert plan(Params(), backups(one(1))) == [], "this notebook has taken one"
-    broken = one(2, complete=False)
+    assert plan(Params(backup_keep=""), backups(snapshot(-1))) == [Change("sw3", Action.BACKUP, ("/b",))]
+    assert plan(Params(), backups(snapshot(1))) == [], "this run has already taken a backup"
+    broken = snapshot(2, complete=False)
     assert Change("here", Action.REMOVE_BROKEN, (broken.short,)) in plan(Params(), backups(broken))
     assert not any(
         change.action is Action.REMOVE_BROKEN for change in plan(Params(), backups(replace(broken, cluster="b")))
     )
 
 
-def test_what_is_checked_after_a_backup() -> None:
+def test_verify_reports_a_missing_backup_a_damaged_repository_and_incomplete_snapshots() -> None:
     def failed(seen: Backups) -> list[str]:
         return [check.name for check in TakeBackup().verify(Params(), seen) if not check.ok]
 
-    assert failed(backups(one(1))) == []
-    assert failed(backups(one(-1))) == ["the backup"]
-    assert failed(backups(one(1), wrong="pack missing")) == ["restic's check of the repository"]
-    assert failed(backups(one(1), one(2, complete=False))) == ["snapshots of this cluster"]
+    assert failed(backups(snapshot(1))) == []
+    assert failed(backups(snapshot(-1))) == ["the backup"]
+    assert failed(backups(snapshot(1), wrong="pack missing")) == ["restic's check of the repository"]
+    assert failed(backups(snapshot(1), snapshot(2, complete=False))) == ["snapshots of this cluster"]
 
 
-def test_where_backups_are(open_book: Callable[..., Book], home: Path) -> None:
+def test_the_repository_address_resolves_relative_to_the_project(open_book: Callable[..., Book], home: Path) -> None:
     assert place_of_backups(open_book("26")) == str(home / "backups" / "lab")
     assert place_of_backups(open_book("26", backup_repository="kept/here")) == str(home / "kept/here")
     assert place_of_backups(open_book("26", backup_repository="/mnt/x")) == "/mnt/x"
@@ -325,36 +329,38 @@ def facts(checked: str, sums: str) -> dict[str, list[str]]:
     return {"checked": checked.split("\n"), "sums": sums.split("\n")}
 
 
-def test_what_a_trial_has_read() -> None:
-    said = "app.t\tcheck\tstatus\tOK\nmysql.log\tcheck\tnote\tThe storage engine for the table doesn't support check\n"
-    said += "app.u\tcheck\terror\tCorrupt\napp.u\tcheck\tstatus\tOK\n"
-    read = parse_table_report(facts(said, "app.t\t17\napp.u\tNULL\n"))
-    assert read.tables == {"app.t": "OK", "mysql.log": "OK", "app.u": "error: Corrupt"}
-    assert read.problems == {"app.u": "error: Corrupt"} and read.sums == {"app.t": "17", "app.u": "NULL"}
+def test_a_table_report_is_parsed_and_lists_damaged_tables() -> None:
+    output = (
+        "app.t\tcheck\tstatus\tOK\nmysql.log\tcheck\tnote\tThe storage engine for the table doesn't support check\n"
+    )
+    output += "app.u\tcheck\terror\tCorrupt\napp.u\tcheck\tstatus\tOK\n"
+    report = parse_table_report(facts(output, "app.t\t17\napp.u\tNULL\n"))
+    assert report.tables == {"app.t": "OK", "mysql.log": "OK", "app.u": "error: Corrupt"}
+    assert report.problems == {"app.u": "error: Corrupt"} and report.sums == {"app.t": "17", "app.u": "NULL"}
     assert list(parse_table_report(facts("app.t\tcheck\tstatus\tOK\nfailed", "app.t\tNULL")).problems) == [
         "app.t",
         "the remaining tables",
     ]
-    for wrong in (("app.t", ""), ("", "app.t\tmany"), ("", "app.t\t-1")):
+    for invalid in (("app.t", ""), ("", "app.t\tmany"), ("", "app.t\t-1")):
         with pytest.raises(ValueError):
-            parse_table_report(facts(*wrong))
+            parse_table_report(facts(*invalid))
 
 
-def test_checksums_are_compared_where_they_are_the_applications() -> None:
-    trial = TableReport({}, {"app.t": "1", "app.u": "2", "mysql.user": "3"})
+def test_only_application_tables_are_compared_by_checksum() -> None:
+    restored = TableReport({}, {"app.t": "1", "app.u": "2", "mysql.user": "3"})
     assert compare_checksums(
-        trial, TableReport({}, {"app.t": "1", "app.u": "2", "mysql.user": "4", "swarmbook.writer": "5"})
+        restored, TableReport({}, {"app.t": "1", "app.u": "2", "mysql.user": "4", "swarmbook.writer": "5"})
     ) == (
         2,
         [],
     )
-    assert compare_checksums(trial, TableReport({}, {"app.t": "1", "app.v": "2"})) == (1, ["app.u", "app.v"])
+    assert compare_checksums(restored, TableReport({}, {"app.t": "1", "app.v": "2"})) == (1, ["app.u", "app.v"])
 
 
-# -- 27 ------------------------------------------------------------------------------------------------------------------
+# -- restore (phase 27) --------------------------------------------------------------------------------------------------
 
-ROOM = DataDirectory(folder=True, free=1 << 40)
-DATA = replace(ROOM, data=True, databases=("app", "mysql"))
+EMPTY = DataDirectory(folder=True, free=1 << 40)
+DATA = replace(EMPTY, data=True, databases=("app", "mysql"))
 FOLDER = "/var/lib/docker/volumes/galera-data/_data"
 
 
@@ -362,9 +368,9 @@ def planned(seen: RestoreState, **params: Any) -> list[Change]:
     return Restore().plan(DesiredRestore(Params(**params), "lab/galera", FOLDER), seen)
 
 
-def test_a_restore_lists_all_that_it_replaces() -> None:
-    places = {"sw1": DATA, "sw2": replace(DATA, founded=True, replaced=2), "sw3": ROOM}
-    changes = planned(RestoreState(places, one(7), 1, ("galera_sw1", "galera_sw2", "galera_sw3")))
+def test_a_restore_plan_lists_all_the_data_that_it_replaces() -> None:
+    directories = {"sw1": DATA, "sw2": replace(DATA, founded=True, replaced=2), "sw3": EMPTY}
+    changes = planned(RestoreState(directories, snapshot(7), 1, ("galera_sw1", "galera_sw2", "galera_sw3")))
     assert [(change.host, change.action.value, change.word) for change in changes] == [
         ("sw2", "fetch", None),
         ("cluster", "remove-member", None), ("cluster", "remove-member", None), ("cluster", "remove-member", None),
@@ -378,46 +384,51 @@ def test_a_restore_lists_all_that_it_replaces() -> None:
     )
 
 
-def test_a_restore_into_nothing_asks_for_no_word() -> None:
+def test_a_restore_into_empty_nodes_needs_no_confirmation() -> None:
     changes = planned(
         RestoreState(
-            {"sw1": DataDirectory(free=1 << 40), "sw2": DataDirectory(free=1 << 40)}, one(7), 1, without_image=("sw1",)
+            {"sw1": DataDirectory(free=1 << 40), "sw2": DataDirectory(free=1 << 40)},
+            snapshot(7),
+            1,
+            without_image=("sw1",),
         )
     )
     assert [change.action.value for change in changes] == ["images", "make-folder", "fetch", "put-in-place"]
     assert not any(change.word for change in changes)
 
 
-def test_a_restore_that_is_in_place_is_left_to_07() -> None:
-    here = replace(DATA, founded=True, mark=one(7).id)
-    assert planned(RestoreState({"sw1": here, "sw2": ROOM}, one(7), 1)) == []
-    assert planned(RestoreState({"sw1": here, "sw2": DATA}, one(7), 1)), (
-        "a kill in between: another one has its data still"
+def test_a_completed_restore_plans_no_changes() -> None:
+    installed = replace(DATA, founded=True, mark=snapshot(7).id)
+    assert planned(RestoreState({"sw1": installed, "sw2": EMPTY}, snapshot(7), 1)) == []
+    assert planned(RestoreState({"sw1": installed, "sw2": DATA}, snapshot(7), 1)), (
+        "after an interruption, another node still has its data"
     )
-    assert planned(RestoreState({"sw1": here, "sw2": ROOM}, one(7), 1, ("galera_sw1",))), "a member would start"
-    assert planned(RestoreState({"sw1": here, "sw2": ROOM}, one(8), 1)), "of another snapshot"
+    assert planned(RestoreState({"sw1": installed, "sw2": EMPTY}, snapshot(7), 1, ("galera_sw1",))), (
+        "a member's service still exists"
+    )
+    assert planned(RestoreState({"sw1": installed, "sw2": EMPTY}, snapshot(8), 1)), "another snapshot is requested"
 
 
-def test_what_is_not_restored() -> None:
+def test_restore_refuses_an_unusable_snapshot_or_a_full_disk() -> None:
     with raises(Code.SNAPSHOT_UNKNOWN):
         planned(RestoreState({"sw1": DATA}, None, 0))
     with raises(Code.SNAPSHOT_OF_ANOTHER, "other/galera"):
-        planned(RestoreState({"sw1": DATA}, one(7, cluster="other"), 1))
+        planned(RestoreState({"sw1": DATA}, snapshot(7, cluster="other"), 1))
     with raises(Code.SNAPSHOT_OF_ANOTHER_SERIES, "MariaDB 11.8", "mariadb_version: '11.8'"):
-        planned(RestoreState({"sw1": DATA}, one(7), 1), mariadb_version="10.11")
-    assert planned(RestoreState({"sw1": DATA}, one(7, server="10.11.14-MariaDB"), 1), mariadb_version="10.11")
-    assert planned(RestoreState({"sw1": DATA}, one(7, server=""), 1)), "it was made before the version was noted"
-    small = replace(DATA, free=required_space(one(7)) - 1, replaced=1)
+        planned(RestoreState({"sw1": DATA}, snapshot(7), 1), mariadb_version="10.11")
+    assert planned(RestoreState({"sw1": DATA}, snapshot(7, server="10.11.14-MariaDB"), 1), mariadb_version="10.11")
+    assert planned(RestoreState({"sw1": DATA}, snapshot(7, server=""), 1)), "older snapshots record no version"
+    small = replace(DATA, free=required_space(snapshot(7)) - 1, replaced=1)
     with raises(Code.RESTORE_NO_ROOM, "sw2", "replaced-1"):
-        planned(RestoreState({"sw1": DATA, "sw2": small}, one(7), 1))
+        planned(RestoreState({"sw1": DATA, "sw2": small}, snapshot(7), 1))
 
 
-def test_a_moment_is_replayed_before_anything_is_touched() -> None:
-    base = one(7, gtid="7-7-10")
-    piece = Segment("f" * 64, NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 1 << 20)
-    replay_plan = RestorePlan(base, "7-7", (Part(piece, 10, 15),))
+def test_logs_are_replayed_before_any_member_is_stopped() -> None:
+    base = snapshot(7, gtid="7-7-10")
+    segment = Segment("f" * 64, NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 1 << 20)
+    replay_plan = RestorePlan(base, "7-7", (Part(segment, 10, 15),))
     seen = RestoreState(
-        {"sw1": replace(DATA, founded=True), "sw2": ROOM}, base, 1, ("galera_sw1",), replay_plan=replay_plan
+        {"sw1": replace(DATA, founded=True), "sw2": EMPTY}, base, 1, ("galera_sw1",), replay_plan=replay_plan
     )
     changes = planned(seen, restore_to="7-7-15")
     assert [change.action.value for change in changes] == [
@@ -428,19 +439,21 @@ def test_a_moment_is_replayed_before_anything_is_touched() -> None:
         "put-in-place",
     ]
     assert sentence(changes[1]) == "binary logs replayed up to 7-7-15"
-    here = replace(DATA, founded=True, mark=restore_marker(base, "7-7-15"))
-    assert planned(replace(seen, directories={"sw1": here}, services=()), restore_to="7-7-15") == []
-    assert planned(replace(seen, directories={"sw1": here}, services=()), restore_to="7-7-14"), (
-        "another moment is in place"
+    installed = replace(DATA, founded=True, mark=restore_marker(base, "7-7-15"))
+    assert planned(replace(seen, directories={"sw1": installed}, services=()), restore_to="7-7-15") == []
+    assert planned(replace(seen, directories={"sw1": installed}, services=()), restore_to="7-7-14"), (
+        "the installed data has another target"
     )
-    assert planned(replace(seen, directories={"sw1": here}, services=(), replay_plan=None)), "the backup alone is meant"
+    assert planned(replace(seen, directories={"sw1": installed}, services=(), replay_plan=None)), (
+        "a restore without replay is requested"
+    )
     small = replace(DATA, founded=True, free=required_space(base) + (1 << 20))
     with raises(Code.RESTORE_NO_ROOM, "sw1"):
         planned(replace(seen, directories={"sw1": small}), restore_to="7-7-15")
 
 
-def test_a_moment_that_cannot_be_had_is_refused_with_the_nearest_one() -> None:
-    seen = RestoreState({"sw1": DATA}, one(7), 1, repository="/b")
+def test_an_unreachable_target_is_refused_with_the_nearest_alternative() -> None:
+    seen = RestoreState({"sw1": DATA}, snapshot(7), 1, repository="/b")
     gap = Refusal(Obstacle.GAP, "2030-01-02 00:00:00 UTC, GTID 7-7-12", "7-7-13 to 7-7-20")
     with raises(Code.MOMENT_BEHIND_GAP, "7-7-13 to 7-7-20", f"--to '{gap.nearest}'"):
         planned(replace(seen, replay_plan=gap), restore_to="7-7-30")
@@ -450,11 +463,11 @@ def test_a_moment_that_cannot_be_had_is_refused_with_the_nearest_one() -> None:
 
 
 def test_the_plan_warns_of_an_approximate_cut() -> None:
-    seen = RestoreState({"sw1": DATA}, one(7), 1, replay_plan=RestorePlan(one(7), "7-7", (), NOW))
+    seen = RestoreState({"sw1": DATA}, snapshot(7), 1, replay_plan=RestorePlan(snapshot(7), "7-7", (), NOW))
     assert "WARNING" in sentence(planned(seen, restore_to="2030-01-02 03:04:05")[1])
 
 
-def test_logs_are_given_to_the_server_by_their_gtids() -> None:
+def test_the_replay_command_selects_transactions_by_gtid() -> None:
     script = command("c", "7-8", "/restore/.replay/0", ("binlog.000007", "binlog.000008"), 10, 15)
     assert "--do-domain-ids=7 --start-position=7-8-10 --stop-position=7-8-15 binlog.000007 binlog.000008" in script
     assert "--start-position=7-8-10,100001-8-3 " in command("c", "7-8", "/x", ("b.000001",), 10, 15, ("100001-8-3",))
@@ -472,47 +485,47 @@ def repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Restic:
     return Restic(str(tmp_path / "repository"), Secret("backup-password", "a-Password-of-ours-1"), 120)
 
 
-def ours_in(repository: Restic) -> Contents:
-    """Return what is in a repository that is there."""
+def contents_in(repository: Restic) -> Contents:
+    """Return the contents of a repository that must exist."""
     found = repository.contents()
     assert found is not None
     return found
 
 
-def test_a_snapshot_is_there_when_it_is_whole_and_not_before(repository: Restic) -> None:
+def test_a_snapshot_is_complete_only_after_its_commit_and_marker(repository: Restic) -> None:
     assert repository.contents() is None
     repository.make()
     assert repository.contents() == Contents([], [])
-    begun = one(1, complete=False, position="", size=0, seconds=0.0, server="", token="t")
-    with pytest.raises(ZeroDivisionError), repository.intake("lab", tags_of(begun), FILE) as intake:
+    incomplete = snapshot(1, complete=False, position="", size=0, seconds=0.0, server="", token="t")
+    with pytest.raises(ZeroDivisionError), repository.intake("lab", tags_of(incomplete), FILE) as intake:
         intake.write(STREAM)
         _ = 1 / 0
-    assert ours_in(repository).snapshots == [] and not list(Path(repository.repository, "locks").iterdir())
-    with repository.intake("lab", tags_of(begun), FILE) as intake:
+    assert contents_in(repository).snapshots == [] and not list(Path(repository.repository, "locks").iterdir())
+    with repository.intake("lab", tags_of(incomplete), FILE) as intake:
         intake.write(STREAM)
         intake.commit(60)
-    assert [each.complete for each in ours_in(repository).snapshots] == [False]
-    repository.save("lab", tags_of(one(1, token="t")), "complete.txt", lambda write: write(b"done"))
-    (made,) = ours_in(repository).snapshots
-    assert made.id.startswith(intake.id), "the snapshot was not rewritten"
-    assert made.complete and made.position == f"{UUID}:1" and made.owner == "lab/galera"
-    assert b"".join(repository.stream(made.id, FILE)) == STREAM
+    assert [each.complete for each in contents_in(repository).snapshots] == [False]
+    repository.save("lab", tags_of(snapshot(1, token="t")), "complete.txt", lambda write: write(b"done"))
+    (saved,) = contents_in(repository).snapshots
+    assert saved.id.startswith(intake.id), "the snapshot was not rewritten"
+    assert saved.complete and saved.position == f"{UUID}:1" and saved.owner == "lab/galera"
+    assert b"".join(repository.stream(saved.id, FILE)) == STREAM
     assert repository.check() == ""
-    repository.forget([made.marker, made.id])
-    assert ours_in(repository).snapshots == []
+    repository.forget([saved.marker, saved.id])
+    assert contents_in(repository).snapshots == []
 
 
-def test_pieces_of_the_archive_lie_beside_backups(repository: Restic) -> None:
+def test_segments_and_backups_share_a_repository(repository: Restic) -> None:
     repository.make()
-    piece = Segment("", NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 9, 20)
-    for tags, file in ((tags_of_piece(piece), "binlogs.tar"), (tags_of(one(1)), FILE)):
+    segment = Segment("", NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 9, 20)
+    for tags, file in ((segment_tags(segment), "binlogs.tar"), (tags_of(snapshot(1)), FILE)):
         with repository.intake("lab", tags, file) as intake:
             intake.write(b"logs")
             intake.commit(60)
-    (found,) = ours_in(repository).pieces
-    assert replace(found, id="", time=NOW) == piece
+    (found,) = contents_in(repository).pieces
+    assert replace(found, id="", time=NOW) == segment
     assert b"".join(repository.stream(found.id, "binlogs.tar")) == b"logs"
-    assert len(ours_in(repository).snapshots) == 1
+    assert len(contents_in(repository).snapshots) == 1
 
 
 KILLED = """
@@ -539,7 +552,7 @@ def test_a_killed_run_leaves_no_truncated_snapshot(repository: Restic) -> None:
             return True, ""
 
     wait_for("restic ends", gone, timeout_s=300)
-    assert ours_in(repository).pieces == []
+    assert contents_in(repository).pieces == []
 
 
 def test_work_is_repeated_while_another_cluster_holds_the_lock(repository: Restic) -> None:
@@ -551,18 +564,18 @@ def test_work_is_repeated_while_another_cluster_holds_the_lock(repository: Resti
             raise WorldError("no", code=errors.pop())
         return "done"
 
-    patient = Restic(repository.repository, Secret("x", "a-Password-of-ours-1"), 120, lock_s=600)
+    waiting = Restic(repository.repository, Secret("x", "a-Password-of-ours-1"), 120, lock_s=600)
     with raises(Code.REPOSITORY_FAILED):
-        patient.retrying(work)
-    assert patient.retrying(work) == "done"
+        waiting.retrying(work)
+    assert waiting.retrying(work) == "done"
 
 
 @pytest.mark.long
-def test_what_restic_does_not_do_has_a_code(repository: Restic, tmp_path: Path) -> None:
+def test_restic_failures_map_to_error_codes(repository: Restic, tmp_path: Path) -> None:
     repository.make()
     with raises(Code.REPOSITORY_PASSWORD):
         Restic(repository.repository, Secret("x", "not-That-Password-1"), 60).contents()
-    with repository.intake("lab", tags_of(one(1)), FILE) as intake:
+    with repository.intake("lab", tags_of(snapshot(1)), FILE) as intake:
         intake.write(random.Random(1).randbytes(3 << 20))
         intake.commit(60)
         with raises(Code.SNAPSHOT_DAMAGED):
@@ -574,7 +587,7 @@ def test_what_restic_does_not_do_has_a_code(repository: Restic, tmp_path: Path) 
     packs[-1].write_bytes(packs[-1].read_bytes()[:1000])
     with raises(Code.SNAPSHOT_DAMAGED):
         list(repository.stream(intake.id, FILE))
-    assert repository.check(), "restic's own check finds it, too"
+    assert repository.check(), "restic check must detect the damage too"
     config = Path(repository.repository, "config")
     config.chmod(0o600)
     config.write_bytes(b"no config" * 20)
@@ -585,34 +598,42 @@ def test_what_restic_does_not_do_has_a_code(repository: Restic, tmp_path: Path) 
 
 
 @pytest.mark.parametrize(
-    ("said", "gone"),
+    ("stderr", "missing"),
     [
         ("Fatal: unable to open config file: stat /x/config: no such file or directory\nIs there a repository at the following location?\n/x", True),
         ("Fatal: unable to open config file: unexpected HTTP response (404): 404 Not Found\nIs there a repository", True),
         ("Fatal: unable to open config file: Stat: The specified key does not exist.", True),
         ("Fatal: repository does not exist: unable to open config file: stat /x/config: no such file", True),
-        # Ids and times hold any digits.
+        # IDs and durations may contain the digits 404.
         (f"Fatal: config or key {'404' * 21}a is damaged: ciphertext verification failed", False),
         ("Load(<config/0000000000>, 0, 0) returned error, retrying after 404.404ms: dial tcp: connection refused", False),
         ("Fatal: unable to open config file: Stat: dial tcp 10.4.0.4:404: connect: connection refused", False),
     ],
 )  # fmt: skip
-def test_a_repository_that_could_not_be_looked_at_is_not_one_that_is_not_there(
-    repository: Restic, monkeypatch: pytest.MonkeyPatch, said: str, gone: bool
+def test_an_unreadable_repository_is_not_mistaken_for_a_missing_one(
+    repository: Restic, monkeypatch: pytest.MonkeyPatch, stderr: str, missing: bool
 ) -> None:
-    monkeypatch.setattr(Restic, "_call", lambda *_: (1, "", said))
-    if not gone:
+    monkeypatch.setattr(Restic, "_call", lambda *_: (1, "", stderr))
+    if not missing:
         with pytest.raises(WorldError):
             repository.contents()
     else:
         assert repository.contents() is None
 
 
-def test_a_lock_of_another_one(repository: Restic, tmp_path: Path) -> None:
+def test_a_live_lock_blocks_the_check_but_a_stale_lock_does_not(repository: Restic, tmp_path: Path) -> None:
     repository.make()
     (tmp_path / "password").write_text("a-Password-of-ours-1")
-    words = ["restic", "-r", repository.repository, "--password-file", str(tmp_path / "password"), "backup", "--stdin"]
-    other = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    arguments = [
+        "restic",
+        "-r",
+        repository.repository,
+        "--password-file",
+        str(tmp_path / "password"),
+        "backup",
+        "--stdin",
+    ]
+    other = subprocess.Popen(arguments, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         while not list(Path(repository.repository, "locks").iterdir()):
             assert other.poll() is None
@@ -622,29 +643,29 @@ def test_a_lock_of_another_one(repository: Restic, tmp_path: Path) -> None:
         other.kill()
         other.communicate()
     assert list(Path(repository.repository, "locks").iterdir())
-    assert repository.check() == "", "what a killed one has left does not matter"
+    assert repository.check() == "", "the lock of a killed process must be removed"
 
 
-def test_restic_gets_no_password_by_its_command_line_or_environment(
+def test_the_password_is_not_in_restics_arguments_or_environment(
     repository: Restic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     started: list[tuple[list[str], dict[str, str]]] = []
     popen = subprocess.Popen
 
-    def watched(words: list[str], **other: Any) -> Any:
-        started.append((words, other.get("env") or {}))
-        return popen(words, **other)
+    def recording_popen(arguments: list[str], **other: Any) -> Any:
+        started.append((arguments, other.get("env") or {}))
+        return popen(arguments, **other)
 
-    monkeypatch.setattr(restic_module.subprocess, "Popen", watched)
+    monkeypatch.setattr(restic_module.subprocess, "Popen", recording_popen)
     repository.make()
     assert started
-    for words, environment in started:
-        assert not any("a-Password" in each for each in [*words, *environment.values()])
+    for arguments, environment in started:
+        assert not any("a-Password" in each for each in [*arguments, *environment.values()])
         assert "RESTIC_PASSWORD" not in environment
 
 
-def test_restic_that_ends_before_the_stream_does(repository: Restic) -> None:
-    with raises(Code.REPOSITORY_NOT_THERE), repository.intake("lab", tags_of(one(1)), FILE) as intake:
+def test_an_early_exit_of_restic_raises_an_error_from_write(repository: Restic) -> None:
+    with raises(Code.REPOSITORY_NOT_THERE), repository.intake("lab", tags_of(snapshot(1)), FILE) as intake:
         while True:
             intake.write(bytes(1 << 20))
 
@@ -661,7 +682,7 @@ def test_a_timeout_shows_why_restic_was_retrying(tmp_path: Path, monkeypatch: py
         Restic("rest:http://127.0.0.1:9/", Secret("x", "not-That-Password-1"), 3).contents()
 
 
-def test_without_restic(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_a_missing_restic_is_reported(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     with raises(Code.RESTIC_NOT_HERE):
         Restic("/x", Secret("x", "not-That-Password-1"), 60).contents()

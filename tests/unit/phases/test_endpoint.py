@@ -1,4 +1,4 @@
-"""The endpoint's settings, names, and what is refused; who the writer is, of what agents say."""
+"""The endpoint: HAProxy's configuration, its services, invalid parameters and switching the writer."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ if TYPE_CHECKING:
 SHOP = Params(nodes=["n1", "n2", "n3"], mariadb_cluster_name="shop", galera_nodes=["n1", "n3"])
 
 
-def test_the_settings_stay_when_members_come_and_go() -> None:
-    """Another text would be another config of the swarm: HAProxy would be replaced on every node, and each session cut."""
+def test_the_haproxy_configuration_is_unchanged_when_members_are_added_or_removed() -> None:
+    """A changed configuration would replace HAProxy on every node and close every session."""
 
     def settings(members: int) -> str:
         return haproxy_cfg(
@@ -43,34 +43,36 @@ def test_the_settings_stay_when_members_come_and_go() -> None:
 
     assert settings(1) == settings(3) == settings(8) != settings(9)
     for members in (1, 8, 9, 50):
-        (places,) = re.findall(r"server-template member (\d+) shop:3306", settings(members))
-        assert int(places) >= 3 * members, "one that starts again takes another place"
+        (slots,) = re.findall(r"server-template member (\d+) shop:3306", settings(members))
+        assert int(slots) >= 3 * members, "a restarted member needs an extra slot"
 
 
-def test_the_settings_find_every_member_and_ask_its_agent() -> None:
+def test_haproxy_checks_each_members_agent_for_the_role() -> None:
     writer, reader = haproxy_cfg(SHOP, "writer"), haproxy_cfg(SHOP, "reader")
     for text, role in ((writer, "writer"), (reader, "reader")):
         assert f"http-check send meth GET uri /{role} hdr X-Galera-Cluster shop" in text
         assert "check port 9200" in text
         assert text.isascii()
-        assert all(32 <= ord(each) < 127 for each in text.replace("\n", "")), "one line a setting"
+        assert all(32 <= ord(each) < 127 for each in text.replace("\n", "")), (
+            "the configuration must contain only printable ASCII"
+        )
     assert "lua.hold members one" in writer
     assert "lua.hold members any" in reader
 
 
-def test_sessions_are_cut_when_no_connection_can_be_on_its_way_any_more() -> None:
-    """HAProxy's own setting cuts at once, and forgets a client whose connection is just being made."""
+def test_sessions_are_closed_only_after_pending_connections_have_finished() -> None:
+    """HAProxy's on-marked-down closes sessions at once, and misses a connection that is still being established."""
     text = haproxy_cfg(SHOP, "writer")
     assert "on-marked-down" not in text and "lua-load /usr/local/share/swarmbook/cut.lua" in text
     (connecting_ms,) = re.findall(r"timeout connect (\d+)ms", text)
     lua = (files("swarmbook.images") / "haproxy" / "cut.lua").read_text()
     (wait_ms,) = re.findall(r"wait_ms, alive_ms, silent_ms, step_ms = (\d+)", lua)
-    assert int(wait_ms) > 2 * int(connecting_ms), "an attempt, and the pause before the next one"
+    assert int(wait_ms) > 2 * int(connecting_ms), "the delay must cover one attempt and the pause before the retry"
 
 
-def test_without_an_election_only_a_synced_member_may_be_called_fenced() -> None:
+def test_without_an_election_only_a_synced_member_is_shown_as_fenced() -> None:
     assert role_of(None) == "" and role_of(AgentStatus("", reader=False, read_only=True)) == "", (
-        "one that waits is just that"
+        "a member that is still starting has no role"
     )
     assert (
         role_of(AgentStatus("", reader=True, read_only=True)) == "fenced"
@@ -82,40 +84,40 @@ def test_without_an_election_only_a_synced_member_may_be_called_fenced() -> None
     )
 
 
-def test_the_services_are_known_by_two_names() -> None:
-    made = wanted_endpoint(SHOP, "lab", "swarmbook/haproxy:x")
-    services = made.document["services"]
+def test_the_endpoint_has_one_service_per_role_and_publishes_ports_on_request() -> None:
+    endpoint = wanted_endpoint(SHOP, "lab", "swarmbook/haproxy:x")
+    services = endpoint.document["services"]
     aliases = {role: service["networks"]["overlay"]["aliases"] for role, service in services.items()}
     assert aliases == {"writer": ["shop-writer"], "reader": ["shop-reader"]}
     assert all("ports" not in service for service in services.values())
     assert all(service["deploy"]["endpoint_mode"] == "dnsrr" for service in services.values())
     assert all(service["deploy"]["labels"]["swarmbook.cluster"] == "lab" for service in services.values())
     ports = SHOP.model_copy(update={"endpoint_writer_port": 3307})
-    again = wanted_endpoint(ports, "lab", "swarmbook/haproxy:x")
-    assert again.document["services"]["writer"]["ports"] == [
+    published = wanted_endpoint(ports, "lab", "swarmbook/haproxy:x")
+    assert published.document["services"]["writer"]["ports"] == [
         {"target": 3306, "published": 3307, "protocol": "tcp", "mode": "host"}
     ]
-    assert again.specs["writer"] != made.specs["writer"]
-    assert again.specs["reader"] == made.specs["reader"], "a service that is the same is left alone"
+    assert published.specs["writer"] != endpoint.specs["writer"]
+    assert published.specs["reader"] == endpoint.specs["reader"], "the unchanged service keeps its hash"
 
 
-def test_the_wall_lets_clients_in_where_a_port_is_published() -> None:
+def test_the_firewall_opens_published_endpoint_ports_to_clients() -> None:
     ports = SHOP.model_copy(update={"endpoint_writer_port": 3307, "endpoint_reader_port": 3308})
-    found = {port.number: port for port in wanted_ports(ports)}
-    assert Users.CLIENTS in found[3307].users
-    assert Users.CLIENTS in found[3308].users
+    by_number = {port.number: port for port in wanted_ports(ports)}
+    assert Users.CLIENTS in by_number[3307].users
+    assert Users.CLIENTS in by_number[3308].users
     assert {3307, 3308}.isdisjoint(port.number for port in wanted_ports(SHOP))
 
 
-def test_who_the_writer_is() -> None:
+def test_writer_among_uses_the_highest_term() -> None:
     old = AgentStatus("c", reader=True, term=3, writer_is="shop-n1")
     new = AgentStatus("c", reader=True, term=4, writer_is="shop-n3")
-    assert writer_among(SHOP, {"n1": old, "n3": new}) == "n3", "the newest that anyone knows"
+    assert writer_among(SHOP, {"n1": old, "n3": new}) == "n3", "the highest term wins"
     assert writer_among(SHOP, {"n1": AgentStatus("c", reader=True), "n3": AgentStatus("c", reader=True)}) == ""
-    assert writer_among(SHOP, {"n1": AgentStatus("c", term=5)}) == "", "the place is free"
+    assert writer_among(SHOP, {"n1": AgentStatus("c", term=5)}) == "", "the role is vacant"
 
 
-def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
+def test_a_run_ends_with_phase_20_if_the_endpoint_is_enabled() -> None:
     wanted = Params(with_endpoint=True)
     assert selected(Params(), None, None, None)[-1] == "08"
     assert selected(wanted, None, None, None)[-2:] == ["08", "20"]
@@ -126,7 +128,7 @@ def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
 
 
 @pytest.mark.parametrize(
-    ("line", "said"),
+    ("line", "message"),
     [
         ("nodes: [writer, sw2, sw3]", "galera-writer"),
         ("mariadb_cluster_name: shop-reader", "endpoint or monitoring services of another database"),
@@ -135,59 +137,66 @@ def test_a_run_ends_with_it_where_the_parameters_say_so() -> None:
         ("overlay_subnet: 10.200.0.0/28\nwith_endpoint: true", "four for each node"),
     ],
 )
-def test_what_is_refused(line: str, said: str, tmp_path: object) -> None:
+def test_parameters_that_conflict_with_the_endpoint_are_refused(line: str, message: str, tmp_path: object) -> None:
     path = f"{tmp_path}/lab.yaml"
     with open(path, "w") as file:
         file.write(line + "\n")
-    with raises(Code.PARAMETERS_WRONG, said):
+    with raises(Code.PARAMETERS_WRONG, message):
         load_params(path)
 
 
-def test_a_switch_that_went_elsewhere_is_not_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The member became the writer and lost it again between two looks: the term says so."""
+def test_a_switchover_fails_at_once_if_another_member_becomes_the_writer(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The term shows that the target became the writer and lost the role between two polls."""
 
-    def says(writer: str, term: int) -> dict[str, AgentStatus]:
+    def statuses(writer: str, term: int) -> dict[str, AgentStatus]:
         return {
             node: AgentStatus(node, node == writer, True, node != writer, "Synced", term, f"galera-{writer}")
             for node in ("sw1", "sw2", "sw3")
         }
 
-    looks = iter([says("sw1", 4), says("sw1", 4), says("sw3", 6)])
-    monkeypatch.setattr(switch, "ask_agents", lambda *_, **__: next(looks))
+    polls = iter([statuses("sw1", 4), statuses("sw1", 4), statuses("sw3", 6)])
+    monkeypatch.setattr(switch, "ask_agents", lambda *_, **__: next(polls))
     book = SimpleNamespace(params=Params(), cluster=SimpleNamespace(name="lab"), fleet=MagicMock())
     with pytest.raises(WorldError, match="the member on sw3 became the writer instead") as caught:
         switch.switch_writer(cast("Book", book), "sw2")
     assert "term 6" in str(caught.value) and not isinstance(caught.value, WaitTimeout)
 
 
-def test_a_wish_that_the_writer_dropped_is_not_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Seen in CI: one question that found no answer, the wish was gone, and the command waited 300 s for nothing."""
+def test_a_cancelled_switchover_fails_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Regression test: after one missed response cancelled the request, the command waited for 300 s."""
 
-    def says(asked: str | None) -> dict[str, AgentStatus]:
+    def statuses(asked: str | None) -> dict[str, AgentStatus]:
         return {
             node: AgentStatus(node, node == "sw1", True, node != "sw1", "Synced", 4, "galera-sw1", asked if node == "sw1" else "")
             for node in ("sw1", "sw2", "sw3")
         }  # fmt: skip
 
-    looks = iter([says(""), says("galera-sw2"), says("")])
-    monkeypatch.setattr(switch, "ask_agents", lambda *_, **__: next(looks))
+    polls = iter([statuses(""), statuses("galera-sw2"), statuses("")])
+    monkeypatch.setattr(switch, "ask_agents", lambda *_, **__: next(polls))
     monkeypatch.setattr(switch, "_STATUS_DELAY_S", -1.0)
     book = SimpleNamespace(params=Params(), cluster=SimpleNamespace(name="lab"), fleet=MagicMock())
     with raises(Code.WRITER_NOT_SYNCED, "the switchover was cancelled"):
         switch.switch_writer(cast("Book", book), "sw2")
 
 
-def test_an_agent_of_an_older_image_says_nothing_of_a_wish() -> None:
-    said = {"writer": True, "reader": True, "read_only": False, "state": "Synced", "term": 4, "writer_is": "galera-sw1"}
-    facts = {"container": ["c" * 64], "says": [json.dumps(said)]}
+def test_an_older_agent_reports_no_switchover_target() -> None:
+    status = {
+        "writer": True,
+        "reader": True,
+        "read_only": False,
+        "state": "Synced",
+        "term": 4,
+        "writer_is": "galera-sw1",
+    }
+    facts = {"container": ["c" * 64], "says": [json.dumps(status)]}
     older = parse_agent_status(facts)
-    newer = parse_agent_status({**facts, "says": [json.dumps({**said, "asked": "galera-sw2"})]})
+    newer = parse_agent_status({**facts, "says": [json.dumps({**status, "asked": "galera-sw2"})]})
     assert older is not None and older.asked is None
     assert newer is not None and newer.asked == "galera-sw2"
 
 
-def test_members_that_elect_another_writer_are_asked_again() -> None:
-    """As after a restore: what was elected is in the data, and holds for no member that is there."""
+def test_observe_waits_for_an_election_that_is_in_progress() -> None:
+    """After a restore, the election row names a writer that no longer exists."""
     writer = AgentStatus(
         "c1", writer=True, reader=True, read_only=False, state="Synced", term=4, writer_is="galera-sw1"
     )
@@ -197,4 +206,4 @@ def test_members_that_elect_another_writer_are_asked_again() -> None:
     book: Any = SimpleNamespace(fleet=Fleet(sw1=host), params=params, ready=lambda names: list(names))
     assert elect.observe(book) == {"sw1": writer} and elect.plan(params, {"sw1": writer}) == []
     assert len(host.asked) == 3
-    assert elect.observe(book) == {"sw1": writer} and len(host.asked) == 4, "once, where they agree"
+    assert elect.observe(book) == {"sw1": writer} and len(host.asked) == 4, "one query is enough when the agents agree"

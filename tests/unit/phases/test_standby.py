@@ -1,4 +1,4 @@
-"""A standby: where it begins, what it refuses, and what a takeover does; of two clusters as they may be seen."""
+"""A standby: its start position, the sources that it refuses, and takeovers."""
 
 from __future__ import annotations
 
@@ -16,63 +16,63 @@ from swarmbook.model.change import Action, Word
 from swarmbook.params import Params
 from swarmbook.phases.standby.pair import Pair, Side
 from swarmbook.phases.standby.probe import Member, Row, read_member
-from swarmbook.phases.standby.step import DesiredReplication as Following
-from swarmbook.phases.standby.step import Follow, start_position
-from swarmbook.phases.standby.take_over import MAX_LAG_S, TakeOver
-from swarmbook.phases.standby.take_over import DesiredPromotion as Taking
+from swarmbook.phases.standby.step import DesiredReplication, Follow, start_position
+from swarmbook.phases.standby.take_over import MAX_LAG_S, DesiredPromotion, TakeOver
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
-THERE = Params(
+SOURCE_PARAMS = Params(
     cluster="far", nodes=["f1"], swarm_managers=1, with_endpoint=True, mariadb_binlog_days=1, mariadb_port=3306
 )
-HERE = Params(
+STANDBY_PARAMS = Params(
     cluster="near", nodes=["n1"], swarm_managers=1, with_endpoint=True, mariadb_binlog_days=1, standby_of="far.yaml"
 )
-A, B = gtid_number(THERE), gtid_number(HERE)
-SOURCE = Source(THERE, Cluster("far", Path("/nowhere")), Path("far.yaml"))
+A, B = gtid_number(SOURCE_PARAMS), gtid_number(STANDBY_PARAMS)
+SOURCE = Source(SOURCE_PARAMS, Cluster("far", Path("/nowhere")), Path("far.yaml"))
 OWNER = SOURCE.owner
-NAME, SUBJECT = replication_login(HERE)
+NAME, SUBJECT = replication_login(STANDBY_PARAMS)
 LOGIN = Login(subject=f"/CN={SUBJECT}")
 FOLLOWS = Row(OWNER, "", NAME, f"{A}-{A}-5")
 
 
-def agents(**changes: object) -> AgentStatus:
+def agent_status(**changes: object) -> AgentStatus:
     return replace(AgentStatus("c" * 64, reader=True, state="Synced", term=3, writer_is="galera-n1"), **changes)  # type: ignore[arg-type]
 
 
 def pair(*, row: Row | None = None, origin: str = "", standby: str = "", upstream: str | None = f"{A}-{A}-9,100007-{A}-2", **more: object) -> Pair:  # fmt: skip
-    standby = Side(
-        {"n1": agents(replica=Replica("runs", 0), follows=OWNER)}, {"n1": Member(standby, "", row, origin)}, B
+    side = Side(
+        {"n1": agent_status(replica=Replica("runs", 0), follows=OWNER)}, {"n1": Member(standby, "", row, origin)}, B
     )
     source = (
         None
         if upstream is None
-        else Side({"f1": agents(writer=True, read_only=False, writer_is="galera-f1")}, {"f1": Member(upstream)}, A)
+        else Side(
+            {"f1": agent_status(writer=True, read_only=False, writer_is="galera-f1")}, {"f1": Member(upstream)}, A
+        )
     )
-    return Pair(SOURCE, standby, source, LOGIN, **more)  # type: ignore[arg-type]
+    return Pair(SOURCE, side, source, LOGIN, **more)  # type: ignore[arg-type]
 
 
-def wanted(how: str = "no") -> Following:
-    return Following(HERE, Row(OWNER, " ".join(SOURCE.hosts()), NAME), LOGIN, how != "no")
+def desired(how: str = "no") -> DesiredReplication:
+    return DesiredReplication(STANDBY_PARAMS, Row(OWNER, " ".join(SOURCE.hosts()), NAME), LOGIN, how != "no")
 
 
-def takes(how: str) -> Taking:
-    return Taking(HERE, how, "near/galera")
+def promotion(how: str) -> DesiredPromotion:
+    return DesiredPromotion(STANDBY_PARAMS, how, "near/galera")
 
 
-def test_two_clusters_count_in_domains_of_their_own() -> None:
-    assert A != B and all(10_000 <= number < 100_000 for number in (A, B)), "members' own domains begin at 100000"
+def test_two_clusters_have_different_gtid_domains() -> None:
+    assert A != B and all(10_000 <= number < 100_000 for number in (A, B)), "the members' local domains begin at 100000"
 
 
 def test_a_fresh_standby_begins_where_its_backup_ends() -> None:
     assert start_position(pair(origin=f"{A}-{A}-5")) == f"{A}-{A}-5,100007-{A}-2"
-    changes = Follow().plan(wanted(), pair(origin=f"{A}-{A}-5"))
+    changes = Follow().plan(desired(), pair(origin=f"{A}-{A}-5"))
     assert [change.action for change in changes] == [Action.FOLLOW] and not any(change.word for change in changes)
 
 
 @pytest.mark.parametrize(
-    ("seen", "why"),
+    ("state", "why"),
     [
         (pair(), "no backup with GTIDs of the source"),
         (pair(origin=f"{B}-{B}-5"), "no backup with GTIDs of the source"),
@@ -80,99 +80,101 @@ def test_a_fresh_standby_begins_where_its_backup_ends() -> None:
         (pair(origin=f"{A}-{A}-5", row=replace(FOLLOWS, wanted=False)), "this cluster was promoted"),
     ],
 )
-def test_what_does_not_fit_is_not_followed(seen: Pair, why: str) -> None:
+def test_a_standby_that_is_not_a_copy_of_its_source_is_refused(state: Pair, why: str) -> None:
     with pytest.raises(WorldError, match=why):
-        Follow().plan(wanted(), seen)
+        Follow().plan(desired(), state)
 
 
-def test_a_row_that_came_with_the_sources_backup_says_nothing() -> None:
+def test_a_row_restored_from_the_sources_backup_is_ignored() -> None:
     old = Row("near/galera", wanted=False)
     assert start_position(pair(origin=f"{A}-{A}-5", row=old)).startswith(f"{A}-{A}-5")
 
 
-def test_one_that_was_fenced_goes_on_behind_what_is_the_others() -> None:
-    """What this cluster has committed is not asked for again; of the other one, what has come from there before."""
+def test_a_fenced_former_source_resumes_after_the_last_transaction_it_received() -> None:
+    """It does not fetch its own transactions again, or those that it has already received."""
     fenced = Row(OWNER, start=f"{A}-{A}-3")
-    seen = pair(row=fenced, standby=f"{B}-{B}-40", upstream=f"{A}-{A}-9,{B}-{B}-38")
-    assert start_position(seen) == f"{A}-{A}-3,{B}-{B}-38"
+    state = pair(row=fenced, standby=f"{B}-{B}-40", upstream=f"{A}-{A}-9,{B}-{B}-38")
+    assert start_position(state) == f"{A}-{A}-3,{B}-{B}-38"
     assert start_position(
         pair(row=fenced, standby=f"{A}-{A}-7,{B}-{B}-40", upstream=f"{A}-{A}-9,{B}-{B}-38")
     ).startswith(f"{A}-{A}-7")
 
 
-def test_where_it_is_followed_already_nothing_is_done() -> None:
+def test_a_standby_that_already_replicates_changes_only_if_the_hosts_change() -> None:
     row = replace(FOLLOWS, hosts="10.0.0.1:3306")
-    same = replace(wanted(), row=replace(wanted().row, hosts="10.0.0.1:3306"))
+    same = replace(desired(), row=replace(desired().row, hosts="10.0.0.1:3306"))
     assert Follow().plan(same, pair(row=row)) == []
-    assert Follow().plan(same, pair(row=row, upstream=None)) == [], "a source that is away may come back"
+    assert Follow().plan(same, pair(row=row, upstream=None)) == [], "an unreachable source may come back"
     moved = Follow().plan(replace(same, row=replace(same.row, hosts="10.0.0.9:3306")), pair(row=row))
     assert [change.action for change in moved] == [Action.FOLLOW]
     with pytest.raises(WorldError, match="none of its members is serving"):
         Follow().plan(same, pair(upstream=None))
-    assert Follow().plan(wanted("lost"), pair(row=row, upstream=None)) == []
+    assert Follow().plan(desired("lost"), pair(row=row, upstream=None)) == []
 
 
 ROW = replace(FOLLOWS, hosts="10.0.0.1:3306")
 
 
-def test_a_takeover_by_switch() -> None:
-    changes = TakeOver().plan(takes("switch"), pair(row=ROW))
+def test_a_switchover_fences_a_reachable_source_and_requires_low_lag() -> None:
+    changes = TakeOver().plan(promotion("switch"), pair(row=ROW))
     assert [(change.action, change.word) for change in changes] == [
         (Action.FENCE_SOURCE, None),
         (Action.TAKE_OVER, Word.PROMOTE),
     ]
-    begun = pair(row=ROW)
-    assert begun.upstream is not None
-    waits = replace(begun, upstream=replace(begun.upstream, members={"f1": Member("", "", Row("near/galera"))}))
-    assert [change.action for change in TakeOver().plan(takes("switch"), waits)] == [Action.TAKE_OVER], "fenced before"
+    initial = pair(row=ROW)
+    assert initial.upstream is not None
+    fenced = replace(initial, upstream=replace(initial.upstream, members={"f1": Member("", "", Row("near/galera"))}))
+    assert [change.action for change in TakeOver().plan(promotion("switch"), fenced)] == [Action.TAKE_OVER], (
+        "the source is already fenced"
+    )
     with pytest.raises(WorldError, match="does not respond"):
-        TakeOver().plan(takes("switch"), pair(row=ROW, upstream=None))
+        TakeOver().plan(promotion("switch"), pair(row=ROW, upstream=None))
     for replica in (None, Replica("stopped"), Replica("runs", MAX_LAG_S + 1)):
-        late = pair(row=ROW)
-        late = replace(late, standby=replace(late.standby, agents={"n1": agents(replica=replica)}))
+        lagging = pair(row=ROW)
+        lagging = replace(lagging, standby=replace(lagging.standby, agents={"n1": agent_status(replica=replica)}))
         with pytest.raises(WorldError, match="stopped or too far behind"):
-            TakeOver().plan(takes("switch"), late)
+            TakeOver().plan(promotion("switch"), lagging)
 
 
 def test_a_source_with_a_new_history_is_refused() -> None:
-    def seen(recorded: str, current: str) -> Pair:
-        found = pair(row=replace(ROW, history=recorded))
-        assert found.upstream is not None
-        return replace(found, upstream=replace(found.upstream, members={"f1": Member("", history=current)}))
+    def with_histories(recorded: str, current: str) -> Pair:
+        state = pair(row=replace(ROW, history=recorded))
+        assert state.upstream is not None
+        return replace(state, upstream=replace(state.upstream, members={"f1": Member("", history=current)}))
 
     with raises(Code.STANDBY_DIVERGED, "swarmbook backup far.yaml", "swarmbook explain standby-diverged"):
-        Follow().plan(wanted(), seen("old", "new"))
+        Follow().plan(desired(), with_histories("old", "new"))
     with raises(Code.STANDBY_DIVERGED):
-        TakeOver().plan(takes("switch"), seen("old", "new"))
-    assert TakeOver().plan(takes("switch"), seen("old", "old"))
-    assert TakeOver().plan(takes("switch"), seen("", "new")), "a standby from 0.1.0 has recorded no UUID"
+        TakeOver().plan(promotion("switch"), with_histories("old", "new"))
+    assert TakeOver().plan(promotion("switch"), with_histories("old", "old"))
+    assert TakeOver().plan(promotion("switch"), with_histories("", "new")), "a standby from 0.1.0 has recorded no UUID"
 
 
-def test_a_takeover_by_loss() -> None:
-    (change,) = TakeOver().plan(takes("lost"), pair(row=ROW, upstream=None, standby=f"{A}-{A}-7"))
+def test_a_takeover_from_a_lost_source_requires_that_it_accepts_no_writes() -> None:
+    (change,) = TakeOver().plan(promotion("lost"), pair(row=ROW, upstream=None, standby=f"{A}-{A}-7"))
     assert (change.action, change.word) == (Action.TAKE_OVER, Word.PROMOTE) and "after transaction 7 are lost" in change.because  # fmt: skip
     with pytest.raises(WorldError, match="cannot be treated as lost"):
-        TakeOver().plan(takes("lost"), pair(row=ROW))
+        TakeOver().plan(promotion("lost"), pair(row=ROW))
 
 
-def test_who_follows_no_one_takes_no_place() -> None:
+def test_a_cluster_that_is_not_replicating_cannot_take_over() -> None:
     for row, how in ((None, "switch"), (None, "lost"), (Row(OWNER), "switch")):
         with pytest.raises(OutOfOrder, match="is not replicating from"):
-            TakeOver().plan(takes(how), pair(row=row))
-    (change,) = TakeOver().plan(takes("lost"), pair(row=Row(OWNER), upstream=None))
-    assert change.word is Word.PROMOTE, "it was fenced, and the other one is lost: it takes its place back"
-    assert TakeOver().plan(takes("no"), pair(row=ROW)) == []
-    assert TakeOver().plan(takes("switch"), pair(row=replace(ROW, wanted=False))) == [], "it has it"
+            TakeOver().plan(promotion(how), pair(row=row))
+    (change,) = TakeOver().plan(promotion("lost"), pair(row=Row(OWNER), upstream=None))
+    assert change.word is Word.PROMOTE, "a fenced source may take over again if its standby is lost"
+    assert TakeOver().plan(promotion("no"), pair(row=ROW)) == []
+    assert TakeOver().plan(promotion("switch"), pair(row=replace(ROW, wanted=False))) == [], "it has already taken over"
 
 
-def test_after_a_takeover_the_other_one_is_held_to_it() -> None:
-    seen = pair(row=replace(ROW, wanted=False))
-    open_ = replace(seen, standby=replace(seen.standby, agents={"n1": agents(writer=True, read_only=False)}))
-    checks = {check.name: check.ok for check in TakeOver().verify(takes("switch"), open_)}
+def test_verify_fails_if_the_old_source_still_accepts_writes_after_a_takeover() -> None:
+    state = pair(row=replace(ROW, wanted=False))
+    promoted = replace(state, standby=replace(state.standby, agents={"n1": agent_status(writer=True, read_only=False)}))
+    checks = {check.name: check.ok for check in TakeOver().verify(promotion("switch"), promoted)}
     assert checks == {"takes writes": True, f"{OWNER} takes writes": False}
 
 
-def test_a_member_is_read() -> None:
+def test_a_members_replication_state_is_parsed_and_validated() -> None:
     facts = {
         "said": ["written\t7-7-12,9-9-1", "applied\t7-7-12", "kept\t7-7-11", "whole\t"], "row": ["row\tlab/galera\t10.0.0.1:3306\tstandby_1\t7-7-1\t1"],
         "origin": ["7-7-3"],
@@ -180,7 +182,7 @@ def test_a_member_is_read() -> None:
     assert read_member(facts) == Member(
         "7-7-12,9-9-1", "7-7-12", Row("lab/galera", "10.0.0.1:3306", "standby_1", "7-7-1", True), "7-7-3"
     )
-    assert read_member({"said": ["written\t7-7-12"]}) is None, "it does not serve"
+    assert read_member({"said": ["written\t7-7-12"]}) is None, "incomplete output means that the member does not serve"
     for key, value in (
         ("origin", ["x"]),
         ("row", ["row\ta'b\t\t\t\t1"]),

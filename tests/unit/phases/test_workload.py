@@ -1,4 +1,4 @@
-"""Phase 09 and the command `use`: when it runs, what it says, where it keeps what was acknowledged."""
+"""Phase 09 and `swarmbook use`: when the workload runs, what it reports, and where it keeps its journals."""
 
 from __future__ import annotations
 
@@ -27,55 +27,57 @@ from swarmbook.workload.oracle import Verdict
 from swarmbook.workload.session import Failed, Session
 from swarmbook.workload.tally import Commit, Counters, Read
 
-SEEN = Counters(
+COUNTERS = Counters(
     10.0,
     tuple(Commit(at / 10, 0.02, at == 50) for at in [*range(20), *range(50, 100)]),
     (Read(1.0, True, TOTAL), Read(2.0, False, TOTAL)),
     ((0.0, "galera-sw1"), (5.0, "galera-sw2")),
     failed=4,
 )
-FINE = Verdict(70, (), (), (), (), TOTAL, 1, 2)
+PASSING = Verdict(70, (), (), (), (), TOTAL, 1, 2)
 
 
-def test_it_runs_when_it_is_asked_for_alone() -> None:
+def test_the_workload_phase_runs_only_on_request() -> None:
     assert PHASES["09"].kind is Kind.CARE
     assert "09" not in BUILD and "09" not in selected(Params(with_endpoint=True), None, None, None)
     assert selected(Params(), None, None, "09") == ["09"]
     assert "swarmbook use params/lab.yaml" in CliRunner().invoke(main, ["use", "--help"]).output
 
 
-def test_it_says_what_comes_first(home: Path) -> None:
+def test_use_without_a_cluster_suggests_swarmbook_run(home: Path) -> None:
     (home / "p.yaml").write_text("cluster: nowhere-at-all\n")
-    done = CliRunner().invoke(main, ["use", str(home / "p.yaml")])
+    result = CliRunner().invoke(main, ["use", str(home / "p.yaml")])
     assert (
-        done.exit_code == 2
-        and "swarmbook explain cluster-not-there" in done.output
-        and "next:     swarmbook run" in done.output
+        result.exit_code == 2
+        and "swarmbook explain cluster-not-there" in result.output
+        and "next:     swarmbook run" in result.output
     )
 
 
-def test_a_line_says_how_it_is() -> None:
+def test_the_progress_line_shows_throughput_latency_and_the_writer() -> None:
     assert words(Counters(0.0)) == "0 s · 0 commits · 0 per second · writer none"
-    assert words(SEEN) == "10 s · 70 commits · 10 per second · p95 latency 20 ms · writer galera-sw2"
-    assert words(Counters(12.0, SEEN.commits, (), SEEN.met)).endswith("writer galera-sw2 · no commit for 2.1 s")
+    assert words(COUNTERS) == "10 s · 70 commits · 10 per second · p95 latency 20 ms · writer galera-sw2"
+    assert words(Counters(12.0, COUNTERS.commits, (), COUNTERS.met)).endswith("writer galera-sw2 · no commit for 2.1 s")
 
 
-def test_the_figures_and_the_picture_say_the_same() -> None:
+def test_the_figures_and_the_picture_agree() -> None:
     from swarmbook.workload.figures import figures
 
-    found = figures(SEEN)
-    assert found.gap_s == pytest.approx(3.1) and found.gap_at == pytest.approx(1.9)
-    text = figures_table(found).to_text()
+    measured = figures(COUNTERS)
+    assert measured.gap_s == pytest.approx(3.1) and measured.gap_at == pytest.approx(1.9)
+    text = figures_table(measured).to_text()
     assert "70, 7.0 per second" in text and "3.10 s, starting at 1.9 s" in text
     assert "galera-sw1 (from 0.0 s), then galera-sw2 (from 5.0 s)" in text
-    assert "no commit for 3.1 s" in picture(SEEN) and "galera-sw2 is the writer" in picture(SEEN)
-    late = picture(SEEN, 4.0)
-    assert "no commit" not in late and "galera-sw2 is the writer" in late, "the writer of then, though it came before"
-    json.dumps(found.to_json())
+    assert "no commit for 3.1 s" in picture(COUNTERS) and "galera-sw2 is the writer" in picture(COUNTERS)
+    late = picture(COUNTERS, 4.0)
+    assert "no commit" not in late and "galera-sw2 is the writer" in late, (
+        "a writer that took over before the window must still be shown"
+    )
+    json.dumps(measured.to_json())
 
 
 @pytest.mark.parametrize(
-    ("verdict", "said"),
+    ("verdict", "expected"),
     [
         (Verdict(70, ((1, 7),), (), (), (), TOTAL, 0, 0), "1 missing: 7 of writer 1"),
         (Verdict(70, (), ((2, 3),), (), (), TOTAL, 0, 0), "1 duplicated: 3 of writer 2"),
@@ -86,28 +88,28 @@ def test_the_figures_and_the_picture_say_the_same() -> None:
         ("Connection refused", "no answer: Connection refused"),
     ],
 )
-def test_what_does_not_hold_is_a_row_that_fails(verdict: Verdict | str, said: str) -> None:
+def test_each_violation_gives_a_failing_check(verdict: Verdict | str, expected: str) -> None:
     rows = _rows("galera-sw1", 70, verdict)
-    assert [row for row in rows if not row.ok and said in row.seen], rows
-    assert all(row.ok for row in _rows("galera-sw1", 70, FINE))
-    assert "3: 1 present, 2 absent" in {row.seen for row in _rows("galera-sw1", 70, FINE)}
+    assert [row for row in rows if not row.ok and expected in row.seen], rows
+    assert all(row.ok for row in _rows("galera-sw1", 70, PASSING))
+    assert "3: 1 present, 2 absent" in {row.seen for row in _rows("galera-sw1", 70, PASSING)}
 
 
-def test_one_application_at_a_time(home: Path) -> None:
+def test_only_one_workload_runs_at_a_time(home: Path) -> None:
     with claimed("lab"), raises(Code.LOCK_HELD, "swarmbook use PARAMS"), claimed("lab"):
         pass
     with claimed("lab"):
         pass
 
 
-def test_the_one_that_ran_last_is_found(home: Path) -> None:
+def test_the_last_completed_run_is_found(home: Path) -> None:
     with raises(Code.OUT_OF_ORDER, "swarmbook use PARAMS"):
         last("lab")
     first, second = create_run_folder("lab"), create_run_folder("lab")
     with raises(Code.OUT_OF_ORDER):
         last("lab")
     save_figures(second, {})
-    assert last("lab") == second, "the other one did not come to its end"
+    assert last("lab") == second, "the other run did not finish"
     save_figures(first, {})
     assert last("lab").parent == first.parent
     mark_removed("lab")
@@ -115,15 +117,15 @@ def test_the_one_that_ran_last_is_found(home: Path) -> None:
         last("lab")
 
 
-def test_it_goes_by_the_published_port_or_through_ssh(open_book: Callable[..., Book]) -> None:
+def test_the_workload_uses_a_published_port_or_else_ssh(open_book: Callable[..., Book]) -> None:
     by_ssh = of_role(open_book("09"), "writer")
-    assert [type(door) for door in by_ssh] == [ThroughSsh] * 4 and by_ssh[0].name == "sw1"
+    assert [type(connector) for connector in by_ssh] == [ThroughSsh] * 4 and by_ssh[0].name == "sw1"
     direct = of_role(open_book("09", endpoint_writer_port=3307), "writer")
-    assert [type(door) for door in direct] == [DirectConnector] * 4
+    assert [type(connector) for connector in direct] == [DirectConnector] * 4
     assert type(of_role(open_book("09", endpoint_writer_port=3307), "reader")[0]) is ThroughSsh
 
 
-def test_without_a_user_it_says_so(open_book: Callable[..., Book]) -> None:
+def test_the_workload_requires_an_application_user(open_book: Callable[..., Book]) -> None:
     with raises(Code.USAGE, "mariadb_user"):
         login_of(open_book("09", mariadb_user="", mariadb_database=""))
 
@@ -153,8 +155,8 @@ class _Connection:
         return None
 
 
-class _Shut:
-    """A door that is closed at first, then loses a session, and then lets one in."""
+class _FlakyConnector:
+    """A connector that first refuses, then loses its session, and then works."""
 
     name = "sw1 through SSH"
 
@@ -168,7 +170,7 @@ class _Shut:
         return Session(_Connection(lost=self.opened == 2), self.name)
 
 
-def test_a_session_that_is_lost_at_the_endpoint_is_opened_again() -> None:
-    """HAProxy cuts a session whose member was late with its word: on a busy computer, just while the book logs in."""
-    door = _Shut()
-    assert _who(door) == ("galera-sw1", "TLSv1.3") and door.opened == 3
+def test_a_lost_endpoint_session_is_reopened() -> None:
+    """Under load, HAProxy may close a new session because the member's agent responded late."""
+    connector = _FlakyConnector()
+    assert _who(connector) == ("galera-sw1", "TLSv1.3") and connector.opened == 3

@@ -1,4 +1,4 @@
-"""The archive of binary logs: what a stream holds, what the segments cover, how a target is reached, and retention."""
+"""The binary log archive: stream parsing, segment coverage, restore planning and retention."""
 
 from __future__ import annotations
 
@@ -54,8 +54,8 @@ def event(kind: int, body: bytes, when: int = 0, server: int = 7) -> bytes:
     return head + body + struct.pack("<I", zlib.crc32(head + body))
 
 
-def begun(number: int, when: int = 0, domain: int = 7, server: int = 7) -> bytes:
-    """A transaction: its GTID, and rows."""
+def transaction(number: int, when: int = 0, domain: int = 7, server: int = 7) -> bytes:
+    """Return the events of one transaction: its GTID and a row event."""
     return event(162, struct.pack("<QIB6x", number, domain, 0), when, server) + event(23, b"row" * number, when, server)
 
 
@@ -63,7 +63,7 @@ def log(*events: bytes) -> bytes:
     return b"\xfebin" + event(15, bytes(80) + b"\x01") + b"".join(events)
 
 
-def packed(**logs: bytes) -> bytes:
+def tar_of(**logs: bytes) -> bytes:
     with io.BytesIO() as out:
         with tarfile.open(fileobj=out, mode="w") as tar:
             for name, content in logs.items():
@@ -73,86 +73,90 @@ def packed(**logs: bytes) -> bytes:
         return out.getvalue()
 
 
-def held(stream: bytes, size: int = 1 << 20, **more: Any) -> StreamContents:
+def parse(stream: bytes, size: int = 1 << 20, **more: Any) -> StreamContents:
     reader = Reader("7-7", **more)
     for at in range(0, len(stream), size):
         reader.feed(stream[at : at + size])
     return reader.end()
 
 
-STREAM = packed(
-    binlog_000007=log(begun(5, 100), begun(6, 100), begun(1, 101, domain=9)),
-    binlog_000008=log(begun(7, 103), begun(10, 102), event(4, b"rotate")),
+STREAM = tar_of(
+    binlog_000007=log(transaction(5, 100), transaction(6, 100), transaction(1, 101, domain=9)),
+    binlog_000008=log(transaction(7, 103), transaction(10, 102), event(4, b"rotate")),
 )
 
 
 @given(st.integers(1, 3000))
-def test_a_stream_is_read_in_pieces_of_any_size(size: int) -> None:
-    found = held(STREAM, size)
-    assert found.files == ("binlog.000007", "binlog.000008") and found.size == len(STREAM)
-    assert found.span == (5, 10) and found.followed == "", "a member's local writes were not received as a standby"
-    assert found.others == ("9-7-1",)
-    assert found.first is not None and found.first[1].timestamp() == 100
-    assert found.beyond is None and found.reached is not None and found.reached[0] == 10
+def test_a_binlog_stream_is_parsed_in_chunks_of_any_size(size: int) -> None:
+    contents = parse(STREAM, size)
+    assert contents.files == ("binlog.000007", "binlog.000008") and contents.size == len(STREAM)
+    assert contents.span == (5, 10) and contents.followed == "", (
+        "a member's local writes were not received as a standby"
+    )
+    assert contents.others == ("9-7-1",)
+    assert contents.first is not None and contents.first[1].timestamp() == 100
+    assert contents.beyond is None and contents.reached is not None and contents.reached[0] == 10
 
 
-def test_where_a_moment_is() -> None:
+def test_the_reader_stops_at_the_target_time_or_number() -> None:
     def at(second: int, after: int = 0) -> tuple[Any, Any]:
-        found = held(STREAM, after=after, before=datetime.fromtimestamp(second, timezone.utc))
-        return found.reached and found.reached[0], found.beyond and found.beyond[0]
+        contents = parse(STREAM, after=after, before=datetime.fromtimestamp(second, timezone.utc))
+        return contents.reached and contents.reached[0], contents.beyond and contents.beyond[0]
 
     assert at(99) == (None, 5) and at(101) == (6, 7) and at(104) == (10, None)
-    assert at(103) == (6, 7), "what comes behind it stays out, whatever its own time"
-    ended = held(STREAM, through=6)
-    assert ended.reached is not None and ended.reached[0] == 6
-    assert ended.beyond is not None and ended.beyond[0] == 7
-    assert at(100, after=6) == (None, 7), "what was replayed before does not count"
+    assert at(103) == (6, 7), "everything after the first excluded transaction is excluded too"
+    limited = parse(STREAM, through=6)
+    assert limited.reached is not None and limited.reached[0] == 6
+    assert limited.beyond is not None and limited.beyond[0] == 7
+    assert at(100, after=6) == (None, 7), "transactions before the selected range do not count"
 
 
-def test_wherever_it_breaks_off_that_is_seen() -> None:
-    data = packed(binlog_000007=log(begun(5), begun(6)))
-    whole = 512 + -(-len(log(begun(5), begun(6))) // 512) * 512
-    for length in range(whole):
+def test_a_binlog_stream_truncated_at_any_byte_is_rejected() -> None:
+    data = tar_of(binlog_000007=log(transaction(5), transaction(6)))
+    complete_length = 512 + -(-len(log(transaction(5), transaction(6))) // 512) * 512
+    for length in range(complete_length):
         with pytest.raises(InvalidStream):
-            held(data[:length])
-    assert held(packed()).span is None
+            parse(data[:length])
+    assert parse(tar_of()).span is None
 
 
-def test_a_bit_that_fell_over_is_seen() -> None:
-    data = bytearray(packed(binlog_000007=log(begun(5), begun(6))))
+def test_a_flipped_bit_in_any_event_is_detected() -> None:
+    data = bytearray(tar_of(binlog_000007=log(transaction(5), transaction(6))))
     start = 512 + len(log())
-    for at in range(start, start + len(begun(5) + begun(6))):
+    for at in range(start, start + len(transaction(5) + transaction(6))):
         data[at] ^= 4
         with pytest.raises(InvalidStream):
-            held(bytes(data))
+            parse(bytes(data))
         data[at] ^= 4
 
 
 @pytest.mark.parametrize(
     "stream",
     [
-        b"x" * 2048, packed(binlog_000007=b"no log"), packed(binlog_000007=b"\xfebin" + event(164, b"key")), packed(passwd=log()),
-        packed(binlog_000007=log(begun(5), begun(5))), packed(binlog_000007=log(begun(5), begun(6, server=8))),
-        packed(binlog_000007=log() + b"\0" * 19), STREAM + b"x" * 512,
+        b"x" * 2048, tar_of(binlog_000007=b"no log"), tar_of(binlog_000007=b"\xfebin" + event(164, b"key")), tar_of(passwd=log()),
+        tar_of(binlog_000007=log(transaction(5), transaction(5))), tar_of(binlog_000007=log(transaction(5), transaction(6, server=8))),
+        tar_of(binlog_000007=log() + b"\0" * 19), STREAM + b"x" * 512,
     ],
 )  # fmt: skip
-def test_what_is_no_binary_log_is_refused(stream: bytes) -> None:
+def test_a_malformed_binlog_stream_is_rejected(stream: bytes) -> None:
     with pytest.raises(InvalidStream):
-        held(stream)
+        parse(stream)
 
 
 def test_the_index_precedes_the_logs() -> None:
     for logs in (STREAM, no_logs()):
-        assert held(index_file(b"1 2 3\n") + logs, 100).index == b"1 2 3\n"
+        assert parse(index_file(b"1 2 3\n") + logs, 100).index == b"1 2 3\n"
     with pytest.raises(InvalidStream):
-        held(index_file(b"1 2 3\n"))
+        parse(index_file(b"1 2 3\n"))
 
 
 def test_transactions_received_as_a_standby_are_noticed() -> None:
-    stream = packed(binlog_000007=log(begun(5), begun(80, domain=9, server=9), begun(6)))
-    assert held(stream, through=5).followed == "" and held(stream, through=6).followed == "9-9-80"
+    stream = tar_of(binlog_000007=log(transaction(5), transaction(80, domain=9, server=9), transaction(6)))
+    assert parse(stream, through=5).followed == "" and parse(stream, through=6).followed == "9-9-80"
     listed = event(163, struct.pack("<IIIQIIQ", 2, 7, 7, 5, 9, 9, 80))
-    assert held(packed(binlog_000009=log(listed, begun(6)))).followed == "9-9-80", "from a log that was not archived"
+    assert parse(tar_of(binlog_000009=log(listed, transaction(6)))).followed == "9-9-80", (
+        "from a log that was not archived"
+    )
 
 
 def query(text: bytes, kind: int = 2, when: int = 0) -> bytes:
@@ -161,23 +165,36 @@ def query(text: bytes, kind: int = 2, when: int = 0) -> bytes:
 
 def test_statements_are_read_from_every_kind_of_event() -> None:
     compressed = query(b"\x81\x0c" + zlib.compress(b"DROP TABLE b"), 165)
-    events = begun(5), query(b"DROP TABLE a"), begun(6), compressed, begun(7), event(160, b"DELETE FROM c")
-    found: list[Statement] = []
-    held(packed(binlog_000007=log(*events, begun(1, domain=9), query(b"local"))), 7, on_statement=found.append)
-    assert [(one.number, one.text) for one in found] == [(5, "DROP TABLE a"), (6, "DROP TABLE b"), (7, "DELETE FROM c")]
+    events = (
+        transaction(5),
+        query(b"DROP TABLE a"),
+        transaction(6),
+        compressed,
+        transaction(7),
+        event(160, b"DELETE FROM c"),
+    )
+    statements: list[Statement] = []
+    parse(
+        tar_of(binlog_000007=log(*events, transaction(1, domain=9), query(b"local"))), 7, on_statement=statements.append
+    )
+    assert [(one.number, one.text) for one in statements] == [
+        (5, "DROP TABLE a"),
+        (6, "DROP TABLE b"),
+        (7, "DELETE FROM c"),
+    ]
 
 
-def test_a_statement_is_found_once_with_the_point_before_it() -> None:
+def test_find_statements_reports_each_match_once_with_the_target_before_it() -> None:
     drop, user = query(b"DROP  TABLE `orders`"), query(b"CREATE USER a IDENTIFIED BY 'hunter2'")
     logs = {
-        "a": log(begun(5), drop, begun(6), user),
-        "b": log(begun(6), user, begun(9), query(b"DROP TABLE orders", when=100)),
+        "a": log(transaction(5), drop, transaction(6), user),
+        "b": log(transaction(6), user, transaction(9), query(b"DROP TABLE orders", when=100)),
     }
-    restic = cast("Restic", SimpleNamespace(stream=lambda name, _: [packed(binlog_000001=logs[name])]))
-    pieces = [piece((5, 6), id="a"), piece((6, 9), until=9, id="b")]
+    restic = cast("Restic", SimpleNamespace(stream=lambda name, _: [tar_of(binlog_000001=logs[name])]))
+    segments = [segment((5, 6), id="a"), segment((6, 9), until=9, id="b")]
 
     def find(text: str, most: int = 9, since: datetime | None = None) -> list[tuple[str, str]]:
-        return [(one.before, one.statement) for one in find_statements(restic, pieces, text, most, since)]
+        return [(one.before, one.statement) for one in find_statements(restic, segments, text, most, since)]
 
     assert [before for before, _ in find("drop table orders")] == ["7-7-8@a2b41c1f", "7-7-4@a2b41c1f"]
     assert find("orders", 1) == find("orders", since=datetime.fromtimestamp(50, timezone.utc)) == find("orders")[:1]
@@ -192,7 +209,7 @@ def at(second: float) -> datetime:
     return NOW + timedelta(seconds=second)
 
 
-def piece(span: Span | None, until: float = 0, **other: Any) -> Segment:
+def segment(span: Span | None, until: float = 0, **other: Any) -> Segment:
     """A segment without an index, as version 0.1.0 wrote them."""
     last = span[1] if span else 0
     return replace(
@@ -207,17 +224,20 @@ def base(number: int, at: float = 0, **other: Any) -> Snapshot:
     )  # fmt: skip
 
 
-def test_tags_say_all_of_a_piece() -> None:
-    pieces = [piece((1, 12), until=1), piece(None, 2, since=NOW, position=12, followed="8-8-1,9-9-2", merged=True)]
-    rows = [{"id": one.id, "time": one.time.isoformat(), "tags": tags_of(one)} for one in pieces]
-    assert read_pieces([*rows, {"id": "f" * 64, "time": "x", "tags": ["swarmbook"]}, {"id": "0"}]) == pieces
-    assert not any("," in tag or len(tag) > 1000 for one in pieces for tag in tags_of(one))
+def test_a_segment_round_trips_through_its_tags() -> None:
+    segments = [
+        segment((1, 12), until=1),
+        segment(None, 2, since=NOW, position=12, followed="8-8-1,9-9-2", merged=True),
+    ]
+    rows = [{"id": one.id, "time": one.time.isoformat(), "tags": tags_of(one)} for one in segments]
+    assert read_pieces([*rows, {"id": "f" * 64, "time": "x", "tags": ["swarmbook"]}, {"id": "0"}]) == segments
+    assert not any("," in tag or len(tag) > 1000 for one in segments for tag in tags_of(one))
 
 
 @pytest.mark.parametrize(("first", "merges"), [("galera-sw3", True), ("galera-sw1", False)])
 def test_a_scheduler_merges_only_its_own_segments(first: str, merges: bool) -> None:
-    about = Segment("", NOW, "lab", "galera", "galera-sw3", UUID, "7-7", (11, 11), NOW, since=NOW, scheduled=True)
-    pieces = (replace(about, member=first), *[about] * 59)
+    template = Segment("", NOW, "lab", "galera", "galera-sw3", UUID, "7-7", (11, 11), NOW, since=NOW, scheduled=True)
+    segments = (replace(template, member=first), *[template] * 59)
     node, saved = Node("sw3", 10, [11]), []
 
     def save(_: str, tags: list[str], __: str, produce: Any) -> Any:
@@ -226,21 +246,21 @@ def test_a_scheduler_merges_only_its_own_segments(first: str, merges: bool) -> N
 
     members = {"sw3": node.member}
     source = _OverSsh(cast("Any", SimpleNamespace(params=Params(), fleet={"sw3": node})), members)
-    reaches = [Coverage(base(10), 10, "7-7", pieces)]
-    ArchiveRun(source, cast("Any", SimpleNamespace(save=save)), about, members, reaches, node.member.log).merge(
+    coverages = [Coverage(base(10), 10, "7-7", segments)]
+    ArchiveRun(source, cast("Any", SimpleNamespace(save=save)), template, members, coverages, node.member.log).merge(
         all_members=False
     )
     assert [{"merged=1", "numbers=11-11"} <= set(tags) for tags in saved] == [True] * merges
 
 
-def test_numbers_that_logged_nothing_are_no_gap_in_a_released_archive() -> None:
+def test_empty_sequence_numbers_are_not_a_gap_in_a_0_1_0_archive() -> None:
     tags = ["swarmbook-binlog", "source=7-7", "numbers=11-12+14-15", "until=5"]
-    (found,) = read_pieces([{"id": "f" * 64, "time": "2030-01-01T00:00:00Z", "tags": tags}])
-    assert (found.span, found.position, found.since) == ((11, 15), 15, None)
+    (parsed,) = read_pieces([{"id": "f" * 64, "time": "2030-01-01T00:00:00Z", "tags": tags}])
+    assert (parsed.span, parsed.position, parsed.since) == ((11, 15), 15, None)
 
 
 @pytest.mark.parametrize("tag", ["numbers=5", "numbers=5-4", "until=today", "bytes=many", "source=x"])
-def test_what_is_no_piece_is_refused(tag: str) -> None:
+def test_invalid_segment_tags_are_rejected(tag: str) -> None:
     with pytest.raises(ValueError):
         read_pieces([{"id": "f" * 64, "time": "2030-01-01T00:00:00Z", "tags": ["swarmbook-binlog", tag]}])
     with pytest.raises(ValueError):
@@ -251,34 +271,38 @@ SPANS = st.lists(st.tuples(st.integers(1, 40), st.integers(0, 8)).map(lambda eac
 
 
 @given(SPANS, st.integers(0, 50), st.integers(0, 50))
-def test_what_is_missing(spans: list[Span], after: int, through: int) -> None:
-    have = {number for first, last in spans for number in range(first, last + 1)}
-    gone = [number for first, last in lacking(map(piece, spans), after, through) for number in range(first, last + 1)]
-    assert gone == sorted(set(range(after + 1, through + 1)) - have)
+def test_lacking_returns_exactly_the_numbers_that_no_segment_covers(
+    spans: list[Span], after: int, through: int
+) -> None:
+    archived = {number for first, last in spans for number in range(first, last + 1)}
+    missing = [
+        number for first, last in lacking(map(segment, spans), after, through) for number in range(first, last + 1)
+    ]
+    assert missing == sorted(set(range(after + 1, through + 1)) - archived)
 
 
-def test_a_merged_segment_supersedes_only_what_it_repeats() -> None:
-    small = [piece((1, 2), 5, since=at(0)), piece((3, 4), 10, since=at(0)), piece(None, 20, since=at(10))]
-    others = [piece((5, 6), 21), piece((5, 6), 22, since=at(-9)), piece((5, 6), 23, since=NOW, history=OTHER)]
-    merged, later = piece((3, 9), 30, since=at(0), merged=True), piece((9, 9), 40, since=at(20))
+def test_a_merged_segment_supersedes_only_the_segments_that_it_covers() -> None:
+    small = [segment((1, 2), 5, since=at(0)), segment((3, 4), 10, since=at(0)), segment(None, 20, since=at(10))]
+    others = [segment((5, 6), 21), segment((5, 6), 22, since=at(-9)), segment((5, 6), 23, since=NOW, history=OTHER)]
+    merged, later = segment((3, 9), 30, since=at(0), merged=True), segment((9, 9), 40, since=at(20))
     assert superseded([*small, *others, merged, later]) == small[1:]
 
 
-def test_the_number_of_a_backup() -> None:
+def test_a_backups_sequence_number_comes_from_the_matching_gtid_domain() -> None:
     assert number_of(base(8), "7-7") == 8 and number_of(base(8), "7-1") == 8
     assert number_of(base(8, gtid=""), "7-7") is None and number_of(base(8, gtid="17-7-5"), "7-7") is None
 
 
-# -- moments -------------------------------------------------------------------------------------------------------------
+# -- recovery targets ----------------------------------------------------------------------------------------------------
 
 
-def test_what_a_moment_is() -> None:
+def test_a_recovery_target_is_parsed_as_a_time_or_a_gtid() -> None:
     assert read_moment("2030-01-02T03:04:05Z") == RecoveryTarget(NOW) == read_moment("2030-01-02 03:04:05")
     assert read_moment("7-7-812") == RecoveryTarget(source="7-7", number=812)
     assert read_moment("7-7-812").word == "7-7-812" and RecoveryTarget(NOW).word == "2030-01-02T03:04:05"
-    for wrong in ("", "today", "7-7", "2030-13-02 03:04:05", "2030-01-02 03:04:65", "7-7-8 7-7-9", "2030-01-02", "2030-01-02 03:04+25", "0001-01-01 00:00+01"):  # fmt: skip
+    for invalid in ("", "today", "7-7", "2030-13-02 03:04:05", "2030-01-02 03:04:65", "7-7-8 7-7-9", "2030-01-02", "2030-01-02 03:04+25", "0001-01-01 00:00+01"):  # fmt: skip
         with pytest.raises(ValueError):
-            read_moment(wrong)
+            read_moment(invalid)
 
 
 @pytest.mark.parametrize(
@@ -288,105 +312,116 @@ def test_what_a_moment_is() -> None:
         "2030-01-02T03:04:05.999Z", "2030-01-02T03:04:05,123456789+00:00", "20300102T030405Z",
     ],
 )  # fmt: skip
-def test_spellings_of_a_time(text: str) -> None:
+def test_a_target_time_accepts_common_formats(text: str) -> None:
     assert read_moment(Params(restore_to=text).restore_to) == RecoveryTarget(NOW)
 
 
-def test_spellings_of_a_gtid() -> None:
+def test_a_target_accepts_short_times_and_labelled_gtids() -> None:
     assert read_moment("2030-01-02 03:04") == RecoveryTarget(at(-5))
     assert read_moment("GTID 7-7-8") == read_moment("2030-01-02 03:04:05 UTC, GTID 7-7-8") == gtid(8)
     assert str(read_moment("7-7-8@a2b41c1f")) == "7-7-8@a2b41c1f"
 
 
-def to(
-    moment: RecoveryTarget | float,
+def plan_restore(
+    target: RecoveryTarget | float,
     snapshots: list[Snapshot],
-    pieces: list[Segment],
+    segments: list[Segment],
     owner: str = "lab/galera",
     index: dict[int, Span] | None = None,
 ) -> RestorePlan | Refusal:
-    """Plan a restore, and confirm that the alternative which a refusal suggests can be restored as it is printed."""
+    """Plan a restore. If it is refused, check that the suggested alternative can be restored as printed."""
     zero = int(NOW.timestamp())
     text = index_text({number: (zero + first, zero + last) for number, (first, last) in (index or {}).items()})
-    way = way_to(
-        moment if isinstance(moment, RecoveryTarget) else RecoveryTarget(at(moment)),
+    plan = way_to(
+        target if isinstance(target, RecoveryTarget) else RecoveryTarget(at(target)),
         snapshots,
-        pieces,
+        segments,
         owner,
         lambda _: text,
     )
-    if isinstance(way, Refusal) and way.nearest:
-        nearest = read_moment(Params(restore_to=way.nearest).restore_to)
-        assert isinstance(way_to(nearest, snapshots, pieces, owner, lambda _: text), RestorePlan)
-    return way
+    if isinstance(plan, Refusal) and plan.nearest:
+        nearest = read_moment(Params(restore_to=plan.nearest).restore_to)
+        assert isinstance(way_to(nearest, snapshots, segments, owner, lambda _: text), RestorePlan)
+    return plan
 
 
 def gtid(number: int, source: str = "7-7") -> RecoveryTarget:
     return RecoveryTarget(source=source, number=number)
 
 
-def parts(way: RestorePlan | Refusal) -> list[tuple[int, int]]:
-    assert isinstance(way, RestorePlan), way
-    return [(part.after, part.through) for part in way.parts]
+def parts(plan: RestorePlan | Refusal) -> list[tuple[int, int]]:
+    assert isinstance(plan, RestorePlan), plan
+    return [(part.after, part.through) for part in plan.parts]
 
 
-def why(way: RestorePlan | Refusal) -> Obstacle:
-    assert isinstance(way, Refusal), way
-    return way.why
+def obstacle(plan: RestorePlan | Refusal) -> Obstacle:
+    assert isinstance(plan, Refusal), plan
+    return plan.why
 
 
 BASES = [base(10), base(30, 100)]
-PIECES = [piece((8, 12), until=20), piece((13, 20), until=60), piece((21, 33), until=120), piece((34, 40), until=180)]
+SEGMENTS = [
+    segment((8, 12), until=20),
+    segment((13, 20), until=60),
+    segment((21, 33), until=120),
+    segment((34, 40), until=180),
+]
 
 
-def test_the_last_backup_before_it_and_what_follows() -> None:
-    assert parts(to(50, BASES, PIECES)) == [(10, 12), (12, 20)]
-    assert parts(to(90, BASES, PIECES)) == [(10, 12), (12, 20), (20, 33)], (
-        "where it is in the last, the times in it say"
+def test_a_restore_uses_the_last_backup_before_the_target_and_the_later_segments() -> None:
+    assert parts(plan_restore(50, BASES, SEGMENTS)) == [(10, 12), (12, 20)]
+    assert parts(plan_restore(90, BASES, SEGMENTS)) == [(10, 12), (12, 20), (20, 33)], (
+        "the timestamps inside the last segment decide where to stop"
     )
-    assert parts(to(150, BASES, PIECES)) == [(30, 33), (33, 40)]
-    assert cast("RestorePlan", to(150, BASES, PIECES)).before == at(150), "without an index, the cut is approximate"
-    assert parts(to(gtid(37), BASES, PIECES)) == [(30, 33), (33, 37)]
-    assert parts(to(gtid(30), BASES, PIECES)) == [], "the backup alone"
-    assert parts(to(gtid(29), BASES, PIECES)) == [(10, 12), (12, 20), (20, 29)]
+    assert parts(plan_restore(150, BASES, SEGMENTS)) == [(30, 33), (33, 40)]
+    assert cast("RestorePlan", plan_restore(150, BASES, SEGMENTS)).before == at(150), (
+        "without an index, the cut is approximate"
+    )
+    assert parts(plan_restore(gtid(37), BASES, SEGMENTS)) == [(30, 33), (33, 37)]
+    assert parts(plan_restore(gtid(30), BASES, SEGMENTS)) == [], "the backup needs no replay"
+    assert parts(plan_restore(gtid(29), BASES, SEGMENTS)) == [(10, 12), (12, 20), (20, 29)]
 
 
-def test_moments_that_cannot_be_had() -> None:
-    early = to(-1, BASES, PIECES)
-    assert why(early) is Obstacle.NO_BACKUP and isinstance(early, Refusal) and "03:04:05 UTC" in early.nearest
-    late = to(181, BASES, PIECES)
-    assert why(late) is Obstacle.AFTER_THE_END and isinstance(late, Refusal)
+def test_a_target_outside_the_archive_is_refused_with_its_reason() -> None:
+    early = plan_restore(-1, BASES, SEGMENTS)
+    assert obstacle(early) is Obstacle.NO_BACKUP and isinstance(early, Refusal) and "03:04:05 UTC" in early.nearest
+    late = plan_restore(181, BASES, SEGMENTS)
+    assert obstacle(late) is Obstacle.AFTER_THE_END and isinstance(late, Refusal)
     assert late.nearest == "2030-01-02 03:07:05 UTC, GTID 7-7-40@a2b41c1f"
-    assert why(to(gtid(41), BASES, PIECES)) is Obstacle.AFTER_THE_END
-    assert why(to(gtid(9), BASES, PIECES)) is Obstacle.NO_BACKUP
-    assert why(to(gtid(37, "8-8"), BASES, PIECES)) is Obstacle.UNKNOWN
-    assert why(to(50, [base(10, gtid="")], PIECES)) is Obstacle.NO_GTID
-    assert why(to(50, BASES, PIECES, "other/galera")) is Obstacle.NO_BACKUP
-    assert why(to(50, [base(10, complete=False)], PIECES)) is Obstacle.NO_BACKUP
+    assert obstacle(plan_restore(gtid(41), BASES, SEGMENTS)) is Obstacle.AFTER_THE_END
+    assert obstacle(plan_restore(gtid(9), BASES, SEGMENTS)) is Obstacle.NO_BACKUP
+    assert obstacle(plan_restore(gtid(37, "8-8"), BASES, SEGMENTS)) is Obstacle.UNKNOWN
+    assert obstacle(plan_restore(50, [base(10, gtid="")], SEGMENTS)) is Obstacle.NO_GTID
+    assert obstacle(plan_restore(50, BASES, SEGMENTS, "other/galera")) is Obstacle.NO_BACKUP
+    assert obstacle(plan_restore(50, [base(10, complete=False)], SEGMENTS)) is Obstacle.NO_BACKUP
 
 
-def test_behind_a_gap() -> None:
-    holed = [PIECES[0], PIECES[2], PIECES[3]]
-    for moment in (50.0, gtid(15), gtid(25)):
-        refused = to(moment, BASES, holed)
-        assert why(refused) is Obstacle.GAP and isinstance(refused, Refusal)
+def test_a_target_after_a_gap_is_refused() -> None:
+    with_gap = [SEGMENTS[0], SEGMENTS[2], SEGMENTS[3]]
+    for target in (50.0, gtid(15), gtid(25)):
+        refused = plan_restore(target, BASES, with_gap)
+        assert obstacle(refused) is Obstacle.GAP and isinstance(refused, Refusal)
         assert refused.gap == "7-7-13 to 7-7-20" and refused.nearest.startswith("2030-01-02 03:04:25 UTC, GTID 7-7-12")
-    assert parts(to(gtid(12), BASES, holed)) == [(10, 12)]
-    assert parts(to(150, BASES, holed)) == [(30, 33), (33, 40)], "a later backup is behind it"
-    assert parts(to(50, BASES, [*holed, piece((11, 22), until=60)])) == [(10, 22)], "another member had it"
+    assert parts(plan_restore(gtid(12), BASES, with_gap)) == [(10, 12)]
+    assert parts(plan_restore(150, BASES, with_gap)) == [(30, 33), (33, 40)], "a later backup covers the gap"
+    assert parts(plan_restore(50, BASES, [*with_gap, segment((11, 22), until=60)])) == [(10, 22)], (
+        "another member supplied the missing logs"
+    )
 
 
-def test_a_restored_cluster_counts_anew() -> None:
-    """12 comes twice: in the history up to the restore, and in that from there on."""
+def test_reused_numbers_after_a_restore_resolve_to_the_right_history() -> None:
+    """Sequence number 12 occurs twice: in the history before the restore, and in the one after it."""
     restored = base(11, 200, position=f"{OTHER}:1")
-    later = piece((12, 14), until=260, history=OTHER)
-    assert parts(to(gtid(13), [*BASES, restored], [*PIECES, later])) == [(11, 13)]
-    way = to(gtid(13), [*BASES, restored], [*PIECES, later])
-    assert isinstance(way, RestorePlan) and way.base is restored
-    assert parts(to(50, [*BASES, restored], [*PIECES, later])) == [(10, 12), (12, 20)], "a time is in one of them"
-    refused = to(190, [*BASES, restored], [*PIECES, later])
-    assert why(refused) is Obstacle.AFTER_THE_END, "between the two"
-    ambiguous = to(gtid(20), [*BASES, restored], [*PIECES, later])
+    later = segment((12, 14), until=260, history=OTHER)
+    assert parts(plan_restore(gtid(13), [*BASES, restored], [*SEGMENTS, later])) == [(11, 13)]
+    plan = plan_restore(gtid(13), [*BASES, restored], [*SEGMENTS, later])
+    assert isinstance(plan, RestorePlan) and plan.base is restored
+    assert parts(plan_restore(50, [*BASES, restored], [*SEGMENTS, later])) == [(10, 12), (12, 20)], (
+        "a time belongs to exactly one history"
+    )
+    refused = plan_restore(190, [*BASES, restored], [*SEGMENTS, later])
+    assert obstacle(refused) is Obstacle.AFTER_THE_END, "the time falls between the two histories"
+    ambiguous = plan_restore(gtid(20), [*BASES, restored], [*SEGMENTS, later])
     assert ambiguous == Refusal(Obstacle.AMBIGUOUS, "7-7-20@a2b41c1f"), (
         "the new history may have a 20 that is not archived yet"
     )
@@ -394,73 +429,76 @@ def test_a_restored_cluster_counts_anew() -> None:
 
 INDEX = {10: (-30, 4), 12: (5, 30), 20: (40, 50), 25: (51, 120)}
 INDEXED = [
-    piece((11, 20), 50, since=at(-30)),
-    piece((21, 25), 60, since=at(0)),
-    piece(None, 120, since=at(0), position=25),
+    segment((11, 20), 50, since=at(-30)),
+    segment((21, 25), 60, since=at(0)),
+    segment(None, 120, since=at(0), position=25),
 ]
 
 
 def test_a_time_is_converted_by_the_index() -> None:
     def planned(second: int) -> RestorePlan | Refusal:
-        return to(second, [base(10)], INDEXED, index=INDEX)
+        return plan_restore(second, [base(10)], INDEXED, index=INDEX)
 
     assert parts(planned(4)) == parts(planned(-20)) == []
     assert parts(planned(5)) == [(10, 12)] and cast("RestorePlan", planned(5)).before is None
     assert parts(planned(120)) == [(10, 20), (20, 25)], "an idle cluster's archive still advances"
     assert planned(35) == Refusal(Obstacle.UNRECORDED, "2030-01-02 03:04:35 UTC")
-    assert why(planned(121)) is Obstacle.AFTER_THE_END
+    assert obstacle(planned(121)) is Obstacle.AFTER_THE_END
 
 
 def test_a_second_between_two_indexes_is_not_approximated() -> None:
-    pieces = [piece((11, 12), 30, since=at(0)), piece((13, 20), 50, since=at(40))]
-    assert why(to(35, [base(10)], pieces, index=INDEX)) is Obstacle.UNRECORDED
+    segments = [segment((11, 12), 30, since=at(0)), segment((13, 20), 50, since=at(40))]
+    assert obstacle(plan_restore(35, [base(10)], segments, index=INDEX)) is Obstacle.UNRECORDED
 
 
 def test_a_period_as_a_standby_is_refused_until_the_next_backup() -> None:
-    pieces = [piece((11, 12), 30, since=at(0)), piece((13, 25), 120, since=at(31), followed="9-9-80")]
+    segments = [segment((11, 12), 30, since=at(0)), segment((13, 25), 120, since=at(31), followed="9-9-80")]
     bases = [base(10), base(25, 100, followed="9-9-80")]
-    assert parts(to(20, bases, pieces, index=INDEX)) == [(10, 12)]
-    assert why(to(60, bases, pieces, index=INDEX)) is Obstacle.STANDBY
-    assert parts(to(110, bases, pieces, index=INDEX)) == []
-    part, logs = Part(pieces[1], 12, 25), StreamContents(0, (), followed="9-9-80")
+    assert parts(plan_restore(20, bases, segments, index=INDEX)) == [(10, 12)]
+    assert obstacle(plan_restore(60, bases, segments, index=INDEX)) is Obstacle.STANDBY
+    assert parts(plan_restore(110, bases, segments, index=INDEX)) == []
+    part, logs = Part(segments[1], 12, 25), StreamContents(0, (), followed="9-9-80")
     _require_continuity(RestorePlan(bases[1], "7-7", ()), part, logs, None)
     with raises(Code.MOMENT_BEHIND_GAP, "standby", "9-9-80"):
         _require_continuity(RestorePlan(bases[0], "7-7", ()), part, logs, None)
 
 
-def test_numbers_that_a_released_cluster_reused_are_not_spliced() -> None:
-    abandoned, real = piece((11, 33), 50), piece((24, 54), 500)
-    assert why(to(gtid(30), [base(10), base(26, 200)], [abandoned])) is Obstacle.AFTER_THE_END
-    way = to(gtid(30), [base(10), base(26, 200)], [abandoned, real])
-    assert isinstance(way, RestorePlan) and [part.piece for part in way.parts] == [real]
-    logs = held(packed(binlog_000002=log(begun(33, 400), begun(34, 401))), after=33)
-    _require_continuity(way, Part(real, 33, 54), logs, logs.joint)
+def test_numbers_reused_by_version_0_1_0_are_not_spliced_together() -> None:
+    abandoned, real = segment((11, 33), 50), segment((24, 54), 500)
+    assert obstacle(plan_restore(gtid(30), [base(10), base(26, 200)], [abandoned])) is Obstacle.AFTER_THE_END
+    plan = plan_restore(gtid(30), [base(10), base(26, 200)], [abandoned, real])
+    assert isinstance(plan, RestorePlan) and [part.piece for part in plan.parts] == [real]
+    logs = parse(tar_of(binlog_000002=log(transaction(33, 400), transaction(34, 401))), after=33)
+    _require_continuity(plan, Part(real, 33, 54), logs, logs.joint)
     with raises(Code.MOMENT_BEHIND_GAP, "7-7-33 identifies two different transactions"):
-        _require_continuity(way, Part(real, 33, 54), logs, datetime.fromtimestamp(40, timezone.utc))
+        _require_continuity(plan, Part(real, 33, 54), logs, datetime.fromtimestamp(40, timezone.utc))
 
 
 DAY = 86400
 
 
-def test_backups_after_an_accident_keep_the_backup_before_it() -> None:
-    bases, pieces = [base(10), base(12, 60), base(12, 120), base(12, 180)], [piece((11, 12), 70), piece(None, 190)]
-    assert expired(bases, pieces, "lab/galera", "2 last", at(-DAY)) == ([bases[1]], [])
+def test_retention_keeps_the_archives_base_backup_despite_newer_backups() -> None:
+    bases, segments = (
+        [base(10), base(12, 60), base(12, 120), base(12, 180)],
+        [segment((11, 12), 70), segment(None, 190)],
+    )
+    assert expired(bases, segments, "lab/galera", "2 last", at(-DAY)) == ([bases[1]], [])
     assert expired(bases, [], "lab/galera", "2 last", at(-DAY)) == (bases[:2], []), "without an archive"
-    assert expired(bases, pieces, "other/galera", "1 last", at(DAY)) == ([], [])
+    assert expired(bases, segments, "other/galera", "1 last", at(DAY)) == ([], [])
 
 
 def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None:
     bases: list[Snapshot] = []
-    pieces: list[Segment] = []
+    segments: list[Segment] = []
     for hour in range(1, 24 * 12):
-        pieces.append(piece((hour, hour), hour * 3600))
+        segments.append(segment((hour, hour), hour * 3600))
         if hour % 5 == 0:
             bases.append(base(hour, hour * 3600 + 1))
-            old_bases, old_pieces = expired(bases, pieces, "lab/galera", "1 last", at(hour * 3600 - 3 * DAY))
-            bases, pieces = [b for b in bases if b not in old_bases], [p for p in pieces if p not in old_pieces]
-            assert len(bases) <= 6 and len(pieces) <= 24 * 5
+            old_bases, old_pieces = expired(bases, segments, "lab/galera", "1 last", at(hour * 3600 - 3 * DAY))
+            bases, segments = [b for b in bases if b not in old_bases], [p for p in segments if p not in old_pieces]
+            assert len(bases) <= 6 and len(segments) <= 24 * 5
             assert all(
-                isinstance(to(gtid(n), bases, pieces), RestorePlan)
+                isinstance(plan_restore(gtid(n), bases, segments), RestorePlan)
                 for n in (max(hour - 72, 5), max(hour - 30, 5), hour)
             )
 
@@ -470,40 +508,40 @@ def test_retention_keeps_the_whole_period_restorable_and_stays_bounded() -> None
     st.lists(st.integers(0, 60), min_size=1, max_size=4, unique=True),
     st.one_of(st.integers(0, 75), st.integers(0, 75).map(float)),
 )
-def test_every_way_is_whole_and_none_is_overlooked(
-    spans: list[tuple[int, int]], numbers: list[int], moment: int | float
+def test_every_plan_is_contiguous_and_no_restorable_target_is_refused(
+    spans: list[tuple[int, int]], numbers: list[int], target: int | float
 ) -> None:
-    """Transaction N is of second N; a piece that ends with it was closed then; a backup that has it ends half a second later."""
-    pieces = [piece((first, first + more), until=first + more, time=at(99)) for first, more in spans]
+    """Transaction N commits at second N. A segment that ends with it closes then, and a backup ends 0.5 s later."""
+    segments = [segment((first, first + more), until=first + more, time=at(99)) for first, more in spans]
     snapshots = [base(number, number + 0.5) for number in sorted(numbers)]
-    have = {number for first, more in spans for number in range(first, first + more + 1)}
-    way = to(gtid(moment) if isinstance(moment, int) else moment, snapshots, pieces)
-    if isinstance(way, RestorePlan):
-        reached = start = number_of(way.base, "7-7") or 0
-        for part in way.parts:
+    archived = {number for first, more in spans for number in range(first, first + more + 1)}
+    plan = plan_restore(gtid(target) if isinstance(target, int) else target, snapshots, segments)
+    if isinstance(plan, RestorePlan):
+        reached = start = number_of(plan.base, "7-7") or 0
+        for part in plan.parts:
             assert part.after == reached and part.through > reached
             assert part.piece.span and part.piece.span[0] <= reached + 1 and part.through <= part.piece.span[1]
             reached = part.through
-        if isinstance(moment, int):
-            assert reached == moment and start == max(each for each in numbers if each <= moment)
+        if isinstance(target, int):
+            assert reached == target and start == max(each for each in numbers if each <= target)
         else:
-            assert way.base.ended <= NOW + timedelta(seconds=moment)
+            assert plan.base.ended <= NOW + timedelta(seconds=target)
             assert (
-                not way.parts
-                or reached >= moment
-                or any(one.until >= NOW + timedelta(seconds=moment) for one in pieces)
+                not plan.parts
+                or reached >= target
+                or any(one.until >= NOW + timedelta(seconds=target) for one in segments)
             )
         return
-    # No backup leads there without a gap.
-    if isinstance(moment, int):
-        assert not any(each <= moment and set(range(each + 1, moment + 1)) <= have for each in numbers)
+    # A refusal means that no backup reaches the target without a gap.
+    if isinstance(target, int):
+        assert not any(each <= target and set(range(each + 1, target + 1)) <= archived for each in numbers)
     else:
-        before = [each for each in numbers if each + 0.5 <= moment]
-        ends = [first + more for first, more in spans if first + more >= moment]
-        assert not before or not any(set(range(max(before) + 1, end + 1)) <= have for end in ends)
-    if way.why is Obstacle.GAP:
-        first, last = (int(each.rpartition("-")[2]) for each in (way.gap.split(" to ") * 2)[:2])
-        assert not have & set(range(first, last + 1)) and last + 1 in have
+        before = [each for each in numbers if each + 0.5 <= target]
+        ends = [first + more for first, more in spans if first + more >= target]
+        assert not before or not any(set(range(max(before) + 1, end + 1)) <= archived for end in ends)
+    if plan.why is Obstacle.GAP:
+        first, last = (int(each.rpartition("-")[2]) for each in (plan.gap.split(" to ") * 2)[:2])
+        assert not archived & set(range(first, last + 1)) and last + 1 in archived
 
 
 # -- archive runs --------------------------------------------------------------------------------------------------------
@@ -513,7 +551,7 @@ class Node:
     """A member with one closed log that holds some numbers, and an empty current log."""
 
     def __init__(self, name: str, before: int, numbers: list[int], **state: int) -> None:
-        self.name, self.stream = name, packed(binlog_000001=log(*map(begun, numbers)))
+        self.name, self.stream = name, tar_of(binlog_000001=log(*map(transaction, numbers)))
         self.logs = Log("binlog.000001", before), Log("binlog.000002", numbers[-1])
         self.member = Member("c", BinlogPosition(True, UUID, "7-7", numbers[-1], "/logs", oldest=before, **state))
 
@@ -535,14 +573,14 @@ def archive_run(*nodes: Node) -> tuple[list[tuple[str, Span | None]], list[Span]
         return result
 
     book = SimpleNamespace(params=Params(), fleet={n.name: n for n in nodes})
-    members, reaches = {node.name: node.member for node in nodes}, [Coverage(base(10), 10, "7-7", ())]
-    source, about = _OverSsh(cast("Any", book), members), Segment("", NOW, "lab", "galera")
-    run = ArchiveRun(source, cast("Any", SimpleNamespace(save=save)), about, members, reaches, nodes[0].member.log)
+    members, coverages = {node.name: node.member for node in nodes}, [Coverage(base(10), 10, "7-7", ())]
+    source, template = _OverSsh(cast("Any", book), members), Segment("", NOW, "lab", "galera")
+    run = ArchiveRun(source, cast("Any", SimpleNamespace(save=save)), template, members, coverages, nodes[0].member.log)
     run.store(run.gaps(), 0)
     return [(one.member, one.span) for one in read_pieces(rows)], run.gaps()
 
 
-def test_numbers_that_logged_nothing_are_no_gap() -> None:
+def test_sequence_numbers_without_log_events_are_not_a_gap() -> None:
     assert archive_run(Node("sw3", 10, [12, 15])) == ([("galera-sw3", (11, 15))], [])
 
 

@@ -1,4 +1,4 @@
-"""Data through a named pipe beside a container: what comes out, and that one that does not start holds nothing up."""
+"""Streaming through a named pipe, including when the container fails to start."""
 
 from __future__ import annotations
 
@@ -20,32 +20,36 @@ def pipe(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
 
 
 def run(command: Script, sent: bytes = b"") -> tuple[int, bytes]:
-    done = subprocess.run(["sh", "-c", command], input=sent, stdout=subprocess.PIPE, timeout=20, check=False)
-    return done.returncode, done.stdout
+    result = subprocess.run(["sh", "-c", command], input=sent, stdout=subprocess.PIPE, timeout=20, check=False)
+    return result.returncode, result.stdout
 
 
-MANY = bytes(range(256)) * 8000
+PAYLOAD = bytes(range(256)) * 8000
 
 
-def test_what_a_program_writes_comes_out(pipe: str, tmp_path: Path) -> None:
-    (tmp_path / "data").write_bytes(MANY)
+def test_a_programs_output_is_streamed_from_the_pipe(pipe: str, tmp_path: Path) -> None:
+    (tmp_path / "data").write_bytes(PAYLOAD)
     writes = sh("cat @{data} > @{pipe}", data=str(tmp_path / "data"), pipe=pipe)
-    assert run(pipes.stream_from_pipe(writes, pipe)) == (0, MANY)
+    assert run(pipes.stream_from_pipe(writes, pipe)) == (0, PAYLOAD)
     assert not Path(pipe).exists()
 
 
-@pytest.mark.parametrize("pour", [pipes.stream_from_pipe, pipes.stream_into_pipe])
-def test_a_container_that_does_not_start_holds_nothing_up(pour: Callable[[Script, str], Script], pipe: str) -> None:
-    assert run(pour(sh("(exit 125)"), pipe), MANY) == (125, b"")
+@pytest.mark.parametrize("stream", [pipes.stream_from_pipe, pipes.stream_into_pipe])
+def test_a_container_that_fails_to_start_does_not_block_the_stream(
+    stream: Callable[[Script, str], Script], pipe: str
+) -> None:
+    assert run(stream(sh("(exit 125)"), pipe), PAYLOAD) == (125, b"")
     assert not Path(pipe).exists()
 
 
-def test_a_program_that_fails_half_way_says_so(pipe: str) -> None:
+def test_the_exit_code_of_a_program_that_fails_midway_is_returned(pipe: str) -> None:
     assert run(pipes.stream_from_pipe(sh("{ echo half; exit 3; } > @{pipe}", pipe=pipe), pipe))[0] == 3
-    assert run(pipes.stream_into_pipe(sh("{ head -c 9 >/dev/null; exit 4; } < @{pipe}", pipe=pipe), pipe), MANY)[0] == 4
+    assert (
+        run(pipes.stream_into_pipe(sh("{ head -c 9 >/dev/null; exit 4; } < @{pipe}", pipe=pipe), pipe), PAYLOAD)[0] == 4
+    )
 
 
-def test_what_is_sent_comes_in(pipe: str, tmp_path: Path) -> None:
+def test_standard_input_is_streamed_into_the_pipe(pipe: str, tmp_path: Path) -> None:
     reads = sh("cat @{pipe} > @{kept}", pipe=pipe, kept=str(tmp_path / "kept"))
-    assert run(pipes.stream_into_pipe(reads, pipe), MANY) == (0, b"")
-    assert (tmp_path / "kept").read_bytes() == MANY
+    assert run(pipes.stream_into_pipe(reads, pipe), PAYLOAD) == (0, b"")
+    assert (tmp_path / "kept").read_bytes() == PAYLOAD

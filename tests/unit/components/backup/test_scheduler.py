@@ -57,7 +57,7 @@ def test_a_single_member_backs_up_at_once():
     assert backup_due(alone, 1, writable=True) and not backup_due(alone, 0, writable=True)
 
 
-def test_forged_snapshots_displace_nothing():
+def test_forged_snapshots_do_not_make_real_backups_expire():
     real = (backup("a", 31), backup("b", 29), backup("c", 1), backup("d", 0, complete=False))
     forged = tuple(backup("f", days) for days in range(-400, 25))
     pieces = (segment("1", 10), segment("2", 8), replace(segment("3", 0), merged=True))
@@ -68,27 +68,27 @@ def test_forged_snapshots_displace_nothing():
         assert (change.action, change.things) == (Action.EXPIRE_BACKUPS, ("1", "aaaaaaaa"))
 
 
-def logged(name, days, number):
+def backup_at(name, days, number):
     return replace(backup(name, days), position=f"{HISTORY}:{number}", gtid=f"7-7-{number}", source="7-7")
 
 
-def holding(name, days, first, last):
+def segment_of(name, days, first, last):
     return replace(segment(name, days), history=HISTORY, source="7-7", span=(first, last), position=last)
 
 
 def test_forged_times_and_numbers_do_not_stop_the_archive():
-    snapshots = [logged("a", 3, 10), logged("f", 2, 10**12), logged("b", 1, 20), logged("e", -1, 10**12)]
-    found = Contents(snapshots, [holding("1", 0.5, 21, 25), holding("2", -1, 26, 10**12)]).until(NOW)
+    snapshots = [backup_at("a", 3, 10), backup_at("f", 2, 10**12), backup_at("b", 1, 20), backup_at("e", -1, 10**12)]
+    contents = Contents(snapshots, [segment_of("1", 0.5, 21, 25), segment_of("2", -1, 26, 10**12)]).until(NOW)
     log = BinlogPosition(True, HISTORY, "7-7", 30)
-    reaches = base_backups(reaches_of(found.snapshots, found.pieces, "lab/galera"), log, 36500)
-    assert [(each.number, each.end) for each in reaches] == [(10, 25), (20, 25)]
+    coverages = base_backups(reaches_of(contents.snapshots, contents.pieces, "lab/galera"), log, 36500)
+    assert [(each.number, each.end) for each in coverages] == [(10, 25), (20, 25)]
 
 
 def test_a_recovery_warns_of_a_gap_after_the_latest_backup():
-    pieces = [holding("1", 3, 11, 15), holding("2", 2, 18, 20)]
-    (warning,) = gap_warning(Contents([logged("a", 4, 10)], pieces), "lab/galera")
+    pieces = [segment_of("1", 3, 11, 15), segment_of("2", 2, 18, 20)]
+    (warning,) = gap_warning(Contents([backup_at("a", 4, 10)], pieces), "lab/galera")
     assert warning.seen.startswith("7-7-16 to 7-7-17;")
-    assert gap_warning(Contents([logged("a", 4, 10), logged("b", 1, 20)], pieces), "lab/galera") == []
+    assert gap_warning(Contents([backup_at("a", 4, 10), backup_at("b", 1, 20)], pieces), "lab/galera") == []
 
 
 def test_the_latest_backup_and_its_segments_never_expire():
@@ -102,7 +102,7 @@ def test_the_image_has_every_module_that_the_scheduler_imports(tmp_path):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_bytes(content)
     code = "import sys; sys.path.insert(0, '.'); import swarmbook.components.backup.scheduler as s; print(s.__file__)"
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-IS", "-c", code], cwd=tmp_path, capture_output=True, text=True, check=False
     )
-    assert done.stdout.startswith(str(tmp_path)), done.stderr
+    assert result.stdout.startswith(str(tmp_path)), result.stderr

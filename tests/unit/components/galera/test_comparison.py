@@ -32,10 +32,10 @@ def test_equal_members_pass_at_once_even_during_ddl() -> None:
 
 
 def test_a_schema_difference_needs_two_attempts_and_names_the_minority() -> None:
-    seen = attempt({T: "a", V: "x"}, {T: "b", "event app.e": "x"}, {T: "a", V: "x"})
-    first = Comparison().add(seen)
+    readings = attempt({T: "a", V: "x"}, {T: "b", "event app.e": "x"}, {T: "a", V: "x"})
+    first = Comparison().add(readings)
     assert not first.finished
-    result = first.add(seen)
+    result = first.add(readings)
     assert failures(result) == {"sw2": "event app.e is extra, table app.t differs, trigger app.v is missing"}
     assert result.check("sw2", "schema").code is Code.MEMBERS_DIFFER
 
@@ -44,7 +44,7 @@ def test_without_a_majority_every_member_is_named() -> None:
     assert failures(Comparison().add(attempt({T: "a"}, {T: "b"}, at=7))).keys() == {"sw1", "sw2"}
 
 
-def test_ddl_between_two_attempts_confirms_nothing() -> None:
+def test_a_difference_is_not_confirmed_if_ddl_ran_between_attempts() -> None:
     result = Comparison().add(attempt({T: "a"}, {})).add(attempt({T: "a"}, {}, ddl=(7, 7)))
     assert not result.finished
     assert "could not be compared (DDL statements" in failures(result)["sw1"] and T in failures(result)["sw1"]
@@ -74,7 +74,7 @@ def test_the_clients_output_is_parsed() -> None:
 
 
 @pytest.mark.parametrize("text", ["noise", "7", '["digest", "t"]', '["digest", "t", 7]', '["after", -1]', "[[], 1]"])
-def test_other_output_is_refused(text: str) -> None:
+def test_malformed_client_output_is_rejected(text: str) -> None:
     with pytest.raises(Refused):
         parse(Output(0, f"{text}\n", ""), "sw1")
 
@@ -82,8 +82,8 @@ def test_other_output_is_refused(text: str) -> None:
 def test_a_diverged_data_directory_fails_and_so_does_an_unreadable_folder(tmp_path: Path) -> None:
     def check(folder: Path) -> tuple[bool, str, Code]:
         probe = forked_in(str(folder))
-        done = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=True)
-        (row,) = diverged_datadir_checks(str(folder), {"sw1": probe.answer(done.stdout, "sw1")})
+        result = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=True)
+        (row,) = diverged_datadir_checks(str(folder), {"sw1": probe.answer(result.stdout, "sw1")})
         return row.ok, row.seen, row.code
 
     (tmp_path / "forks").touch()

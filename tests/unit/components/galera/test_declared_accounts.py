@@ -29,7 +29,7 @@ PARAMS = {
     "mariadb_users": ["report"],
     "mariadb_grants": ["select on my_shop to report"],
 }
-DONE = Catalog(
+UP_TO_DATE = Catalog(
     frozenset({"mysql", "app", "my_shop"}),
     (Account("app"), Account("report", managed=True), Account("root", "localhost"), Account("swarmbook_watch")),
     {"app": {"app": PRIVILEGES | {"SHOW CREATE ROUTINE"}}, "report": {"my_shop": SELECT}},
@@ -39,22 +39,22 @@ Declare = Callable[..., Declared]
 
 @pytest.fixture
 def declare(open_book: Callable[..., Book]) -> Declare:
-    return lambda catalog=DONE, **params: declared_by(open_book("07", **(PARAMS | params)), catalog)
+    return lambda catalog=UP_TO_DATE, **params: declared_by(open_book("07", **(PARAMS | params)), catalog)
 
 
-def sql(wanted: Declared, catalog: Catalog, logins: Mapping[str, Login] | None = None) -> list[str]:
-    return "".join(map(sql_of, plan_declared(wanted, catalog, logins or {}))).splitlines()
+def sql(declared: Declared, catalog: Catalog, logins: Mapping[str, Login] | None = None) -> list[str]:
+    return "".join(map(sql_of, plan_declared(declared, catalog, logins or {}))).splitlines()
 
 
-def failed(wanted: Declared, catalog: Catalog) -> dict[str, str]:
-    return {check.name: check.seen for check in declared_checks(wanted, catalog) if not check.ok}
+def failed(declared: Declared, catalog: Catalog) -> dict[str, str]:
+    return {check.name: check.seen for check in declared_checks(declared, catalog) if not check.ok}
 
 
-def listed(wanted: Declared, catalog: Catalog) -> list[str]:
-    return [check.seen for check in declared_checks(wanted, catalog) if check.name.startswith("undeclared")]
+def listed(declared: Declared, catalog: Catalog) -> list[str]:
+    return [check.seen for check in declared_checks(declared, catalog) if check.name.startswith("undeclared")]
 
 
-def test_an_empty_server_gets_everything(declare: Declare) -> None:
+def test_an_empty_server_gets_all_declared_databases_users_and_grants(declare: Declare) -> None:
     assert [sentence(change) for change in plan_declared(declare(), Catalog(), {})] == [
         "database app created",
         "database my_shop created",
@@ -66,11 +66,13 @@ def test_an_empty_server_gets_everything(declare: Declare) -> None:
 
 
 def test_a_matching_server_needs_nothing(declare: Declare) -> None:
-    assert (sql(declare(), DONE), failed(declare(), DONE), listed(declare(), DONE)) == ([], {}, [])
+    assert (sql(declare(), UP_TO_DATE), failed(declare(), UP_TO_DATE), listed(declare(), UP_TO_DATE)) == ([], {}, [])
 
 
 def test_only_the_difference_is_granted_and_revoked(declare: Declare) -> None:
-    drifted = replace(DONE, grants={**DONE.grants, "report": {"my_shop": frozenset({"DROP"}), "app": SELECT}})
+    drifted = replace(
+        UP_TO_DATE, grants={**UP_TO_DATE.grants, "report": {"my_shop": frozenset({"DROP"}), "app": SELECT}}
+    )
     assert sql(declare(), drifted) == [
         "REVOKE SELECT ON `app`.* FROM 'report'@'%';",
         "GRANT SELECT ON `my\\_shop`.* TO 'report'@'%';",
@@ -80,7 +82,7 @@ def test_only_the_difference_is_granted_and_revoked(declare: Declare) -> None:
 
 
 def test_other_privileges_are_reset_and_the_declared_ones_granted_again(declare: Declare) -> None:
-    drifted = replace(DONE, other={"report": frozenset({"roles"})})
+    drifted = replace(UP_TO_DATE, other={"report": frozenset({"roles"})})
     assert sql(declare(), drifted) == [
         "REVOKE ALL PRIVILEGES, GRANT OPTION FROM 'report'@'%';",
         "GRANT SHOW VIEW ON `swarmbook\\_declared`.* TO 'report'@'%';",
@@ -90,20 +92,20 @@ def test_other_privileges_are_reset_and_the_declared_ones_granted_again(declare:
 
 
 def test_a_changed_application_database_is_created_and_the_old_grants_stay(declare: Declare) -> None:
-    wanted = declare(mariadb_database="next")
-    catalog = replace(DONE, other={"app": frozenset({"global privileges"})})
-    assert sql(wanted, catalog) == ["CREATE DATABASE IF NOT EXISTS `next`;", "GRANT ALL ON `next`.* TO 'app'@'%';"]
+    declared = declare(mariadb_database="next")
+    catalog = replace(UP_TO_DATE, other={"app": frozenset({"global privileges"})})
+    assert sql(declared, catalog) == ["CREATE DATABASE IF NOT EXISTS `next`;", "GRANT ALL ON `next`.* TO 'app'@'%';"]
 
 
 def test_privileges_that_were_narrowed_by_hand_stay_until_grants_are_declared(declare: Declare) -> None:
-    narrowed = replace(DONE, grants={**DONE.grants, "app": {"app": SELECT}})
+    narrowed = replace(UP_TO_DATE, grants={**UP_TO_DATE.grants, "app": {"app": SELECT}})
     assert declare(narrowed, mariadb_grants=[]).grants["app"] == {"app": SELECT}
     assert sql(declare(narrowed), narrowed) == ["GRANT ALL ON `app`.* TO 'app'@'%';"]
 
 
 def test_a_grant_narrows_the_application_user(declare: Declare) -> None:
-    wanted = declare(mariadb_grants=["SELECT on app to app", "INSERT on app to app"])
-    assert wanted.grants["app"] == {"app": {"SELECT", "INSERT"}}
+    declared = declare(mariadb_grants=["SELECT on app to app", "INSERT on app to app"])
+    assert declared.grants["app"] == {"app": {"SELECT", "INSERT"}}
 
 
 @pytest.mark.parametrize(
@@ -115,24 +117,24 @@ def test_a_grant_narrows_the_application_user(declare: Declare) -> None:
     ],
 )
 def test_removing_entries_drops_no_data(declare: Declare, state: dict[str, Any], statements: list[str]) -> None:
-    wanted = declare(mariadb_databases=[], mariadb_users=[], mariadb_grants=[])
-    catalog = replace(DONE, accounts=(Account("report", managed=True, **state),))
-    assert sql(wanted, catalog) == statements
-    assert bool(failed(wanted, catalog)) == bool(statements)
-    assert "my_shop" in listed(wanted, catalog)
+    declared = declare(mariadb_databases=[], mariadb_users=[], mariadb_grants=[])
+    catalog = replace(UP_TO_DATE, accounts=(Account("report", managed=True, **state),))
+    assert sql(declared, catalog) == statements
+    assert bool(failed(declared, catalog)) == bool(statements)
+    assert "my_shop" in listed(declared, catalog)
 
 
 def test_other_accounts_are_listed_and_left_alone(declare: Declare) -> None:
-    catalog = replace(DONE, accounts=(*DONE.accounts, Account("legacy"), Account("report", "10.%")))
+    catalog = replace(UP_TO_DATE, accounts=(*UP_TO_DATE.accounts, Account("legacy"), Account("report", "10.%")))
     assert (sql(declare(), catalog), failed(declare(), catalog)) == ([], {})
     assert listed(declare(), catalog) == ["legacy@%, report@10.%"]
 
 
 def test_an_existing_account_is_adopted_only_with_its_password(declare: Declare) -> None:
-    wanted, catalog = declare(), replace(DONE, accounts=(Account("report"),))
+    declared, catalog = declare(), replace(UP_TO_DATE, accounts=(Account("report"),))
     with pytest.raises(UsageError, match="swarmbook did not create it"):
-        plan_declared(wanted, catalog, {"report": Login(frozenset({"other"}), ED25519)})
-    assert sql(wanted, catalog, wanted.logins) == ["GRANT SHOW VIEW ON `swarmbook\\_declared`.* TO 'report'@'%';"]
+        plan_declared(declared, catalog, {"report": Login(frozenset({"other"}), ED25519)})
+    assert sql(declared, catalog, declared.logins) == ["GRANT SHOW VIEW ON `swarmbook\\_declared`.* TO 'report'@'%';"]
 
 
 @pytest.mark.parametrize(
@@ -149,8 +151,10 @@ def test_a_standby_leaves_the_declarations_to_its_source(
     declare: Declare, standby_of: str, source: str, following: bool, passive: bool
 ) -> None:
     catalog = Catalog(accounts=(Account("etl", managed=True),), source=source, following=following)
-    wanted = declare(catalog, standby_of=standby_of)
-    assert (not sql(wanted, catalog), not failed(wanted, catalog), "report" not in wanted.logins) == (passive,) * 3
+    declared = declare(catalog, standby_of=standby_of)
+    assert (not sql(declared, catalog), not failed(declared, catalog), "report" not in declared.logins) == (
+        passive,
+    ) * 3
 
 
 def test_a_plan_assumes_nothing_about_the_accounts_in_a_backup(open_book: Callable[..., Book]) -> None:
@@ -163,7 +167,7 @@ def test_a_plan_assumes_nothing_about_the_accounts_in_a_backup(open_book: Callab
 
 
 def test_names_follow_a_server_that_stores_them_in_lowercase(declare: Declare) -> None:
-    catalog = replace(DONE, lowercase=True)
+    catalog = replace(UP_TO_DATE, lowercase=True)
     assert sql(declare(catalog, mariadb_database="App"), catalog) == []
 
 
@@ -173,7 +177,7 @@ def read(*rows: list[Any]) -> Catalog | None:
 
 
 def test_the_catalog_is_parsed() -> None:
-    found = read(
+    catalog = read(
         ["account", "app", "%", None, "0"],
         ["account", "etl", "%", True, "1"],
         ["account", "x'y", "%", False, True],
@@ -184,7 +188,7 @@ def test_the_catalog_is_parsed() -> None:
         ["other", "etl", "roles"],
         ["following", "near/galera", 1],
     )
-    assert found == Catalog(
+    assert catalog == Catalog(
         frozenset({"app"}),
         (Account("app"), Account("etl", managed=True, locked=True, definer=True), Account("x'y")),
         {"etl": {"my_shop": SELECT}},
@@ -194,13 +198,13 @@ def test_the_catalog_is_parsed() -> None:
     )
 
 
-def test_an_invalid_privilege_reaches_no_statement() -> None:
+def test_an_invalid_privilege_from_the_server_is_rejected() -> None:
     with raises(Code.ANSWER_REFUSED, "sw1"):
         read(["account", "etl", "%", None, 1], ["grant", "etl", "app", "SELECT; DO 1"])
 
 
 @pytest.mark.parametrize(
-    ("values", "what"),
+    ("values", "message"),
     [
         ({"mariadb_databases": ["MySQL", "my_shop"]}, "reserves"),
         ({"mariadb_users": ["report", "swarmbook_watch"]}, "reserves"),
@@ -212,12 +216,12 @@ def test_an_invalid_privilege_reaches_no_statement() -> None:
         ({"mariadb_grants": ["SELECT", "INSERT on app to app"]}, "in quotes"),
     ],
 )
-def test_mistakes_are_reported(values: dict[str, Any], what: str) -> None:
+def test_invalid_declarations_are_reported(values: dict[str, Any], message: str) -> None:
     (mistake,) = mistakes_in(PARAMS | values)
-    assert what in mistake.what
+    assert message in mistake.what
 
 
-def test_a_password_in_place_of_a_reference_is_refused_and_not_repeated(tmp_path: Path) -> None:
+def test_a_literal_password_is_refused_and_not_echoed(tmp_path: Path) -> None:
     (tmp_path / "p.yaml").write_text("mariadb_users: [etl=Vo4ieghu8eeNgei]\n")
     with raises(Code.PARAMETERS_WRONG, "NAME=env:VARIABLE") as caught:
         load_params(tmp_path / "p.yaml")

@@ -1,4 +1,4 @@
-"""What a run reports of a member that does not start: the reason, also when the next container only points at it."""
+"""Finding why a member does not start, even when later containers only report an unfinished bootstrap."""
 
 from __future__ import annotations
 
@@ -13,38 +13,40 @@ import swarmbook
 from swarmbook.book.book import Book
 from swarmbook.components.galera.exit_log import _UNFINISHED_BOOTSTRAP, exit_reason
 
-WHY = "galera: ERROR: init.d/10-app.sql ended with exit code 1"
-#: As the image's entrypoint says it.
-REFUSES = "galera: ERROR: an earlier bootstrap did not finish. Run phase 07 again"
+REASON = "galera: ERROR: init.d/10-app.sql ended with exit code 1"
+#: As logged by the image's entrypoint.
+UNFINISHED = "galera: ERROR: an earlier bootstrap did not finish. Run phase 07 again"
 
 
-def said_by(logs: dict[str, str]) -> str:
-    """Run the node's part in a shell that has these ended containers, the newest first."""
+def reason_from(logs: dict[str, str]) -> str:
+    """Run exit_reason against a fake ``docker`` that has these exited containers, newest first."""
     docker = f"docker() {{ case $1 in ps) echo '{' '.join(logs)}' | tr ' ' '\\n' ;; logs) for last; do :; done; case $last in "
     docker += "".join(f"{name}) echo '{log}' ;; " for name, log in logs.items()) + "esac ;; esac; }\n"
 
     def run(script: Any, **_: object) -> SimpleNamespace:
-        done = subprocess.run(["sh", "-c", docker + str(script)], capture_output=True, text=True, check=True)
-        return SimpleNamespace(stdout=done.stdout)
+        result = subprocess.run(["sh", "-c", docker + str(script)], capture_output=True, text=True, check=True)
+        return SimpleNamespace(stdout=result.stdout)
 
     params = SimpleNamespace(mariadb_cluster_name="galera")
     return exit_reason(cast(Book, SimpleNamespace(params=params, fleet={"n1": SimpleNamespace(run=run)})), "n1")
 
 
 @pytest.mark.parametrize(
-    ("logs", "said"),
+    ("logs", "expected"),
     [
-        ({"c1": WHY}, WHY),
-        ({"c3": REFUSES, "c2": REFUSES, "c1": WHY}, WHY),
-        ({"c2": WHY, "c1": "galera: an earlier one"}, WHY),
-        ({"c1": REFUSES}, REFUSES),
+        ({"c1": REASON}, REASON),
+        ({"c3": UNFINISHED, "c2": UNFINISHED, "c1": REASON}, REASON),
+        ({"c2": REASON, "c1": "galera: an earlier one"}, REASON),
+        ({"c1": UNFINISHED}, UNFINISHED),
         ({"c1": "nothing that counts"}, "nothing in its log"),
     ],
 )
-def test_the_reason_is_found(logs: dict[str, str], said: str) -> None:
-    assert said_by(logs) == said
+def test_exit_reason_skips_containers_that_only_report_an_unfinished_bootstrap(
+    logs: dict[str, str], expected: str
+) -> None:
+    assert reason_from(logs) == expected
 
 
-def test_the_image_says_it_in_these_words() -> None:
+def test_the_entrypoint_logs_the_expected_unfinished_bootstrap_message() -> None:
     entrypoint = Path(swarmbook.__file__).parent / "agent/bootstrap.py"
     assert _UNFINISHED_BOOTSTRAP in entrypoint.read_text()

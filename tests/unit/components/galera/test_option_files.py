@@ -46,15 +46,15 @@ def params_for(tmp_path: Path, text: str) -> Params:
 
 
 @pytest.mark.parametrize("case", READ)
-def test_read(tmp_path: Path, case: str) -> None:
+def test_a_valid_option_file_is_read_as_mariadb_reads_it(tmp_path: Path, case: str) -> None:
     text, expected = READ[case]
     assert settings_of(params_for(tmp_path, text)).splitlines()[2:] == expected
 
 
 @pytest.mark.parametrize("case", REFUSED)
-def test_refused(tmp_path: Path, case: str) -> None:
-    text, words = REFUSED[case]
-    with raises(Code.SETTINGS_REFUSED, *words):
+def test_an_invalid_option_file_is_refused_with_its_line_and_cause(tmp_path: Path, case: str) -> None:
+    text, details = REFUSED[case]
+    with raises(Code.SETTINGS_REFUSED, *details):
         settings_of(params_for(tmp_path, text))
 
 
@@ -67,7 +67,7 @@ def test_the_shared_socket_is_left_to_the_container(tmp_path: Path) -> None:
     assert settings_of(params_for(tmp_path, "[client-server]\nsocket=/run/a\nport=3306\n")) == settings_of(Params())
 
 
-def test_empty_values_in_the_parameters() -> None:
+def test_an_empty_parameter_value_is_an_empty_string_or_a_flag() -> None:
     params = Params(mariadb_settings=as_entries({"sql_mode": "", "slow_query_log": None}))
     assert settings_of(params).splitlines()[2:] == ["sql_mode=", "slow_query_log"]
 

@@ -1,4 +1,4 @@
-"""The folder of initial scripts: every entry is loaded, or refused with the reason, before anything is founded."""
+"""Init scripts: every entry is either loaded or refused with a reason, before the bootstrap."""
 
 from __future__ import annotations
 
@@ -29,16 +29,16 @@ def put(folder: Path, **files: bytes) -> None:
         (folder / name.replace("__", ".")).write_bytes(content)
 
 
-def test_none_is_wanted() -> None:
+def test_an_empty_setting_means_no_init_scripts() -> None:
     assert initial_scripts("").files == ()
 
 
-def test_every_kind_is_run_in_the_order_of_names(folder: Path) -> None:
+def test_every_supported_script_type_runs_in_name_order(folder: Path) -> None:
     put(folder, b__sql=CREATE, a__SQL=CREATE, c__sql__gz=gzip.compress(CREATE), d__sql__xz=lzma.compress(CREATE))
     put(folder, e__sql__bz2=bz2.compress(CREATE), f__sql__zst=zstandard.compress(CREATE), g__sh=b"echo ok\n")
-    found = initial_scripts(str(folder))
-    assert found.run == ("a.SQL", "b.sql", "c.sql.gz", "d.sql.xz", "e.sql.bz2", "f.sql.zst", "g.sh")
-    assert [path.name for path in found.files] == list(found.run)
+    scripts = initial_scripts(str(folder))
+    assert scripts.run == ("a.SQL", "b.sql", "c.sql.gz", "d.sql.xz", "e.sql.bz2", "f.sql.zst", "g.sh")
+    assert [path.name for path in scripts.files] == list(scripts.run)
 
 
 @pytest.mark.parametrize(
@@ -53,16 +53,16 @@ def test_every_kind_is_run_in_the_order_of_names(folder: Path) -> None:
         b"/*!40101 SET NAMES utf8 */;\nsource load.dump",
     ],
 )
-@pytest.mark.parametrize("pack", [bytes, gzip.compress, lzma.compress, bz2.compress, zstandard.compress])
-def test_what_a_script_sources_goes_with_it(folder: Path, source: bytes, pack: object) -> None:
-    ending = {gzip.compress: ".gz", lzma.compress: ".xz", bz2.compress: ".bz2", zstandard.compress: ".zst"}.get(
-        pack, ""
+@pytest.mark.parametrize("compress", [bytes, gzip.compress, lzma.compress, bz2.compress, zstandard.compress])
+def test_a_sourced_file_is_uploaded_with_its_script(folder: Path, source: bytes, compress: object) -> None:
+    suffix = {gzip.compress: ".gz", lzma.compress: ".xz", bz2.compress: ".bz2", zstandard.compress: ".zst"}.get(
+        compress, ""
     )  # type: ignore[call-overload]
-    (folder / f"all.sql{ending}").write_bytes(pack(source))  # type: ignore[operator]
+    (folder / f"all.sql{suffix}").write_bytes(compress(source))  # type: ignore[operator]
     put(folder, load__dump=b"INSERT INTO t VALUES (1);\n")
-    found = initial_scripts(str(folder))
-    assert [path.name for path in found.files] == [f"all.sql{ending}", "load.dump"]
-    assert found.run == (f"all.sql{ending}",)
+    scripts = initial_scripts(str(folder))
+    assert [path.name for path in scripts.files] == [f"all.sql{suffix}", "load.dump"]
+    assert scripts.run == (f"all.sql{suffix}",)
 
 
 def test_sql_that_another_script_sources_is_not_run_twice(folder: Path) -> None:
@@ -70,7 +70,7 @@ def test_sql_that_another_script_sources_is_not_run_twice(folder: Path) -> None:
     assert initial_scripts(str(folder)).run == ("a.sql",)
 
 
-def test_what_a_script_for_bash_names_goes_with_it(folder: Path) -> None:
+def test_a_file_named_in_a_bash_script_is_uploaded_with_it(folder: Path) -> None:
     put(folder, load__sh=b"tar xf data.tar.gz\n", data__tar__gz=b"...")
     assert [path.name for path in initial_scripts(str(folder)).files] == ["data.tar.gz", "load.sh"]
 
@@ -83,7 +83,7 @@ def test_what_a_script_for_bash_names_goes_with_it(folder: Path) -> None:
         b"INSERT INTO t VALUES ('" + b"x" * 10_000 + b"\nsource of.truth');\n",
     ],
 )
-def test_a_word_in_the_middle_of_a_statement_sources_nothing(folder: Path, sql: bytes) -> None:
+def test_the_word_source_inside_a_statement_is_not_an_include(folder: Path, sql: bytes) -> None:
     put(folder, a__sql=sql)
     assert initial_scripts(str(folder)).run == ("a.sql",)
 
@@ -115,14 +115,14 @@ def test_a_word_in_the_middle_of_a_statement_sources_nothing(folder: Path, sql: 
         ("out.sql", b"\\. /tmp/x.sql\n", "out.sql: reads /tmp/x.sql, which is not in the directory"),
     ],
 )
-def test_what_would_not_be_loaded_is_refused_with_the_reason(folder: Path, name: str, content: bytes, why: str) -> None:
+def test_an_unusable_entry_is_refused_with_its_reason(folder: Path, name: str, content: bytes, why: str) -> None:
     put(folder, a__sql=CREATE)
     (folder / name).write_bytes(content)
     with raises(Code.INIT_SCRIPTS_REFUSED, why, str(folder)):
         initial_scripts(str(folder))
 
 
-def test_everything_that_is_wrong_is_told_at_once(folder: Path) -> None:
+def test_all_unusable_entries_are_reported_together(folder: Path) -> None:
     put(folder, a__sql=CREATE, b__zip=b"")
     (folder / "dump.sql").mkdir()
     (folder / "gone.sql").symlink_to("nowhere")
@@ -145,12 +145,12 @@ def test_a_folder_without_a_script_is_refused(folder: Path) -> None:
     assert initial_scripts(str(folder), look=False).files == ()
 
 
-def test_a_folder_that_is_not_there_is_refused(tmp_path: Path) -> None:
+def test_a_missing_folder_is_refused(tmp_path: Path) -> None:
     with raises(Code.INIT_SCRIPTS_NOT_THERE, "nowhere"):
         initial_scripts(str(tmp_path / "nowhere"), look=False)
 
 
-def test_progress_in_words() -> None:
+def test_progress_shows_the_script_size_time_and_statement() -> None:
     assert str(Progress("a.sql", 1_500_000, 9_000_000, 31, "INSERT INTO t")) == (
         "runs a.sql: 1.5 of 9.0 MB, 31 s, at INSERT INTO t"
     )

@@ -29,14 +29,14 @@ SMALL, LARGE = Machine(3900, 2, 100_000), Machine(64_000, 16, 1_000_000)
         (Machine(8000, 2, 10_000, shared=True), 7, Sizes(128, 96, 128, 2)),
     ],
 )
-def test_sizes(machine: Machine, nodes: int, sizes: Sizes) -> None:
+def test_sizes_follow_the_machines_memory_disk_and_cores(machine: Machine, nodes: int, sizes: Sizes) -> None:
     assert sizes_for(machine, nodes) == sizes
 
 
 @given(st.integers(900, 4_000_000), st.integers(1, 256), st.integers(3000, 10**8), st.integers(1, 100))
 def test_the_sizes_fit_the_machine(memory: int, cores: int, disk: int, nodes: int) -> None:
-    own = sizes_for(Machine(memory, cores, disk), nodes)
-    assert own.buffer_pool_mb <= memory * 0.75 and own.redo_log_mb + own.gcache_mb <= disk / 10
+    dedicated = sizes_for(Machine(memory, cores, disk), nodes)
+    assert dedicated.buffer_pool_mb <= memory * 0.75 and dedicated.redo_log_mb + dedicated.gcache_mb <= disk / 10
     lab = sizes_for(Machine(memory, cores, disk, shared=True), nodes)
     assert lab.buffer_pool_mb == 128 or lab.buffer_pool_mb * nodes <= memory / 2
 
@@ -51,11 +51,11 @@ def test_the_probe_reports_mebibytes() -> None:
     assert machine_of(Params()).answer(answer + "shared\n yes\n", "sw1").shared
 
 
-def settings(made: GaleraStack, node: str) -> dict[str, str]:
+def settings(galera_stack: GaleraStack, node: str) -> dict[str, str]:
     """Return the values that a member's server ends up with."""
-    (name,) = document(made, [node])["configs"]
-    lines = dict(line.split("=", 1) for line in made.settings[name].splitlines()[1:])
-    return lines | {"gcache": made.services[node]["environment"]["GALERA_GCACHE_MB"]}
+    (name,) = document(galera_stack, [node])["configs"]
+    lines = dict(line.split("=", 1) for line in galera_stack.settings[name].splitlines()[1:])
+    return lines | {"gcache": galera_stack.services[node]["environment"]["GALERA_GCACHE_MB"]}
 
 
 def stack(open_book: Callable[..., Book], **params: Any) -> GaleraStack:
@@ -63,30 +63,32 @@ def stack(open_book: Callable[..., Book], **params: Any) -> GaleraStack:
 
 
 def test_the_default_keeps_the_settings_of_existing_clusters(open_book: Callable[..., Book]) -> None:
-    made = stack(open_book)
-    assert list(made.settings.values()) == ["[mariadbd]\ninnodb_buffer_pool_size=128M\ncharacter_set_server=utf8mb4\n"]
-    assert settings(made, "sw3")["gcache"] == "128"
+    galera_stack = stack(open_book)
+    assert list(galera_stack.settings.values()) == [
+        "[mariadbd]\ninnodb_buffer_pool_size=128M\ncharacter_set_server=utf8mb4\n"
+    ]
+    assert settings(galera_stack, "sw3")["gcache"] == "128"
 
 
 def test_each_member_is_sized_from_its_own_node(open_book: Callable[..., Book]) -> None:
-    made = stack(open_book, mariadb_sizing="auto")
-    assert len(made.settings) == 2
-    assert settings(made, "sw1") == {
+    galera_stack = stack(open_book, mariadb_sizing="auto")
+    assert len(galera_stack.settings) == 2
+    assert settings(galera_stack, "sw1") == {
         "innodb_buffer_pool_size": "2048M",
         "innodb_log_file_size": "1024M",
         "wsrep_slave_threads": "4",
         "character_set_server": "utf8mb4",
         "gcache": "2048",
     }
-    assert settings(made, "sw3")["innodb_buffer_pool_size"] == "45056M"
+    assert settings(galera_stack, "sw3")["innodb_buffer_pool_size"] == "45056M"
 
 
 def test_explicit_settings_take_precedence(open_book: Callable[..., Book]) -> None:
-    own = {"mariadb_buffer_pool": "1G", "galera_gcache_mb": 64, "mariadb_settings": ["innodb_log_file_size=200M"]}
-    found = settings(stack(open_book, mariadb_sizing="auto", **own), "sw1")
-    assert [found[name] for name in ("innodb_buffer_pool_size", "gcache", "innodb_log_file_size")] == [
+    explicit = {"mariadb_buffer_pool": "1G", "galera_gcache_mb": 64, "mariadb_settings": ["innodb_log_file_size=200M"]}
+    values = settings(stack(open_book, mariadb_sizing="auto", **explicit), "sw1")
+    assert [values[name] for name in ("innodb_buffer_pool_size", "gcache", "innodb_log_file_size")] == [
         "1G",
         "64",
         "200M",
     ]
-    assert found["wsrep_slave_threads"] == "4"
+    assert values["wsrep_slave_threads"] == "4"

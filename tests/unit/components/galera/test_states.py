@@ -1,4 +1,4 @@
-"""How members' states went: what was seen from outside, and Galera's own word where there is one."""
+"""The timeline of member states, from sampled states and from Galera's log."""
 
 from __future__ import annotations
 
@@ -20,17 +20,19 @@ from swarmbook.state.cluster import Cluster
 NOON = 1795608000.0  # 2026-11-25T12:00:00Z
 
 
-def test_a_log_is_read_as_docker_writes_it() -> None:
+def test_state_changes_are_parsed_from_docker_log_lines() -> None:
     output = """2026-11-25T12:00:01.250000000Z OPEN
 2026-11-25T12:00:01.500000001Z PRIMARY
 2026-11-25T12:00:02.000000000Z JOINER
 2026-11-25T12:00:03.123456789Z DONOR/DESYNCED
 """
-    assert read_shifts(output) == [(NOON + 2.0, "Joiner"), (NOON + 3.123456, "Donor")], "before that it starts"
+    assert read_shifts(output) == [(NOON + 2.0, "Joiner"), (NOON + 3.123456, "Donor")], (
+        "the earlier states are shown as starting"
+    )
     assert read_shifts("") == []
 
 
-def test_founding_and_joining() -> None:
+def test_the_timeline_merges_samples_and_logs_during_bootstrap_and_join() -> None:
     samples = [
         (NOON + 0, "sw1", "not running"), (NOON + 1, "sw1", "starting"), (NOON + 3, "sw1", "Synced"),
         (NOON + 4, "sw2", "starting"), (NOON + 7, "sw2", "starting"), (NOON + 9, "sw2", "Synced"),
@@ -52,8 +54,8 @@ def test_founding_and_joining() -> None:
     ]  # fmt: skip
 
 
-def test_a_member_that_was_there_before() -> None:
-    """It donates, and no one waits for it; another one says nothing, since it stayed as it was."""
+def test_the_timeline_includes_a_donor_that_was_already_running() -> None:
+    """The donor is never sampled. A member without samples or logged changes is left out."""
     samples = [(NOON, "sw3", "starting"), (NOON + 4, "sw3", "Synced")]
     shifts = {
         "sw1": [(NOON - 60, "Synced"), (NOON + 1, "Donor"), (NOON + 2, "Synced")],
@@ -68,10 +70,10 @@ def test_a_member_that_was_there_before() -> None:
         (3, "Synced"),
         (4, "Synced"),
     ]
-    assert "sw2" not in {name for _, name, _ in lanes}, "nothing is known of it"
+    assert "sw2" not in {name for _, name, _ in lanes}, "nothing is known about sw2"
 
 
-def test_without_logs_it_is_as_it_was_seen() -> None:
+def test_the_timeline_uses_the_samples_if_there_are_no_logs() -> None:
     samples = [(NOON, "sw1", "starting"), (NOON + 2, "sw1", "Synced")]
     assert timeline(samples, {}) == [(0, "sw1", "starting"), (2, "sw1", "Synced"), (2, "sw1", "Synced")]
 
@@ -85,31 +87,31 @@ def shown(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("error", "asks"), [(None, True), (WorldError("no"), True), (KeyboardInterrupt(), False)], ids=repr
+    ("error", "reads_logs"), [(None, True), (WorldError("no"), True), (KeyboardInterrupt(), False)], ids=repr
 )
-def test_it_is_drawn_however_the_step_ends_and_nobody_is_asked_after_an_interrupt(
-    home: Path, shown: list[str], error: BaseException | None, asks: bool
+def test_the_timeline_is_always_drawn_but_logs_are_not_read_after_an_interrupt(
+    home: Path, shown: list[str], error: BaseException | None, reads_logs: bool
 ) -> None:
     book = Book("07", Params(), cluster=Cluster("lab"))
     with contextlib.suppress(WorldError, KeyboardInterrupt), show_state_timeline(book):
         book.samples.append((time.time(), "sw1", "starting"))
         if error is not None:
             raise error
-    assert len(shown) == 1 and "starting" in shown[0] and ("Donor" in shown[0]) == asks
+    assert len(shown) == 1 and "starting" in shown[0] and ("Donor" in shown[0]) == reads_logs
 
 
-def test_nothing_is_drawn_where_nobody_was_waited_for(home: Path, shown: list[str]) -> None:
+def test_no_timeline_is_drawn_without_samples(home: Path, shown: list[str]) -> None:
     with show_state_timeline(Book("07", Params(), cluster=Cluster("lab"))):
         pass
     assert shown == []
 
 
-def test_who_founded_has_left_and_no_one_takes_its_place() -> None:
-    """Or the settings of another member would change by it, and it would be restarted for nothing."""
-    serves = Member(data=True, running=True, healthy=True, spec="s", wsrep=Wsrep("Synced", "Primary", True, 2, "u"))
+def test_no_member_replaces_a_bootstrap_node_that_has_left() -> None:
+    """Otherwise that member's specification would change, and it would be restarted unnecessarily."""
+    serving = Member(data=True, running=True, healthy=True, spec="s", wsrep=Wsrep("Synced", "Primary", True, 2, "u"))
     down = Member(data=True, spec="s")
-    assert Galera({"sw2": serves, "sw3": serves}).founder == ""
-    assert Galera({"sw2": down, "sw3": serves}).founder == ""
+    assert Galera({"sw2": serving, "sw3": serving}).founder == ""
+    assert Galera({"sw2": down, "sw3": serving}).founder == ""
     assert Galera({"sw2": down, "sw3": down}).founder == "sw2"
-    assert Galera({"sw2": down, "sw3": replace(serves, used=True)}).founder == "sw3"
+    assert Galera({"sw2": down, "sw3": replace(serving, used=True)}).founder == "sw3"
     assert Galera({"sw2": Member(), "sw3": Member()}).founder == "sw2"

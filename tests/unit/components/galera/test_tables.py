@@ -1,4 +1,4 @@
-"""What 08 says of tables that are not replicated."""
+"""The check for unreplicated tables, and their conversion."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ M, P = Table("app", "m", "MyISAM"), Table("app", "p", "InnoDB")
 
 
 @pytest.mark.parametrize(
-    ("found", "known", "one_writer", "fine", "seen"),
+    ("tables", "accepted", "one_writer", "ok", "expected"),
     [
         ((), [], False, True, "none"),
         ((M, P), [], False, False, "app.m (MyISAM), app.p (no primary key)"),
@@ -28,14 +28,14 @@ M, P = Table("app", "m", "MyISAM"), Table("app", "p", "InnoDB")
         (tuple(Table("app", f"t{n}", "Aria") for n in range(200)), [], True, False, "and 190 or more others"),
     ],
 )
-def test_the_check(found, known, one_writer, fine, seen):
-    check = check_replicated(found, known, one_writer=one_writer)
-    assert check.ok is fine and seen in check.seen
+def test_unreplicated_tables_fail_the_check_unless_accepted(tables, accepted, one_writer, ok, expected):
+    check = check_replicated(tables, accepted, one_writer=one_writer)
+    assert check.ok is ok and expected in check.seen
 
 
 def test_an_interrupted_conversion_fails_the_check():
-    found = tables_of("galera_sw1").answer('rows\n ["app", "m__swarmbook", "InnoDB", true]\n whole\n', "sw1")
-    check = check_replicated(found, [], one_writer=True)
+    tables = tables_of("galera_sw1").answer('rows\n ["app", "m__swarmbook", "InnoDB", true]\n whole\n', "sw1")
+    check = check_replicated(tables, [], one_writer=True)
     assert (check.ok, check.seen) == (False, "app.m (conversion not finished)")
 
 

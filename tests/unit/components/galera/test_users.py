@@ -1,4 +1,4 @@
-"""Who may log in to the database: what is sent, what is read back, and that passwords stay here."""
+"""Database accounts: the generated SQL, parsing the server's accounts, and never sending passwords."""
 
 from __future__ import annotations
 
@@ -33,24 +33,26 @@ CONTAINER = "0123456789ab"
 
 
 @pytest.mark.parametrize(
-    ("plugin", "password", "kept"),
-    [  # what MariaDB 11.8 itself made of them
+    ("plugin", "password", "expected_hash"),
+    [  # hashes computed by MariaDB 11.8
         (ED25519, "foo", "vubFBzIrapbfHct1/J72dnUryz5VS7lA6XHH8sIx4TI"),
         (ED25519, "bar", "pfzkeWMzkTefY1oshXS+/kATeN51M+4jxi3/cbyTd10"),
         (NATIVE, "password", "*2470C0C06DEE42FD1618BB99005ADCA2EC9D1E19"),
     ],
 )
-def test_a_password_is_kept_as_the_server_keeps_it(plugin: str, password: str, kept: str) -> None:
-    assert password_hash(plugin, Secret("p", password)) == kept
-    assert kept not in mask(f"IDENTIFIED VIA {plugin} USING '{kept}'"), "an offline guess could be tried on it"
+def test_password_hashes_match_the_servers_and_are_masked(plugin: str, password: str, expected_hash: str) -> None:
+    assert password_hash(plugin, Secret("p", password)) == expected_hash
+    assert expected_hash not in mask(f"IDENTIFIED VIA {plugin} USING '{expected_hash}'"), (
+        "a leaked hash would allow offline guessing"
+    )
 
 
 def answer(*rows: str, end: str = "whole") -> str:
     return "".join([f"container\n {CONTAINER}\nlogins\n", *(f" {row}\n" for row in rows), f" {end}\n" if end else ""])
 
 
-#: As MariaDB 11.8 wrote them.
-TWO = (
+#: Captured from MariaDB 11.8.
+TWO_PASSWORDS = (
     '{"name": "app", "priv": {"access":0,"version_id":110809,"plugin":"ed25519","authentication_string":"AAA","auth_or":[{"plugin":"ed25519","authentication_string":"BBB"},{}],'
     '"ssl_type":1,"ssl_cipher":"","x509_issuer":"","x509_subject":"","password_last_changed":1795789806}}'
 )
@@ -60,27 +62,27 @@ OPEN = '{"name": "app", "priv": {"access":0,"plugin":"mysql_native_password","au
 
 
 @pytest.mark.parametrize(
-    ("row", "name", "login", "words"),
+    ("row", "name", "login", "description"),
     [
-        (TWO, "app", Login(frozenset({"AAA", "BBB"}), ED25519), "ed25519, over TLS"),
+        (TWO_PASSWORDS, "app", Login(frozenset({"AAA", "BBB"}), ED25519), "ed25519, over TLS"),
         (BY_CERTIFICATE, "swarmbook", Login(subject="/CN=operator"), "a certificate of /CN=operator"),
         (LOCKED, "app", Login(frozenset({"invalid"}), NATIVE, locked=True), "nothing"),
         (OPEN, "app", Login(tls=False), "anyone, also without TLS"),
     ],
 )
-def test_what_a_member_says_is_read(row: str, name: str, login: Login, words: str) -> None:
-    seen = logins_of("galera_sw1", [name], "/CN=galera.").answer(answer(row), "sw1")
-    assert seen is not None and seen.there == {name: login} and seen.container == CONTAINER
-    assert seen.there[name].words == words
+def test_accounts_are_parsed_from_global_priv(row: str, name: str, login: Login, description: str) -> None:
+    result = logins_of("galera_sw1", [name], "/CN=galera.").answer(answer(row), "sw1")
+    assert result is not None and result.there == {name: login} and result.container == CONTAINER
+    assert result.there[name].words == description
 
 
-@pytest.mark.parametrize("said", ["", f"container\n {CONTAINER}\nlogins\n", answer(TWO, end="")])
-def test_a_member_that_does_not_answer_to_the_end_says_nothing(said: str) -> None:
-    assert logins_of("galera_sw1", ["app"], "/CN=galera.").answer(said, "sw1") is None
+@pytest.mark.parametrize("output", ["", f"container\n {CONTAINER}\nlogins\n", answer(TWO_PASSWORDS, end="")])
+def test_incomplete_output_gives_no_accounts(output: str) -> None:
+    assert logins_of("galera_sw1", ["app"], "/CN=galera.").answer(output, "sw1") is None
 
 
 @pytest.mark.parametrize("name", ["x'@'%'; DROP DATABASE app; -- ", "a b", "", "Å", "x\\ny", "A" * 40])
-def test_a_name_that_a_member_made_up_reaches_no_statement(name: str) -> None:
+def test_an_invalid_account_name_from_the_server_is_rejected(name: str) -> None:
     row = json.dumps({"name": name, "priv": {"ssl_type": 3, "x509_subject": "/CN=galera.x"}})
     with raises(Code.ANSWER_REFUSED, "sw1"):
         logins_of("galera_sw1", ["app"], "/CN=galera.").answer(answer(row), "sw1")
@@ -91,17 +93,19 @@ def serving(logins: Mapping[str, Login]) -> Logins:
     return Logins(CONTAINER, logins, catalog=Catalog(frozenset({"app"}), grants={"app": {"app": PRIVILEGES}}))
 
 
-def wanted_by(book: Book) -> dict[str, Login]:
+def desired_logins(book: Book) -> dict[str, Login]:
     return dict(accounts.want(book, Logins("", {})).logins)
 
 
-def test_the_statements_make_what_is_wanted_and_read_the_same_again(open_book: Callable[..., Book]) -> None:
+def test_account_statements_create_the_accounts_without_sending_passwords(open_book: Callable[..., Book]) -> None:
     book = open_book("07", mariadb_user="my_app", mariadb_database="my_app", mariadb_admin="dba")
-    made = wanted_by(book)
-    sql = account_statements(made, ["root"])
+    logins = desired_logins(book)
+    sql = account_statements(logins, ["root"])
     assert sql.splitlines()[0] == "DROP USER IF EXISTS 'root'@'%';"
     assert f"CREATE USER IF NOT EXISTS '{VERIFIER}'@'%' IDENTIFIED BY '' REQUIRE SUBJECT '/CN=operator';" in sql
-    assert "GRANT ALL PRIVILEGES ON `swarmbook\\_verify`.* TO 'swarmbook'@'%';" in sql, "and on nothing else"
+    assert "GRANT ALL PRIVILEGES ON `swarmbook\\_verify`.* TO 'swarmbook'@'%';" in sql, (
+        "the verifier has privileges on its own schema only"
+    )
     assert "TO 'my_app'" not in sql, "setting a password leaves the grants unchanged"
     assert "ALTER USER 'dba'@'%' IDENTIFIED BY '' REQUIRE SUBJECT '/CN=galera.dba' ACCOUNT UNLOCK;" in sql
     assert "GRANT ALL PRIVILEGES ON *.* TO 'dba'@'%' WITH GRANT OPTION;" in sql and sql.count("*.*") == 1
@@ -109,16 +113,16 @@ def test_the_statements_make_what_is_wanted_and_read_the_same_again(open_book: C
     assert password not in sql and password_hash(ED25519, Secret("p", password)) in sql
 
 
-def test_what_is_as_wanted_is_left_alone(open_book: Callable[..., Book]) -> None:
+def test_matching_accounts_need_no_changes(open_book: Callable[..., Book]) -> None:
     book = open_book("07")
-    wanted = accounts.want(book, Logins("", {}))
-    assert [change.action for change in accounts.plan(wanted, serving({}))] == [Action.LOGIN] * 2
-    as_wanted = serving(wanted.logins)
-    assert accounts.plan(wanted, as_wanted) == [] and all(check.ok for check in accounts.verify(wanted, as_wanted))
+    desired = accounts.want(book, Logins("", {}))
+    assert [change.action for change in accounts.plan(desired, serving({}))] == [Action.LOGIN] * 2
+    matching = serving(desired.logins)
+    assert accounts.plan(desired, matching) == [] and all(check.ok for check in accounts.verify(desired, matching))
 
 
 @pytest.mark.parametrize(
-    ("there", "seen"),
+    ("existing", "expected"),
     [
         ({}, "no such login"),
         ({"app": Login(frozenset({"other"}), ED25519)}, "another password"),
@@ -126,63 +130,67 @@ def test_what_is_as_wanted_is_left_alone(open_book: Callable[..., Book]) -> None
         ({"app": Login(tls=False)}, "anyone, also without TLS"),
     ],
 )
-def test_what_is_not_as_wanted_is_mended_and_said(
-    open_book: Callable[..., Book], there: dict[str, Login], seen: str
+def test_a_drifted_account_is_reported_and_corrected(
+    open_book: Callable[..., Book], existing: dict[str, Login], expected: str
 ) -> None:
     book = open_book("07")
-    wanted = accounts.want(book, Logins("", {}))
-    now = serving({**wanted.logins, **{"app": there.get("app")}} if there else {VERIFIER: wanted.logins[VERIFIER]})  # type: ignore[dict-item]
-    assert [change.things for change in accounts.plan(wanted, now)] == [("app", "ed25519, over TLS")]
-    assert [check.seen for check in accounts.verify(wanted, now) if not check.ok] == [seen]
+    desired = accounts.want(book, Logins("", {}))
+    current = serving(
+        {**desired.logins, **{"app": existing.get("app")}} if existing else {VERIFIER: desired.logins[VERIFIER]}
+    )  # type: ignore[dict-item]
+    assert [change.things for change in accounts.plan(desired, current)] == [("app", "ed25519, over TLS")]
+    assert [check.seen for check in accounts.verify(desired, current) if not check.ok] == [expected]
 
 
-def test_root_is_taken_off_the_network(open_book: Callable[..., Book]) -> None:
+def test_the_network_login_of_root_is_removed(open_book: Callable[..., Book]) -> None:
     book = open_book("07")
-    wanted = accounts.want(book, Logins("", {}))
-    before = serving({**wanted.logins, "root": Login(frozenset({"*A"}), NATIVE)})
-    assert [(c.action, c.things) for c in accounts.plan(wanted, before)] == [(Action.REMOVE_LOGIN, ("root",))]
-    assert [check.seen for check in accounts.verify(wanted, before) if not check.ok] == ["root"]
+    desired = accounts.want(book, Logins("", {}))
+    before = serving({**desired.logins, "root": Login(frozenset({"*A"}), NATIVE)})
+    assert [(c.action, c.things) for c in accounts.plan(desired, before)] == [(Action.REMOVE_LOGIN, ("root",))]
+    assert [check.seen for check in accounts.verify(desired, before) if not check.ok] == ["root"]
 
 
-def test_an_administrator_who_is_wanted_no_more_is_removed_and_another_clusters_stays(
+def test_a_former_administrator_is_removed_but_another_clusters_is_kept(
     open_book: Callable[..., Book],
 ) -> None:
     book = open_book("07", mariadb_admin="new")
     accounts.want(book, Logins("", {}))
-    wanted = accounts.want(book, Logins("", {}))
+    desired = accounts.want(book, Logins("", {}))
     old, theirs = Login(subject="/CN=galera.old"), Login(subject="/CN=shop.dba")
-    before = serving({**wanted.logins, "old": old, "dba": theirs})
-    assert [(c.action, c.things) for c in accounts.plan(wanted, before)] == [(Action.REMOVE_LOGIN, ("old",))]
-    assert [check.seen for check in accounts.verify(wanted, before) if not check.ok] == ["old"]
+    before = serving({**desired.logins, "old": old, "dba": theirs})
+    assert [(c.action, c.things) for c in accounts.plan(desired, before)] == [(Action.REMOVE_LOGIN, ("old",))]
+    assert [check.seen for check in accounts.verify(desired, before) if not check.ok] == ["old"]
 
 
-def test_an_administrators_certificate_is_renewed_though_nothing_else_is_to_be_done(
+def test_an_expiring_administrator_certificate_is_renewed_on_its_own(
     open_book: Callable[..., Book],
 ) -> None:
     book = open_book("07", mariadb_admin="dba")
-    wanted = accounts.want(book, Logins("", {}))
-    as_wanted = serving(wanted.logins)
-    assert accounts.plan(accounts.want(book, as_wanted), as_wanted) == []
-    left, never = timedelta(days=9), timedelta(days=-99)
+    desired = accounts.want(book, Logins("", {}))
+    matching = serving(desired.logins)
+    assert accounts.plan(accounts.want(book, matching), matching) == []
+    remaining, never = timedelta(days=9), timedelta(days=-99)
     (book.cluster.pki_folder / "database" / "galera.dba.pem").unlink()
-    book.authority(Purpose.DATABASE).leaf("galera.dba", ["galera.dba"], KeyUsage.CLIENT, life=left, renew=never)
-    changes = accounts.plan(accounts.want(book, as_wanted), as_wanted)
+    book.authority(Purpose.DATABASE).leaf("galera.dba", ["galera.dba"], KeyUsage.CLIENT, life=remaining, renew=never)
+    changes = accounts.plan(accounts.want(book, matching), matching)
     assert [(change.action, change.things) for change in changes] == [(Action.ISSUE, ("galera.dba",))]
 
 
-def test_a_password_that_was_replaced_lets_in_beside_the_new_one(open_book: Callable[..., Book]) -> None:
+def test_a_replaced_password_stays_valid_alongside_the_new_one(open_book: Callable[..., Book]) -> None:
     book = open_book("07")
     book.cluster.secret("galera-password")
     (book.cluster.secrets_folder / "galera-password.earlier").write_text("the one before\n")
-    login = wanted_by(book)["app"]
+    login = desired_logins(book)["app"]
     assert len(login.hashes) == 2
     sql = account_statements({"app": login}, [])
     earlier = password_hash(ED25519, Secret("p", "the one before"))
     assert sql.splitlines()[1].count(f"{ED25519} USING '") == 2
-    assert f"{ED25519} USING '{earlier}' OR {ED25519} USING '{login.last}' REQUIRE SSL" in sql, "some clients try once"
+    assert f"{ED25519} USING '{earlier}' OR {ED25519} USING '{login.last}' REQUIRE SSL" in sql, (
+        "some clients try only the first hash"
+    )
 
 
-def test_roots_password_is_a_parameter_of_earlier_versions(tmp_path: object) -> None:
+def test_the_root_password_parameter_is_refused_except_in_old_records(tmp_path: object) -> None:
     file = tmp_path / "old.yaml"  # type: ignore[operator]
     file.write_text("mariadb_root_password: generate\n")
     with raises(Code.PARAMETERS_WRONG) as caught:

@@ -1,4 +1,4 @@
-"""For whom `recover` waits before it decides."""
+"""Which members `swarmbook recover` waits for before it decides."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from swarmbook.phases.recovery.decide import MemberState, Position
 CRASHED = MemberState(data=True, position=Position("a", 7), view=3)
 
 
-def test_a_member_that_cannot_read_its_data_is_asked_until_it_says_so_and_no_longer() -> None:
-    """The others of its view cannot go on without it either, so they are given no time for that."""
+def test_waiting_ends_once_a_member_reports_unreadable_data() -> None:
+    """The other members cannot resume without it, so they get no time to do so."""
     starting, unreadable = MemberState(data=True, view=3), MemberState(data=True, view=3, unreadable=True)
-    looks = [{"sw1": CRASHED, "sw2": CRASHED, "sw3": third} for third in (starting, unreadable)]
-    fleet = Mock(hosts=list(looks[0]), each=Mock(side_effect=looks))
+    polls = [{"sw1": CRASHED, "sw2": CRASHED, "sw3": third} for third in (starting, unreadable)]
+    fleet = Mock(hosts=list(polls[0]), each=Mock(side_effect=polls))
     book: Any = SimpleNamespace(params=Params(), fleet=fleet)
-    assert look_around(book) == looks[-1]
+    assert look_around(book) == polls[-1]

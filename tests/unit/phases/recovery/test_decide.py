@@ -1,4 +1,4 @@
-"""Which member `swarmbook recover` chooses, in every combination of states. test_simulator.py covers whole histories."""
+"""Which member `swarmbook recover` chooses in each combination of states. test_simulator.py covers whole histories."""
 
 from __future__ import annotations
 
@@ -31,17 +31,17 @@ def stopped(seqno: int, uuid: str = A) -> MemberState:
 
 UNREACHED = MemberState(reached=False)
 EMPTY = MemberState()
-BROKEN_OFF = MemberState(data=True, broken_off=True)
-WAS_AT_30 = replace(BROKEN_OFF, before=Position(A, 30))
-UNSURE = MemberState(data=True, view=3)
+INCOMPLETE_TRANSFER = MemberState(data=True, broken_off=True)
+WAS_AT_30 = replace(INCOMPLETE_TRANSFER, before=Position(A, 30))
+UNKNOWN_POSITION = MemberState(data=True, view=3)
 
 
-#: sw1 was away at 33 when the others went on from 23; they got to 25, and then all failed.
+#: sw1 was down at 33 when the others continued from 23. They reached 25, and then all members failed.
 FORK = (Position(A, 23), "19")
 FORKED = {"sw1": crashed(33), "sw2": replace(crashed(25), forks=(FORK,)), "sw3": replace(crashed(25), forks=(FORK,))}
 
 
-def test_the_highest_number_does_not_decide_between_two_branches() -> None:
+def test_recovery_refuses_diverged_histories_despite_a_highest_seqno() -> None:
     assert "sw1 and sw2 have different histories after 23" in decide(FORKED, {}).refused
     for name, others in (("sw1", {"sw2": None, "sw3": None}), ("sw2", {"sw1": None, "sw3": None})):
         verdict = overrule(FORKED, {}, name)
@@ -57,7 +57,7 @@ def test_the_highest_number_does_not_decide_between_two_branches() -> None:
         pytest.param({name: replace(crashed(23), forks=(FORK,)) for name in ("sw2", "sw3")}, "sw1", id="they never went on"),
     ],
 )  # fmt: skip
-def test_a_fork_that_parts_no_one_is_no_reason_to_refuse(other: dict[str, MemberState], chosen: str) -> None:
+def test_a_fork_that_separates_no_members_does_not_block_recovery(other: dict[str, MemberState], chosen: str) -> None:
     assert decide(FORKED | other, {}).chosen == chosen
 
 
@@ -65,14 +65,14 @@ def test_a_fork_that_parts_no_one_is_no_reason_to_refuse(other: dict[str, Member
 
 
 def every_member() -> Iterator[MemberState]:
-    yield from (UNREACHED, EMPTY, BROKEN_OFF, UNSURE)
+    yield from (UNREACHED, EMPTY, INCOMPLETE_TRANSFER, UNKNOWN_POSITION)
     for uuid, seqno in itertools.product((A, B), (5, 6, 9)):
-        place = MemberState(data=True, position=Position(uuid, seqno))
-        yield place
-        yield replace(place, unsafe=True)
-        yield replace(place, survives=True)
-        yield replace(BROKEN_OFF, before=place.position)
-        yield replace(place, serves=True)
+        member = MemberState(data=True, position=Position(uuid, seqno))
+        yield member
+        yield replace(member, unsafe=True)
+        yield replace(member, survives=True)
+        yield replace(INCOMPLETE_TRANSFER, before=member.position)
+        yield replace(member, serves=True)
 
 
 KNOWN: tuple[Mapping[str, Position], ...] = (
@@ -83,20 +83,22 @@ KNOWN: tuple[Mapping[str, Position], ...] = (
 )
 
 
-def harms(members: Mapping[str, MemberState], known: Mapping[str, Position], chosen: str) -> str:
-    """Say what is wrong with a choice, in other words than the code under test has: empty for nothing."""
+def unsafe_reason(members: Mapping[str, MemberState], known: Mapping[str, Position], chosen: str) -> str:
+    """Return why a choice is unsafe, or an empty string. Written independently of the code under test."""
     if any(each.serves for each in members.values()):
         return "a second cluster beside one that serves"
-    own = members[chosen].position
-    if own is None or members[chosen].unsafe:
+    chosen_position = members[chosen].position
+    if chosen_position is None or members[chosen].unsafe:
         return "it holds nothing that is safe"
     for name, each in members.items():
-        place = each.position or each.before
-        if place is None:
+        position = each.position or each.before
+        if position is None:
             return f"{name} may have anything"
-        if place.uuid != own.uuid or place.seqno > own.seqno:
+        if position.uuid != chosen_position.uuid or position.seqno > chosen_position.seqno:
             return f"{name} has more, or another history"
-    if any(place.uuid != own.uuid or place.seqno > own.seqno for place in known.values()):
+    if any(
+        position.uuid != chosen_position.uuid or position.seqno > chosen_position.seqno for position in known.values()
+    ):
         return "the cluster was further once"
     return ""
 
@@ -108,10 +110,10 @@ def test_no_state_of_three_members_is_decided_wrongly() -> None:
             members = dict(zip(("sw1", "sw2", "sw3"), states, strict=True))
             verdict = decide(members, known)
             tried += 1
-            right = [name for name in members if not harms(members, known, name)]
+            safe = [name for name in members if not unsafe_reason(members, known, name)]
             if verdict.chosen:
                 decided += 1
-                assert not harms(members, known, verdict.chosen), (members, known, verdict)
+                assert not unsafe_reason(members, known, verdict.chosen), (members, known, verdict)
                 assert not verdict.refused and verdict.loss is None
             else:
                 assert (
@@ -119,25 +121,30 @@ def test_no_state_of_three_members_is_decided_wrongly() -> None:
                     or any(each.serves for each in states)
                     or not any(each.data or not each.reached for each in states)
                 ), (members, known, verdict)
-                assert not right, f"refused for nothing: {members}, {known}, {verdict}"
+                assert not safe, f"refused although a safe choice exists: {members}, {known}, {verdict}"
     assert tried >= 100_000 and decided > 1_000, (tried, decided)
 
 
-# -- what others met --------------------------------------------------------------------------------------------------
+# -- incidents reported in other projects -----------------------------------------------------------------------------
 
-REPLAYED = [
-    # The one with safe_to_bootstrap is empty: an empty cluster was founded, and the others' data thrown away.
-    ("mariadb-operator 1701", {"sw1": BROKEN_OFF, "sw2": crashed(812), "sw3": crashed(812)}, {}, ""),
-    # One member fewer after a time-out.
+INCIDENTS = [
+    # The member with safe_to_bootstrap was empty, so an empty cluster replaced the others' data.
+    ("mariadb-operator 1701", {"sw1": INCOMPLETE_TRANSFER, "sw2": crashed(812), "sw3": crashed(812)}, {}, ""),
+    # One member was ignored after a timeout.
     ("mariadb-operator 1108", {"sw1": stopped(97), "sw2": UNREACHED, "sw3": stopped(90)}, {}, ""),
-    # "did not stop cleanly" was read as -1, so a clean stop long ago won.
+    # An unclean stop was read as -1, so a member that had stopped cleanly long ago won.
     ("mariadb-operator 1626", {"sw1": stopped(40), "sw2": crashed(63), "sw3": crashed(61)}, {}, "sw2"),
-    # No one has a history.
-    ("mariadb-operator 959", {"sw1": BROKEN_OFF, "sw2": BROKEN_OFF, "sw3": BROKEN_OFF}, {}, ""),
-    # The second crash: all positions are behind that of the first recovery.
+    # No member has a history.
+    (
+        "mariadb-operator 959",
+        {"sw1": INCOMPLETE_TRANSFER, "sw2": INCOMPLETE_TRANSFER, "sw3": INCOMPLETE_TRANSFER},
+        {},
+        "",
+    ),
+    # After a second crash, all positions are behind that of the first recovery.
     ("K8SPXC-1828", {"sw1": crashed(91), "sw2": crashed(88), "sw3": crashed(89)}, {"sw3": Position(A, 102)}, ""),
     ("K8SPXC-1828, the first crash", {"sw1": crashed(100), "sw2": crashed(97), "sw3": crashed(102)}, {}, "sw3"),
-    # Of members that crashed, the file says -1: compared with that, any clean stop was the most advanced.
+    # grastate.dat holds -1 after a crash, so any cleanly stopped member appeared to be the most advanced.
     ("Kolla LP 1682153", {"sw1": crashed(500), "sw2": stopped(420), "sw3": crashed(499)}, {}, "sw1"),
     ("another cluster's disk", {"sw1": crashed(500), "sw2": crashed(9000, B), "sw3": crashed(499)}, {}, ""),
     (
@@ -147,23 +154,30 @@ REPLAYED = [
         "",
     ),
     ("an empty disk that no run has seen", {"sw1": crashed(5), "sw2": EMPTY}, {"sw1": Position(A, 5)}, ""),
-    ("a new member's first transfer", {"sw1": crashed(5), "sw2": replace(BROKEN_OFF, before=NOTHING)}, {}, "sw1"),
+    (
+        "a new member's first transfer",
+        {"sw1": crashed(5), "sw2": replace(INCOMPLETE_TRANSFER, before=NOTHING)},
+        {},
+        "sw1",
+    ),
 ]
 
 
 @pytest.mark.parametrize(
-    ("members", "known", "chosen"), [case[1:] for case in REPLAYED], ids=[case[0] for case in REPLAYED]
+    ("members", "known", "chosen"), [case[1:] for case in INCIDENTS], ids=[case[0] for case in INCIDENTS]
 )
-def test_what_others_met(members: Mapping[str, MemberState], known: Mapping[str, Position], chosen: str) -> None:
+def test_incidents_from_other_projects_are_decided_safely(
+    members: Mapping[str, MemberState], known: Mapping[str, Position], chosen: str
+) -> None:
     verdict = decide(members, known)
     assert verdict.chosen == chosen
     assert bool(verdict.refused) == (not chosen)
 
 
-# -- by hand ------------------------------------------------------------------------------------------------------------
+# -- an operator's choice -----------------------------------------------------------------------------------------------
 
 
-def test_what_a_choice_costs_is_counted() -> None:
+def test_loss_of_counts_the_transactions_that_a_choice_discards() -> None:
     members = {"sw1": crashed(40), "sw2": crashed(57), "sw3": WAS_AT_30}
     assert loss_of(members, {}, "sw2") == Loss(0, "no other member is ahead")
     assert loss_of(members, {}, "sw1").transactions == 17
@@ -171,16 +185,16 @@ def test_what_a_choice_costs_is_counted() -> None:
     assert loss_of({**members, "sw3": crashed(9, B)}, {}, "sw2").transactions is None
     assert loss_of({"sw1": crashed(40)}, {"sw1": Position(A, 50)}, "sw1").transactions == 10
     assert loss_of({"sw1": crashed(40), "sw2": EMPTY}, {"sw2": Position(A, 44)}, "sw1").transactions is None
-    # What was recorded of a member that is behind it by now, or holds nothing that counts, is lost all the same.
+    # Recorded positions count as lost even if their member is now behind them or has no usable data.
     behind = {"sw1": crashed(91), "sw2": crashed(88), "sw3": WAS_AT_30}
     assert loss_of(behind, {"sw2": Position(A, 102)}, "sw1").transactions == 11
     assert loss_of(behind, {"sw3": Position(A, 97)}, "sw1").transactions == 6
     assert loss_of(behind, {"sw2": Position(B, 2)}, "sw1").transactions is None
 
 
-@pytest.mark.parametrize("other", [UNSURE, UNREACHED])
+@pytest.mark.parametrize("other", [UNKNOWN_POSITION, UNREACHED])
 @pytest.mark.parametrize("recorded", [30, 44])
-def test_what_was_recorded_of_a_member_is_only_the_least_that_it_holds(other: MemberState, recorded: int) -> None:
+def test_a_recorded_position_does_not_bound_the_loss_of_an_unknown_member(other: MemberState, recorded: int) -> None:
     loss = loss_of({"sw1": crashed(40), "sw2": other}, {"sw2": Position(A, recorded)}, "sw1")
     assert loss.transactions is None
     assert "the position of sw2 is unknown" in loss.why
@@ -189,7 +203,7 @@ def test_what_was_recorded_of_a_member_is_only_the_least_that_it_holds(other: Me
 @given(
     st.lists(st.sampled_from(list(every_member())), min_size=1, max_size=4), st.sampled_from(KNOWN), st.integers(0, 3)
 )
-def test_no_overruling_founds_beside_one_that_serves_or_on_nothing(
+def test_a_forced_choice_never_bootstraps_unsafely_or_understates_the_loss(
     states: list[MemberState], known: Mapping[str, Position], at: int
 ) -> None:
     members = {f"sw{number + 1}": each for number, each in enumerate(states)}
@@ -199,27 +213,29 @@ def test_no_overruling_founds_beside_one_that_serves_or_on_nothing(
         assert not verdict.chosen
     if verdict.chosen:
         assert verdict.chosen == name and members[name].position is not None and not members[name].broken_off
-        if harms(members, known, name):
+        if unsafe_reason(members, known, name):
             assert verdict.loss is not None
         if verdict.loss is not None and verdict.loss.transactions is not None:
-            own = members[name].position
-            assert own is not None
+            chosen_position = members[name].position
+            assert chosen_position is not None
             assert all(
-                each.position is None or each.position.seqno - own.seqno <= verdict.loss.transactions
+                each.position is None or each.position.seqno - chosen_position.seqno <= verdict.loss.transactions
                 for each in states
-                if each.position is not None and each.position.uuid == own.uuid
+                if each.position is not None and each.position.uuid == chosen_position.uuid
             )
-            assert all(place.seqno - own.seqno <= verdict.loss.transactions for place in known.values())
-            assert all(place.uuid == own.uuid for place in known.values())
+            assert all(
+                position.seqno - chosen_position.seqno <= verdict.loss.transactions for position in known.values()
+            )
+            assert all(position.uuid == chosen_position.uuid for position in known.values())
 
 
 STEP = Recover()
 
 
-def test_what_is_planned() -> None:
+def test_the_plan_bootstraps_the_chosen_member_and_rejoins_the_others() -> None:
     members = {"sw1": crashed(40), "sw2": crashed(57), "sw3": WAS_AT_30}
-    by_hand = overrule(members, {}, "sw1")
-    changes = STEP.plan(by_hand, Outage(members))
+    forced = overrule(members, {}, "sw1")
+    changes = STEP.plan(forced, Outage(members))
     assert changes == [
         Change("sw1", Action.RECOVER, (f"{A}:40", "stopped", "17"), Word.LOSE),
         Change("sw2", Action.REJOIN, ("all",)),
@@ -229,30 +245,30 @@ def test_what_is_planned() -> None:
     assert sentence(changes[0]).startswith(
         f"cluster bootstrapped at {A}:40; lost: 17 transactions (chosen by the operator"
     )
-    sure = {"sw1": crashed(40), "sw2": replace(crashed(40), survives=True)}
-    assert STEP.plan(decide(sure, {}), Outage(sure)) == [
+    equal = {"sw1": crashed(40), "sw2": replace(crashed(40), survives=True)}
+    assert STEP.plan(decide(equal, {}), Outage(equal)) == [
         Change("sw2", Action.RECOVER, (f"{A}:40", "living")),
         Change("sw1", Action.REJOIN, ("0",)),
     ]
     assert STEP.plan(Verdict(why="sw1 serves"), Outage({"sw1": MemberState(serves=True)})) == []
-    coming = {
+    joining = {
         "sw1": MemberState(serves=True),
         "sw2": MemberState(data=True),
         "sw3": MemberState(reached=False),
         "sw4": MemberState(),
     }
-    (only,) = STEP.plan(Verdict(why="sw1 serves"), Outage(coming))
-    assert (only.host, only.action) == ("sw2", Action.AWAIT_MEMBER), "an earlier run has decided, and was ended"
+    (only,) = STEP.plan(Verdict(why="sw1 serves"), Outage(joining))
+    assert (only.host, only.action) == ("sw2", Action.AWAIT_MEMBER), "an interrupted run has already bootstrapped"
 
 
-def test_a_refusal_says_what_a_person_needs() -> None:
+def test_a_refusal_lists_the_positions_and_the_operators_options() -> None:
     members = {"sw1": crashed(40), "sw2": crashed(57), "sw3": UNREACHED}
     with pytest.raises(WorldError) as caught:
         STEP.plan(decide(members, {}), Outage(members))
-    said = str(caught.value)
+    message = str(caught.value)
     assert caught.value.code is Code.RECOVERY_UNDECIDED
-    for words in (f"{A}:40", f"{A}:57", "sw3: its node is unreachable", "sw1 would lose", "--member NODE"):
-        assert words in said, said
+    for detail in (f"{A}:40", f"{A}:57", "sw3: its node is unreachable", "sw1 would lose", "--member NODE"):
+        assert detail in message, message
 
 
 def test_the_checks_pass_once_every_member_serves() -> None:
