@@ -14,7 +14,6 @@ import pytest
 
 from swarmbook.api.selection import selected
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.components.endpoint import switch
 from swarmbook.components.endpoint.haproxy import haproxy_cfg
 from swarmbook.components.firewall.ports import Users, wanted_ports
@@ -157,9 +156,8 @@ def test_a_switchover_fails_at_once_if_another_member_becomes_the_writer(monkeyp
     polls = iter([statuses("sw1", 4), statuses("sw1", 4), statuses("sw3", 6)])
     monkeypatch.setattr(switch, "ask_agents", lambda *_, **__: next(polls))
     book = SimpleNamespace(params=Params(), cluster=SimpleNamespace(name="lab"), fleet=MagicMock())
-    with pytest.raises(WorldError, match="the member on sw3 became the writer instead") as caught:
+    with raises(Code.UNEXPECTED, "sw3: writer, Synced, term 6", "swarmbook logs PARAMS sw2"):
         switch.switch_writer(cast("Book", book), "sw2")
-    assert "term 6" in str(caught.value) and not isinstance(caught.value, WaitTimeout)
 
 
 def test_a_cancelled_switchover_fails_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -175,7 +173,7 @@ def test_a_cancelled_switchover_fails_at_once(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr(switch, "ask_agents", lambda *_, **__: next(polls))
     monkeypatch.setattr(switch, "_STATUS_DELAY_S", -1.0)
     book = SimpleNamespace(params=Params(), cluster=SimpleNamespace(name="lab"), fleet=MagicMock())
-    with raises(Code.WRITER_NOT_SYNCED, "the switchover was cancelled"):
+    with raises(Code.WRITER_NOT_SYNCED, "swarmbook logs PARAMS sw1 sw2"):
         switch.switch_writer(cast("Book", book), "sw2")
 
 

@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.components.galera.agents import AgentStatus, Replica
 from swarmbook.components.galera.replication_source import Source, gtid_number, replication_login
 from swarmbook.components.galera.users import Login
@@ -81,7 +80,7 @@ def test_a_fresh_standby_begins_where_its_backup_ends() -> None:
     ],
 )
 def test_a_standby_that_is_not_a_copy_of_its_source_is_refused(state: Pair, why: str) -> None:
-    with pytest.raises(WorldError, match=why):
+    with raises(Code.STANDBY_NOT_SEEDED, why):
         Follow().plan(desired(), state)
 
 
@@ -107,7 +106,7 @@ def test_a_standby_that_already_replicates_changes_only_if_the_hosts_change() ->
     assert Follow().plan(same, pair(row=row, upstream=None)) == [], "an unreachable source may come back"
     moved = Follow().plan(replace(same, row=replace(same.row, hosts="10.0.0.9:3306")), pair(row=row))
     assert [change.action for change in moved] == [Action.FOLLOW]
-    with pytest.raises(WorldError, match="none of its members is serving"):
+    with raises(Code.STANDBY_CANNOT_READ, "swarmbook status far.yaml"):
         Follow().plan(same, pair(upstream=None))
     assert Follow().plan(desired("lost"), pair(row=row, upstream=None)) == []
 
@@ -127,12 +126,12 @@ def test_a_switchover_fences_a_reachable_source_and_requires_low_lag() -> None:
     assert [change.action for change in TakeOver().plan(promotion("switch"), fenced)] == [Action.TAKE_OVER], (
         "the source is already fenced"
     )
-    with pytest.raises(WorldError, match="does not respond"):
+    with raises(Code.STANDBY_CANNOT_READ, "--take-over lost"):
         TakeOver().plan(promotion("switch"), pair(row=ROW, upstream=None))
     for replica in (None, Replica("stopped"), Replica("runs", MAX_LAG_S + 1)):
         lagging = pair(row=ROW)
         lagging = replace(lagging, standby=replace(lagging.standby, agents={"n1": agent_status(replica=replica)}))
-        with pytest.raises(WorldError, match="stopped or too far behind"):
+        with raises(Code.STANDBY_LAGS, f"{MAX_LAG_S} s"):
             TakeOver().plan(promotion("switch"), lagging)
 
 
@@ -153,13 +152,13 @@ def test_a_source_with_a_new_history_is_refused() -> None:
 def test_a_takeover_from_a_lost_source_requires_that_it_accepts_no_writes() -> None:
     (change,) = TakeOver().plan(promotion("lost"), pair(row=ROW, upstream=None, standby=f"{A}-{A}-7"))
     assert (change.action, change.word) == (Action.TAKE_OVER, Word.PROMOTE) and "after transaction 7 are lost" in change.because  # fmt: skip
-    with pytest.raises(WorldError, match="cannot be treated as lost"):
+    with raises(Code.STANDBY_LAGS, "f1", "--take-over switch"):
         TakeOver().plan(promotion("lost"), pair(row=ROW))
 
 
 def test_a_cluster_that_is_not_replicating_cannot_take_over() -> None:
     for row, how in ((None, "switch"), (None, "lost"), (Row(OWNER), "switch")):
-        with pytest.raises(OutOfOrder, match="is not replicating from"):
+        with raises(Code.OUT_OF_ORDER, OWNER, "swarmbook standby PARAMS"):
             TakeOver().plan(promotion(how), pair(row=row))
     (change,) = TakeOver().plan(promotion("lost"), pair(row=Row(OWNER), upstream=None))
     assert change.word is Word.PROMOTE, "a fenced source may take over again if its standby is lost"

@@ -12,7 +12,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, WorldError
+from swarmbook.testing.errors import raises
 from swarmbook.workload import accounts
 from swarmbook.workload.accounts import (
     ACCOUNTS,
@@ -290,7 +292,7 @@ def test_a_modified_journal_is_rejected(tmp_path: Path) -> None:
             [*journal_lines[:at], journal_lines[at], *journal_lines[at:]],
             [*journal_lines[:at], journal_lines[at].replace(b'"number":', b'"number":1'), *journal_lines[at + 1 :]],
         ):
-            with pytest.raises(WorldError, match="journal is corrupt"):
+            with raises(Code.UNEXPECTED, "x, line "):
                 read(b"".join(changed), "x")
     with pytest.raises(WorldError):
         read(b"".join(journal_lines) + journal_lines[-1], "x")

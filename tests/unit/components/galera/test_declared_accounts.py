@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import PlannedBook, foresee
 from swarmbook.components.galera.catalog import Account, Catalog, catalog_of
@@ -132,7 +131,7 @@ def test_other_accounts_are_listed_and_left_alone(declare: Declare) -> None:
 
 def test_an_existing_account_is_adopted_only_with_its_password(declare: Declare) -> None:
     declared, catalog = declare(), replace(UP_TO_DATE, accounts=(Account("report"),))
-    with pytest.raises(UsageError, match="swarmbook did not create it"):
+    with raises(Code.USAGE, "report@%", "report=env:NAME"):
         plan_declared(declared, catalog, {"report": Login(frozenset({"other"}), ED25519)})
     assert sql(declared, catalog, declared.logins) == ["GRANT SHOW VIEW ON `swarmbook\\_declared`.* TO 'report'@'%';"]
 

@@ -8,11 +8,13 @@ from typing import Any
 
 import pytest
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.components.galera import wait_synced
 from swarmbook.components.galera.probe import Member, Wsrep
 from swarmbook.components.galera.wait_synced import SyncWait
 from swarmbook.docker.api import Task
+from swarmbook.testing.errors import raises
 
 SYNCED = Member(running=True, healthy=True, wsrep=Wsrep("Synced", "Primary", ready=True))
 
@@ -84,7 +86,7 @@ def test_a_failed_task_triggers_a_probe_that_detects_a_failed_bootstrap(cluster:
     cluster.members = {"sw1": Member(ended=frozenset({"c1"})), "sw2": Member(running=True)}
     assert not wait._poll()[0]
     cluster.failed = frozenset({"task"})
-    with pytest.raises(WorldError, match="failed to bootstrap") as failure:
+    with raises(Code.FOUNDING_FAILED, "galera_sw1") as failure:
         wait._poll()
     assert failure.value.seen == "no space left on device"
 
@@ -96,7 +98,7 @@ def test_a_joiner_fails_only_after_four_exits(cluster: FakeCluster) -> None:
     assert not wait._poll()[0]
     cluster.failed = frozenset({"task", "another"})
     cluster.members = {"sw1": Member(ended=frozenset(f"c{number}" for number in range(4)))}
-    with pytest.raises(WorldError, match="failed to join"):
+    with raises(Code.UNEXPECTED, "galera_sw1", "no space left on device"):
         wait._poll()
 
 
