@@ -2,8 +2,9 @@
 
 Usage: python -m benchmarks.backup [--gb 1] [--repeat 3] [--out bench-results/]
 
-On a lab of its own with so much data, which it takes away. `alone` is mariadb-backup on the member, its stream thrown away; `copy` is
-`cp` of the data folder, with a sync. Writes OUT/copies.json after each round. How long something takes is no failure.
+Builds a temporary lab with the given amount of data. The baselines are mariadb-backup on the member with its output
+discarded, and `cp` of the data folder followed by a sync. Writes OUT/copies.json after each round. Slow results are not
+failures.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timezone
 from pathlib import Path
 
-from benchmarks.outage import in_member, opened
+from benchmarks.outage import in_member, open_lab
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
@@ -30,7 +31,7 @@ from swarmbook.providers.lab.machines import Machines
 from swarmbook.ssh.commands import Script, sh
 from tools.lab import Failed, Lab, a_lab, columns, interrupt, machine
 
-#: Rows of a statement, and bytes of a row: what no compression makes smaller by much.
+#: Rows per INSERT, and bytes per row. The values are hashes, so they compress poorly.
 _ROWS, _BYTES = 100_000, 1024
 #: Table labels for the keys of copies.json.
 _LABELS = {
@@ -44,24 +45,25 @@ _LABELS = {
 
 
 def _run(machines: Machines, node: str, script: Script) -> ExecResult:
-    done = machines.run(node, ["sh", "-c", script])
-    if not done.ok:
-        raise Failed(f"{node}: {script[:80]}", 1, done.output)
-    return done
+    result = machines.run(node, ["sh", "-c", script])
+    if not result.ok:
+        raise Failed(f"{node}: {script[:80]}", 1, result.output)
+    return result
 
 
 def fill(book: Book, machines: Machines, gb: float) -> None:
-    """Write rows until there is so much data."""
+    """Insert about ``gb`` gigabytes of rows."""
     node = book.params.members()[0]
     value = ", ".join(f"SHA2(CONCAT(RAND(), seq, {part}), 512)" for part in range(_BYTES // 128))
     table = "CREATE TABLE IF NOT EXISTS app.filled (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000))"
-    insert = f"INSERT INTO app.filled (v) SELECT CONCAT({value}) FROM seq_1_to_{_ROWS}"  # noqa: S608 - numbers of ours
+
+    insert = f"INSERT INTO app.filled (v) SELECT CONCAT({value}) FROM seq_1_to_{_ROWS}"
     for sql in [table, *[insert] * round(gb * 1e9 / _ROWS / _BYTES)]:
         _run(machines, node, in_member(book, node, f'mariadb -u root app -e "{sql}"'))
 
 
-def by_hand(book: Book, machines: Machines) -> tuple[float, float]:
-    """Return what mariadb-backup takes alone, and what a copy of the files takes, on the last node, seconds."""
+def baselines(book: Book, machines: Machines) -> tuple[float, float]:
+    """Return the seconds for mariadb-backup alone and for a file copy, on the last node."""
     node = book.params.members()[-1]
     container = _run(machines, node, sh("@!{running} -q", running=of_service(service_name(book.params, node)))).output
     folder = data_folder(book.params)
@@ -83,55 +85,51 @@ def steps(lab: Lab) -> Mapping[str, float]:
 
 
 def one_round(lab: Lab) -> dict[str, float]:
-    """Back up, restore for a trial, and restore; return all figures, seconds."""
-    with opened(lab) as (book, machines):
-        alone, copied = by_hand(book, machines)
-    whole = lab.command("backup", "--verify")
-    made = steps(lab)
+    """Run a backup, a test restore and a restore, and return all timings in seconds."""
+    with open_lab(lab) as (book, machines):
+        alone, copied = baselines(book, machines)
+    backup_s = lab.command("backup", "--verify")
+    backup_steps = steps(lab)
     restored = lab.command("restore", "--yes")
-    back = steps(lab)
+    restore_steps = steps(lab)
     return {
         "mariadb-backup alone": alone,
-        "backup: the step": made["Take one"],
+        "backup: the step": backup_steps["Take one"],
         "copy of the files": copied,
-        "trial: restored, every table read": made["Restore it for a trial"],
-        "backup --verify: the command": whole,
-        "restore: fetched, prepared, in place": back["Fetch, prepare, put in place"],
+        "trial: restored, every table read": backup_steps["Restore it for a trial"],
+        "backup --verify: the command": backup_s,
+        "restore: fetched, prepared, in place": restore_steps["Fetch, prepare, put in place"],
         "restore: the command, until verified": restored,
     }
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Measure, and say what was found.
-
-    Returns:
-        0, or the exit code of a command that failed.
-    """
+    """Run the benchmark and print the results. Return 0, or the exit code of a command that failed."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.backup", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--gb", type=float, default=1.0, metavar="GB", help="size of the data (default: 1)")
     parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds (default: 3)")
     parser.add_argument("--out", type=Path, default=Path("bench-results"), metavar="FOLDER")
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
-    found: list[dict[str, float]] = []
+    rounds: list[dict[str, float]] = []
     try:
         with a_lab(3) as lab:
             lab.command("run")
-            with opened(lab) as (book, machines):
+            with open_lab(lab) as (book, machines):
                 fill(book, machines, options.gb)
             for turn in range(options.repeat):
-                found.append(one_round(lab))
-                print(f"{turn + 1}: {json.dumps({what: round(value, 1) for what, value in found[-1].items()})}", flush=True)  # fmt: skip
-                about = {"date": datetime.now(timezone.utc).strftime("%Y-%m-%d"), "machine": machine(), "gb": options.gb, "rounds": found}  # fmt: skip
-                write_atomic(options.out / "copies.json", json.dumps(about, indent=1) + "\n")
+                rounds.append(one_round(lab))
+                print(f"{turn + 1}: {json.dumps({what: round(value, 1) for what, value in rounds[-1].items()})}", flush=True)  # fmt: skip
+                report = {"date": datetime.now(timezone.utc).strftime("%Y-%m-%d"), "machine": machine(), "gb": options.gb, "rounds": rounds}  # fmt: skip
+                write_atomic(options.out / "copies.json", json.dumps(report, indent=1) + "\n")
     except (SwarmbookError, Failed) as error:
         print(error, file=sys.stderr)
         return getattr(error, "exit_code", 1)
     except KeyboardInterrupt:
         return 130
-    middle = {what: statistics.median(each[what] for each in found) for what in found[0]}
-    worst = {what: max(each[what] for each in found) for what in found[0]}
-    print(columns([["", "median (s)", "worst (s)"], *([_LABELS.get(what, what), f"{middle[what]:.1f}", f"{worst[what]:.1f}"] for what in middle)]))  # fmt: skip
+    medians = {what: statistics.median(each[what] for each in rounds) for what in rounds[0]}
+    worst = {what: max(each[what] for each in rounds) for what in rounds[0]}
+    print(columns([["", "median (s)", "worst (s)"], *([_LABELS.get(what, what), f"{medians[what]:.1f}", f"{worst[what]:.1f}"] for what in medians)]))  # fmt: skip
     return 0
 
 

@@ -2,10 +2,10 @@
 
 Usage: python -m benchmarks.build [--nodes 3 5 7] [--repeat N] [--profile] [--floor] [--out bench-results/]
 
-Drives the real command line on clusters of its own, each in a temporary folder, and cancels each of them at the end, also after a
-failure or Ctrl-C. Writes OUT/bench.json and OUT/bench.svg, and for each size OUT/profile-N.svg and OUT/profile-N-again.svg: when this
-computer's cores were busy, above the steps and the hosts; a JSON file beside each has the figures of every host in every step. After
-`make prune`, it measures a run that has to build the images, too. A target that is missed is reported and is no failure.
+Runs the real command line on temporary clusters, and cancels each one afterwards, even after a failure or Ctrl-C.
+Writes OUT/bench.json and OUT/bench.svg. For each size, OUT/profile-N.svg and OUT/profile-N-again.svg plot this
+computer's CPU use above the steps and hosts, and a JSON file next to each has the figures per host and step. After
+`make prune`, it also measures a run that builds the images. A missed target is reported, but is not a failure.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ from tools.lab import ROOT, Failed, Lab, a_lab, columns, interrupt, machine, man
 FORMAT = 1
 
 
-# -- what was measured; pure -------------------------------------------------------------------------------------------
+# -- results (pure) ----------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True)
@@ -49,16 +49,16 @@ class Measured:
     """One run, or the median of several.
 
     Args:
-        wall_seconds: From the command's start to its end, Python's own start included.
-        changes: How many changes the run made.
-        kernel_seconds: Waited for kernels to start.
-        import_seconds: In the notebooks' bootstrap cells.
-        step_seconds: In the notebooks' steps: what the hosts need.
-        bound_seconds: What the same work takes at least: all cores busy all the time.
-        phases: Seconds by notebook, in order.
-        costs: Seconds by notebook that are not its steps': kernel, imports, papermill, saving.
-        memory_gib: By how much the computer's available memory fell, at most.
-        late_seconds: The longest pause after which a wait ended.
+        wall_seconds: The command's duration, including Python's startup.
+        changes: The number of changes that the run made.
+        kernel_seconds: The time spent waiting for kernels to start.
+        import_seconds: The time in the notebooks' bootstrap cells.
+        step_seconds: The time in the notebooks' steps.
+        bound_seconds: The lower bound for the same work, with all cores always busy.
+        phases: The seconds of each notebook, in order.
+        costs: Each notebook's seconds outside its steps: kernel, imports, papermill and saving.
+        memory_gib: The largest drop in the computer's available memory.
+        late_seconds: The longest final polling interval of any wait.
     """
 
     wall_seconds: float
@@ -74,7 +74,7 @@ class Measured:
 
     @property
     def other_seconds(self) -> float:
-        """Wall time outside of any notebook: the command's own start, reading parameters."""
+        """The wall time outside the notebooks: the command's startup and reading the parameters."""
         return max(self.wall_seconds - sum(self.phases.values()), 0.0)
 
     @property
@@ -83,7 +83,7 @@ class Measured:
         return (self.kernel_seconds + self.import_seconds) / self.wall_seconds if self.wall_seconds else 0.0
 
     def to_json(self) -> dict[str, Any]:
-        """Return plain data, with what is derived."""
+        """Return the fields and the derived figures as JSON data."""
         return {
             **asdict(self),
             "other_seconds": round(self.other_seconds, 3),
@@ -93,9 +93,10 @@ class Measured:
 
 @dataclass(frozen=True)
 class Size:
-    """What was measured at one size of the lab: from nothing, and again with nothing to do; the single wall times too, also of the floor.
+    """The results for one lab size: a fresh build, and a second run that changes nothing.
 
-    ``empty_walls`` are of the same notebooks without their steps.
+    The ``*_walls`` fields have the individual wall times. ``floor_walls`` are for raw docker commands, and
+    ``empty_walls`` for the same notebooks without their steps.
     """
 
     nodes: int
@@ -108,7 +109,7 @@ class Size:
     empty_walls: tuple[float, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
-        """Return plain data."""
+        """Return the results as JSON data."""
         return {
             "nodes": self.nodes,
             "managers": self.managers,
@@ -120,13 +121,7 @@ class Size:
 
 
 def measure(summary: Mapping[str, Any], wall_seconds: float, bound_seconds: float = 0.0) -> Measured:
-    """Read the figures in one run's summary.json.
-
-    Args:
-        summary: Its content.
-        wall_seconds: Of the whole command, measured from outside.
-        bound_seconds: The least that it could have taken, as the cores say.
-    """
+    """Combine one run's summary.json with its externally measured wall time and CPU lower bound."""
     chapters = {f"{c['number']} {c['name']}": c for c in summary["chapters"] if c["status"] != "not-run"}
     steps = {name: sum(step["seconds"] for step in c["steps"]) for name, c in chapters.items()}
     return Measured(
@@ -142,31 +137,28 @@ def measure(summary: Mapping[str, Any], wall_seconds: float, bound_seconds: floa
 
 
 def median(runs: Sequence[Measured]) -> Measured:
-    """Return the median of several runs, figure by figure.
+    """Return the median of each figure. For changes, return the maximum, because even one unexpected change matters."""
 
-    Of changes it is the most, since one that should not be is one too many.
-    """
-
-    def middle(values: Iterator[float]) -> float:
+    def median_of(values: Iterator[float]) -> float:
         return round(statistics.median(values), 3)
 
     names = list(runs[0].phases)
     return Measured(
-        wall_seconds=middle(r.wall_seconds for r in runs),
+        wall_seconds=median_of(r.wall_seconds for r in runs),
         changes=max(r.changes for r in runs),
-        kernel_seconds=middle(r.kernel_seconds for r in runs),
-        import_seconds=middle(r.import_seconds for r in runs),
-        step_seconds=middle(r.step_seconds for r in runs),
-        bound_seconds=middle(r.bound_seconds for r in runs),
-        memory_gib=middle(r.memory_gib for r in runs),
-        late_seconds=middle(r.late_seconds for r in runs),
-        phases={name: middle(r.phases.get(name, 0.0) for r in runs) for name in names},
-        costs={name: middle(r.costs.get(name, 0.0) for r in runs) for name in names},
+        kernel_seconds=median_of(r.kernel_seconds for r in runs),
+        import_seconds=median_of(r.import_seconds for r in runs),
+        step_seconds=median_of(r.step_seconds for r in runs),
+        bound_seconds=median_of(r.bound_seconds for r in runs),
+        memory_gib=median_of(r.memory_gib for r in runs),
+        late_seconds=median_of(r.late_seconds for r in runs),
+        phases={name: median_of(r.phases.get(name, 0.0) for r in runs) for name in names},
+        costs={name: median_of(r.costs.get(name, 0.0) for r in runs) for name in names},
     )
 
 
 def table(sizes: Sequence[Size]) -> str:
-    """Render the result for a terminal: seconds per phase, what the notebooks took of it, and the least that the cores allow."""
+    """Render the results as a table: seconds per phase, the notebook overhead, and the CPU lower bound."""
     names = list(dict.fromkeys(name for size in sizes for name in size.fresh.phases))
     head = [
         "seconds",
@@ -198,7 +190,7 @@ def table(sizes: Sequence[Size]) -> str:
     return columns(rows)
 
 
-# -- doing it ----------------------------------------------------------------------------------------------------------
+# -- running the benchmark ---------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True)
@@ -209,73 +201,68 @@ class _Run:
 
 
 def run(lab: Lab, what: str, which: str = "") -> _Run:
-    """Run the whole book once, and find out where its time went.
-
-    Args:
-        lab: Where.
-        what: Which kind of run, in words.
-        which: Which of several.
-    """
+    """Run the whole book once and profile it. ``what`` and ``which`` label the run in the output."""
     with Sampler(lab.name, lab.nodes) as sampler:
         wall = lab.run()
     record = read_record(lab.newest)
     counted = Counted(sampler.samples, sampler.machines, read_calls(lab.calls.read_text("utf-8")))
-    found = profile(record, counted, len(os.sched_getaffinity(0)))
+    run_profile = profile(record, counted, len(os.sched_getaffinity(0)))
     measured = replace(
-        measure(json.loads((lab.newest / "summary.json").read_text("utf-8")), wall, found.bound_s),
+        measure(json.loads((lab.newest / "summary.json").read_text("utf-8")), wall, run_profile.bound_s),
         memory_gib=round(sampler.memory / 2**30, 2),
-        late_seconds=round(max(found.late_s, default=0.0), 3),
+        late_seconds=round(max(run_profile.late_s, default=0.0), 3),
     )
-    words = f"{wall:.1f} s, {found.bound_s:.1f} s of CPU time per core, {measured.changes} changes"
-    print(f"{what}{which}: {words}", flush=True)
-    return _Run(measured, found, svg_of_costs(record, counted, found, f"Time profile: {what}"))
+    description = f"{wall:.1f} s, {run_profile.bound_s:.1f} s of CPU time per core, {measured.changes} changes"
+    print(f"{what}{which}: {description}", flush=True)
+    return _Run(measured, run_profile, svg_of_costs(record, counted, run_profile, f"Time profile: {what}"))
 
 
-def _keep(runs: Sequence[_Run], file: Path, *, tell: bool) -> None:
-    """Keep the profile of the run whose time is the middle one."""
+def _save_median_profile(runs: Sequence[_Run], file: Path, *, verbose: bool) -> None:
+    """Save the profile of the run with the median time."""
     middle = sorted(runs, key=lambda each: each.measured.wall_seconds)[len(runs) // 2]
     write_atomic(file.with_suffix(".svg"), middle.picture)
     write_atomic(file.with_suffix(".json"), json.dumps(middle.profile.to_json(), indent=1) + "\n")
-    if tell:
+    if verbose:
         print(f"\n{file.name}\n{text(middle.profile)}\n", flush=True)
 
 
-def warm_up(out: Path, *, tell: bool) -> Measured | None:
-    """Have the images built and packed. Where this computer has none of ours, that is a first run on a fresh machine: return its figures."""
+def warm_up(out: Path, *, verbose: bool) -> Measured | None:
+    """Prepare the images. If none existed yet, return the figures of the cold first run."""
     engine, fresh = local_engine(), None
     if engine is None or not labelled_images(engine, LABEL):
         began = time.time()
         with a_lab(3) as lab:
             cold = run(lab, "3 nodes, cold start")
-        # An engine that was only stopped may have had them.
+        # An engine that was merely stopped may have had the images already.
         if all(image.created >= int(began) for image in labelled_images(ensure_engine(), LABEL)):
-            _keep([cold], out / "profile-cold", tell=tell)
+            _save_median_profile([cold], out / "profile-cold", verbose=verbose)
             fresh = cold.measured
     print(f"prepared the images in {warm_images():.1f} s (not included in the results)", flush=True)
     return fresh
 
 
-def bench(nodes: int, repeat: int, out: Path, *, tell: bool, floor: bool) -> Size:
-    """Measure one size: from nothing, again, away; as often as asked."""
+def bench(nodes: int, repeat: int, out: Path, *, verbose: bool, floor: bool) -> Size:
+    """Measure one lab size ``repeat`` times: build it, run it again, and remove it."""
     fresh, again, floors, empties = [], [], [], []
     for turn in range(repeat):
         which = f" ({turn + 1} of {repeat})" if repeat > 1 else ""
-        # Only three nodes are held against the floor. For the others once is enough: it takes three times as long as the book.
-        beside = nodes == 3 or turn == repeat // 2
+        # Only the three-node build has a target relative to the baseline. For other sizes, measure the baseline once,
+        # because it takes three times as long as the book.
+        with_baseline = nodes == 3 or turn == repeat // 2
         with a_lab(nodes) as lab:
             fresh.append(run(lab, f"{nodes} nodes", which))
             again.append(run(lab, f"{nodes} nodes, second run", which))
-            if tell and beside:
+            if verbose and with_baseline:
                 empties.append(lab.run_without_steps())
                 print(f"{nodes} nodes, the notebooks without their steps{which}: {empties[-1]:.1f} s", flush=True)
-        if floor and beside:
+        if floor and with_baseline:
             try:
                 floors.append(sum(raw_commands(nodes).values()))
                 print(f"{nodes} nodes with raw docker commands{which}: {floors[-1]:.1f} s", flush=True)
-            except Failed as error:  # the book's own figures are worth keeping
+            except Failed as error:  # keep the book's own results
                 print(f"{nodes} nodes with raw docker commands{which}: {error}", flush=True)
-    _keep(fresh, out / f"profile-{nodes}", tell=tell)
-    _keep(again, out / f"profile-{nodes}-again", tell=tell)
+    _save_median_profile(fresh, out / f"profile-{nodes}", verbose=verbose)
+    _save_median_profile(again, out / f"profile-{nodes}-again", verbose=verbose)
     first, second = ([each.measured for each in runs] for runs in (fresh, again))
     walls = tuple(r.wall_seconds for r in first), tuple(r.wall_seconds for r in second), tuple(floors), tuple(empties)
     return Size(nodes, managers_for(nodes), median(first), median(second), *walls)
@@ -285,7 +272,7 @@ def write(
     out: Path, sizes: Sequence[Size], cold: Measured | None, about: Mapping[str, Any], repeat: int, date: str
 ) -> None:
     """Write bench.json and bench.svg."""
-    found = [{**asdict(target), "verdict": target.verdict} for target in targets(sizes, cold)]
+    results = [{**asdict(target), "verdict": target.verdict} for target in targets(sizes, cold)]
     data = {
         "format": FORMAT,
         "date": date,
@@ -293,7 +280,7 @@ def write(
         "repeat": repeat,
         "sizes": [s.to_json() for s in sizes],
         "cold": cold.to_json() if cold else None,
-        "targets": found,
+        "targets": results,
     }
     write_atomic(out / "bench.json", json.dumps(data, indent=1) + "\n")
     caption = f"{about['cores']} cores, {about['memory_gib']:.0f} GiB, Linux {about['kernel']}, {date}" + (
@@ -342,18 +329,17 @@ def _arguments(arguments: Sequence[str]) -> argparse.Namespace:
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Measure, write, tell."""
+    """Run the benchmark, write the result files, and print the results."""
     options = _arguments(arguments)
     signal.signal(signal.SIGTERM, interrupt)
     date = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M UTC")
     sizes: list[Size] = []
     try:
-        cold = warm_up(options.out, tell=options.profile)
+        cold = warm_up(options.out, verbose=options.profile)
         for nodes in dict.fromkeys(options.nodes):
-            sizes.append(bench(nodes, options.repeat, options.out, tell=options.profile, floor=options.floor))
-            write(
-                options.out, sizes, cold, machine(), options.repeat, date
-            )  # what was measured so far is kept if the next size fails
+            sizes.append(bench(nodes, options.repeat, options.out, verbose=options.profile, floor=options.floor))
+            # Write after each size, to keep the results if a later size fails.
+            write(options.out, sizes, cold, machine(), options.repeat, date)
     except Failed as error:
         print(error, file=sys.stderr)
         return error.code

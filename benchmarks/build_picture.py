@@ -1,4 +1,4 @@
-"""The picture of `make bench`: seconds by phase, for each size of a lab; pure."""
+"""Draw the chart for `make bench`: seconds by phase, for each lab size (pure)."""
 
 from __future__ import annotations
 
@@ -21,25 +21,22 @@ text { font-family: system-ui, -apple-system, 'Segoe UI', 'Noto Sans', 'DejaVu S
 """
 
 
-def _ticks(most: float) -> list[float]:
-    step = next((s for s in (1, 2, 5, 10, 20, 30, 60, 120, 300, 600) if most / s <= 8), 1800)
-    return [step * i for i in range(int(most / step) + 1)]
+def _ticks(longest: float) -> list[float]:
+    step = next((s for s in (1, 2, 5, 10, 20, 30, 60, 120, 300, 600) if longest / s <= 8), 1800)
+    return [step * i for i in range(int(longest / step) + 1)]
 
 
 def svg(sizes: Sequence[Size], caption: str) -> str:
-    """Draw stacked bars, one for each size and one for its second run, a segment for each phase.
+    """Draw a stacked bar for each size's first and second run, with a segment for each phase.
 
-    It has a background of its own, light or dark as the reader's screen is, so that it can be read on any page.
-
-    Args:
-        sizes: What was measured.
-        caption: One line below the title: machine and date.
+    The chart has its own light or dark background, so that it is readable on any page. ``caption`` goes below the
+    title.
     """
     width, left, right, bar, gap, top = 960, 128, 96, 24, 7, 124
     names = list(dict.fromkeys(name for size in sizes for name in size.fresh.phases))
     colour = {name: _COLOURS[i % len(_COLOURS)] for i, name in enumerate(names)} | {"other": _REST}
-    most = max([run.wall_seconds for size in sizes for run in (size.fresh, size.again)], default=1.0) or 1.0
-    scale = (width - left - right) / most
+    longest = max([run.wall_seconds for size in sizes for run in (size.fresh, size.again)], default=1.0) or 1.0
+    scale = (width - left - right) / longest
     bottom = top + len(sizes) * (2 * bar + gap + 20)
     height = bottom + 40
     total = "; ".join(
@@ -54,15 +51,15 @@ def svg(sizes: Sequence[Size], caption: str) -> str:
         f'<text class="faint" x="20" y="49">{escape(caption)}</text>',
     ]
     x, y = 20.0, 66
-    for name in [*names, "other"]:  # the legend, in as many lines as it takes
+    for name in [*names, "other"]:  # the legend, wrapped over several lines
         label = name.replace("_", " ") if name != "other" else "runner overhead"
-        long = 17 + 6.5 * len(label) + 16
-        if x + long > width - 10:
+        label_width = 17 + 6.5 * len(label) + 16
+        if x + label_width > width - 10:
             x, y = 20.0, y + 20
         out.append(f'<rect x="{x:.0f}" y="{y}" width="12" height="12" rx="2" fill="{colour[name]}"/>')
         out.append(f'<text class="ink" x="{x + 17:.0f}" y="{y + 10}">{escape(label)}</text>')
-        x += long
-    for tick in _ticks(most):
+        x += label_width
+    for tick in _ticks(longest):
         at = left + tick * scale
         out.append(f'<line class="grid" x1="{at:.1f}" y1="{top - 8}" x2="{at:.1f}" y2="{bottom - 8}"/>')
         out.append(f'<text class="faint" x="{at:.1f}" y="{bottom + 8}" text-anchor="middle">{tick:.0f} s</text>')
@@ -74,18 +71,18 @@ def svg(sizes: Sequence[Size], caption: str) -> str:
             )
             x = left
             for name, seconds in [*run.phases.items(), ("other", run.other_seconds)]:
-                wide = seconds * scale
-                if wide < 0.05:
+                bar_width = seconds * scale
+                if bar_width < 0.05:
                     continue
                 out.append(
-                    f'<rect class="cut" x="{x:.1f}" y="{y}" width="{wide:.1f}" height="{bar}" fill="{colour.get(name, _REST)}">'
+                    f'<rect class="cut" x="{x:.1f}" y="{y}" width="{bar_width:.1f}" height="{bar}" fill="{colour.get(name, _REST)}">'
                     f"<title>{escape(name)}: {seconds:.1f} s</title></rect>"
                 )
-                if wide >= 34:
+                if bar_width >= 34:
                     out.append(
-                        f'<text x="{x + wide / 2:.1f}" y="{y + 16}" text-anchor="middle" fill="#ffffff">{seconds:.1f}</text>'
+                        f'<text x="{x + bar_width / 2:.1f}" y="{y + 16}" text-anchor="middle" fill="#ffffff">{seconds:.1f}</text>'
                     )
-                x += wide
+                x += bar_width
             out.append(
                 f'<text class="ink" x="{x + 8:.1f}" y="{y + 16}" font-weight="600">{run.wall_seconds:.1f} s</text>'
             )

@@ -1,8 +1,8 @@
-"""Where the time of a run goes, by step and by host: busy cores, bytes, calls, and whom the run waited for; pure.
+"""Break down a run's time by step and by host: CPU time, bytes, calls and the critical path (pure).
 
-A lab's machines are on this computer, so its cores do all of the work: their busy seconds, divided by their number, are the least that
-the run can take while the work stays the same. What the kernel counted (:mod:`benchmarks.sampler`) and the run's calls
-(:mod:`swarmbook.base.calls`) are put beside the times in the run's own record.
+A lab's machines run on this computer, so its total CPU time divided by its cores is a lower bound for the run's
+duration. This module aligns the kernel's counters (:mod:`benchmarks.sampler`) and the run's calls
+(:mod:`swarmbook.base.calls`) with the step times in the run's record.
 """
 
 from __future__ import annotations
@@ -23,22 +23,22 @@ from swarmbook.model.record import Record
 from swarmbook.render.drawing import busy, picture, stretches, words_at
 from tools.lab import columns
 
-#: What is not a step's: kernels that start, imports, notebooks that are saved.
+#: The label for the time outside steps: kernel startup, imports and saving notebooks.
 AROUND = "notebook overhead"
-#: A step below this many seconds is shown with the others of its kind.
+#: Steps shorter than this many seconds are combined into one row.
 _SHORT_S = 0.3
-#: How many steps of the critical path are named.
-_NAMED = 5
+#: The number of steps to show from the critical path.
+_PATH_LENGTH = 5
 
 
 @dataclass(frozen=True)
 class Counted:
-    """All that was counted during a run.
+    """The measurements taken during a run.
 
     Args:
-        samples: Of this computer, from before the run's begin until after its end, in order; at least one.
-        machines: Of each lab machine, by node.
-        calls: The run's.
+        samples: This computer's samples, in order, covering the whole run; at least one.
+        machines: Each lab machine's samples, by node.
+        calls: The run's calls.
     """
 
     samples: Sequence[Sample]
@@ -46,27 +46,27 @@ class Counted:
     calls: Sequence[Call]
 
 
-def _at(samples: Sequence[Sample], moment: float) -> Sample:
-    """Return what had been counted at a moment, between the two samples around it."""
-    after = bisect_left(samples, moment, key=lambda each: each.at)
+def _interpolate(samples: Sequence[Sample], timestamp: float) -> Sample:
+    """Interpolate the counters at a given time."""
+    after = bisect_left(samples, timestamp, key=lambda each: each.at)
     if after in (0, len(samples)):
         return samples[min(after, len(samples) - 1)]
     one, two = samples[after - 1], samples[after]
-    part = (moment - one.at) / (two.at - one.at)
-    return Sample(moment, one.cpu_s + part * (two.cpu_s - one.cpu_s), one.sent + part * (two.sent - one.sent))
+    part = (timestamp - one.at) / (two.at - one.at)
+    return Sample(timestamp, one.cpu_s + part * (two.cpu_s - one.cpu_s), one.sent + part * (two.sent - one.sent))
 
 
 @dataclass(frozen=True)
 class Work:
-    """What was done in a stretch of time, by all or by one host.
+    """The work in one interval, overall or for one host.
 
     Args:
-        seconds: The stretch; of a host, for how long a call to it was under way.
-        cpu_s: Busy seconds of all cores.
+        seconds: The interval's length; for a host, the time during which a call to it was in progress.
+        cpu_s: The CPU time of all cores.
         sent: Bytes, as in :class:`benchmarks.sampler.Sample`.
-        logins: Over SSH.
-        ssh: Round trips over SSH: commands and polls.
-        docker: Calls to an engine's API.
+        logins: The number of SSH logins.
+        ssh: The number of SSH round trips: commands and polls.
+        docker: The number of calls to an engine's API.
     """
 
     seconds: float = 0.0
@@ -85,12 +85,12 @@ class Work:
 
 @dataclass(frozen=True)
 class Cost:
-    """What one step took.
+    """The cost of one step.
 
     Args:
-        what: Its notebook's number and its title.
-        work: Of all together.
-        hosts: Of each host.
+        what: The notebook's number and the step's title.
+        work: The total work.
+        hosts: The work by host.
     """
 
     what: str
@@ -99,20 +99,20 @@ class Cost:
 
     @property
     def slowest(self) -> str:
-        """The host whose calls took longest, with their seconds; empty where none was called."""
+        """The host whose calls took longest, with their duration; empty if no host was called."""
         seconds, host = max(((work.seconds, host) for host, work in self.hosts.items()), default=(0.0, ""))
         return f"{host} {seconds:.1f} s" if seconds else ""
 
 
 @dataclass(frozen=True)
 class Profile:
-    """A whole run.
+    """The costs of a whole run.
 
     Args:
-        cores: How many this computer has.
-        whole: All of it.
-        steps: Each step, in order.
-        late_s: For each wait, the seconds by which it may have ended after what it waited for had come.
+        cores: The number of this computer's cores.
+        whole: The total.
+        steps: Each step's cost, in order.
+        late_s: For each wait, the maximum delay between its condition becoming true and its end.
     """
 
     cores: int
@@ -122,27 +122,21 @@ class Profile:
 
     @property
     def around(self) -> Cost:
-        """What was no step's."""
+        """The cost outside the steps."""
         return Cost(AROUND, self.whole.work - sum((step.work for step in self.steps), Work()))
 
     @property
     def bound_s(self) -> float:
-        """Seconds that the same work takes at least: all cores busy all the time."""
+        """The lower bound in seconds for the same work, with all cores always busy."""
         return self.whole.work.cpu_s / self.cores
 
     def to_json(self) -> Mapping[str, Any]:
-        """Return plain data."""
+        """Return the profile as JSON data."""
         return {**asdict(self), "bound_s": round(self.bound_s, 2), "critical_path": critical_path(self)}
 
 
 def profile(record: Record, counted: Counted, cores: int) -> Profile:
-    """Put what was counted beside a run's steps.
-
-    Args:
-        record: The run's.
-        counted: While it ran.
-        cores: How many this computer has.
-    """
+    """Attribute the measurements to a run's steps."""
     steps = (
         _cost(f"{step.number} {title_of('step', step.title)}", step.began, step.began + step.seconds, counted)
         for step in record.steps
@@ -154,67 +148,72 @@ def profile(record: Record, counted: Counted, cores: int) -> Profile:
 
 
 def _by_host(calls: Iterable[Call]) -> defaultdict[str, list[Call]]:
-    found = defaultdict(list)
+    by_host = defaultdict(list)
     for call in calls:
         if call.host:
-            found[call.host].append(call)
-    return found
+            by_host[call.host].append(call)
+    return by_host
 
 
 def _cost(what: str, begin: float, end: float, counted: Counted) -> Cost:
     def work(seconds: float, samples: Sequence[Sample], calls: Iterable[Call]) -> Work:
-        before, after = (_at(samples or [Sample(0, 0, 0)], moment) for moment in (begin, end))
+        before, after = (_interpolate(samples or [Sample(0, 0, 0)], timestamp) for timestamp in (begin, end))
         kinds = Counter(call.kind for call in calls)
         used = round(seconds, 3), round(after.cpu_s - before.cpu_s, 3), round(after.sent - before.sent)
         return Work(*used, kinds[Kind.LOGIN], kinds[Kind.SSH], kinds[Kind.DOCKER])
 
     calls = [call for call in counted.calls if begin <= call.began < end]
-    of = _by_host(calls)
+    host_calls = _by_host(calls)
     hosts = {
-        host: work(busy((c.began, c.began + c.seconds) for c in of[host]), counted.machines.get(host, ()), of[host])
-        for host in sorted({*of, *counted.machines}, key=by_number)
+        host: work(
+            busy((c.began, c.began + c.seconds) for c in host_calls[host]),
+            counted.machines.get(host, ()),
+            host_calls[host],
+        )
+        for host in sorted({*host_calls, *counted.machines}, key=by_number)
     }
     return Cost(what, work(end - begin, counted.samples, calls), hosts)
 
 
-def critical_path(found: Profile) -> list[str]:
-    """Name the longest parts of the critical path, the longest first. Steps follow one another, so each is on it, by its slowest host."""
+def critical_path(run_profile: Profile) -> list[str]:
+    """Describe the longest steps, longest first. Steps are sequential, so all of them are on the critical path."""
     lines = []
-    for cost in sorted((*found.steps, found.around), key=lambda cost: -cost.work.seconds)[:_NAMED]:
-        waiting = max(cost.work.seconds - cost.work.cpu_s / found.cores, 0.0)
+    for cost in sorted((*run_profile.steps, run_profile.around), key=lambda cost: -cost.work.seconds)[:_PATH_LENGTH]:
+        waiting = max(cost.work.seconds - cost.work.cpu_s / run_profile.cores, 0.0)
         host = f"; slowest host: {cost.slowest}" if cost.slowest else ""
         lines.append(f"{cost.what}: {cost.work.seconds:.1f} s, including {waiting:.1f} s idle{host}")
     return lines
 
 
-# -- in words ----------------------------------------------------------------------------------------------------------
+# -- text output -------------------------------------------------------------------------------------------------------
 
 
-def text(found: Profile) -> str:
+def text(run_profile: Profile) -> str:
     """Render for a terminal: a table by step, one by host, and the critical path."""
-    long = [step for step in found.steps if step.work.seconds >= _SHORT_S]
-    short = [step.work for step in found.steps if step.work.seconds < _SHORT_S]
+    long = [step for step in run_profile.steps if step.work.seconds >= _SHORT_S]
+    short = [step.work for step in run_profile.steps if step.work.seconds < _SHORT_S]
     together = [Cost(f"{len(short)} steps under {_SHORT_S:g} s", sum(short, Work()))] if short else []
     steps = [["step", "seconds", "CPU time", "MB sent", "logins", "SSH", "docker", "idle", "slowest host"]]
-    for cost in (*long, *together, found.around, found.whole):
-        could = cost.work.seconds * found.cores
-        idle = max(1 - cost.work.cpu_s / could, 0.0) if could else 0.0
+    for cost in (*long, *together, run_profile.around, run_profile.whole):
+        capacity = cost.work.seconds * run_profile.cores
+        idle = max(1 - cost.work.cpu_s / capacity, 0.0) if capacity else 0.0
         steps.append([cut(cost.what, 52), *_cells(cost.work), f"{idle:.0%}", cost.slowest])
     hosts = [["host", "seconds in calls", "CPU time", "MB received", "logins", "SSH", "docker"]]
-    hosts += [[host, *_cells(work)] for host, work in found.whole.hosts.items()]
-    path = "\n  ".join(["Critical path, longest steps first:", *critical_path(found)])
+    hosts += [[host, *_cells(work)] for host, work in run_profile.whole.hosts.items()]
+    path = "\n  ".join(["Critical path, longest steps first:", *critical_path(run_profile)])
     return "\n\n".join([columns(steps, left=(0, 8)), columns(hosts), path])
 
 
 def _cells(work: Work) -> list[str]:
-    used = [f"{work.cpu_s:.1f} s", f"{work.sent / 1e6:.1f}"] if work.cpu_s else ["", ""]  # no lab machine: not counted
+    # CPU is measured only for lab machines.
+    used = [f"{work.cpu_s:.1f} s", f"{work.sent / 1e6:.1f}"] if work.cpu_s else ["", ""]
     return [f"{work.seconds:.1f}", *used, str(work.logins), str(work.ssh), str(work.docker)]
 
 
 # -- the picture -------------------------------------------------------------------------------------------------------
 
-_LEFT, _WIDE, _HIGH = 160, 1100, 90
-_LANE = _WIDE - _LEFT - 340
+_LEFT, _WIDTH, _HEIGHT = 160, 1100, 90
+_LANE = _WIDTH - _LEFT - 340
 
 
 def _bars(spans: Iterable[tuple[float, float]], y: float, high: int, scale: float, title: str = "") -> Iterable[Markup]:
@@ -231,37 +230,35 @@ def _figures(work: Work, y: float) -> Iterable[Markup]:
         yield words_at("faint", _LEFT + _LANE + 54 * column, y, cell, "end")
 
 
-def svg(record: Record, counted: Counted, found: Profile, title: str) -> str:
-    """Draw when the cores were busy, above the notebooks' steps and the calls to each host.
-
-    Args:
-        record: The run's.
-        counted: As for :func:`profile`.
-        found: Its result.
-        title: What it is of.
-    """
-    began, seconds = counted.samples[0].at, max(found.whole.work.seconds, 0.001)
-    scale, pieces = _LANE / seconds, 240
+def svg(record: Record, counted: Counted, run_profile: Profile, title: str) -> str:
+    """Plot the CPU use above the notebooks' steps and the calls to each host."""
+    began, seconds = counted.samples[0].at, max(run_profile.whole.work.seconds, 0.001)
+    scale, intervals = _LANE / seconds, 240
     top = 62
     drawn = [words_at("ink name", 16, 26, title)]
-    gap = seconds - found.bound_s
-    words = f"{seconds:.1f} s elapsed, {found.whole.work.cpu_s:.1f} s of CPU time on {found.cores} cores; per core: {found.bound_s:.1f} s busy, {gap:.1f} s idle"
-    drawn += [words_at("faint", 16, 46, words), words_at("ink", 16, top + _HIGH / 2, f"CPU use ({found.cores} cores)")]
-    points = [f"M{_LEFT} {top + _HIGH}"]
-    cpu_s = [_at(counted.samples, began + seconds * piece / pieces).cpu_s for piece in range(pieces + 1)]
-    for piece, (one, two) in enumerate(pairwise(cpu_s)):
-        share = min((two - one) / (seconds / pieces) / found.cores, 1.0)
-        x = _LEFT + _LANE * piece / pieces
-        points.append(f"L{x:.1f} {top + _HIGH * (1 - share):.1f} H{x + _LANE / pieces:.1f}")
-    drawn.append(tag("path", class_="work", d=" ".join([*points, f"V{top + _HIGH} Z"])))
+    gap = seconds - run_profile.bound_s
+    words = f"{seconds:.1f} s elapsed, {run_profile.whole.work.cpu_s:.1f} s of CPU time on {run_profile.cores} cores; per core: {run_profile.bound_s:.1f} s busy, {gap:.1f} s idle"
+    drawn += [
+        words_at("faint", 16, 46, words),
+        words_at("ink", 16, top + _HEIGHT / 2, f"CPU use ({run_profile.cores} cores)"),
+    ]
+    points = [f"M{_LEFT} {top + _HEIGHT}"]
+    cpu_s = [
+        _interpolate(counted.samples, began + seconds * interval / intervals).cpu_s for interval in range(intervals + 1)
+    ]
+    for interval, (one, two) in enumerate(pairwise(cpu_s)):
+        share = min((two - one) / (seconds / intervals) / run_profile.cores, 1.0)
+        x = _LEFT + _LANE * interval / intervals
+        points.append(f"L{x:.1f} {top + _HEIGHT * (1 - share):.1f} H{x + _LANE / intervals:.1f}")
+    drawn.append(tag("path", class_="work", d=" ".join([*points, f"V{top + _HEIGHT} Z"])))
     for column, head in enumerate(("seconds", "CPU", "MB", "logins", "SSH", "docker"), 1):
-        drawn.append(words_at("ink", _LEFT + _LANE + 54 * column, top + _HIGH, head, "end"))
-    y = top + _HIGH + 14
+        drawn.append(words_at("ink", _LEFT + _LANE + 54 * column, top + _HEIGHT, head, "end"))
+    y = top + _HEIGHT + 14
     for chapter in record.chapters:
-        own = [step for step in chapter.steps if step.began]
-        if own:
+        timed_steps = [step for step in chapter.steps if step.began]
+        if timed_steps:
             drawn.append(words_at("ink", 16, y + 13, cut(f"{chapter.number} {chapter.name}", 20)))
-            for step in own:
+            for step in timed_steps:
                 begin = step.began - began
                 drawn += _bars(
                     [(begin, begin + step.seconds)],
@@ -270,11 +267,13 @@ def svg(record: Record, counted: Counted, found: Profile, title: str) -> str:
                     scale,
                     f"{title_of('step', step.title)}: {step.seconds:.1f} s",
                 )
-            drawn += _figures(sum((s.work for s in found.steps if s.what.startswith(chapter.number)), Work()), y + 13)
+            drawn += _figures(
+                sum((s.work for s in run_profile.steps if s.what.startswith(chapter.number)), Work()), y + 13
+            )
             y += 22
     y += 10
     calls = _by_host(counted.calls)
-    for host, work in found.whole.hosts.items():
+    for host, work in run_profile.whole.hosts.items():
         spans = [(call.began - began, call.began + call.seconds - began) for call in calls[host]]
         drawn.append(words_at("ink", 16, y + 11, cut(host, 18)))
         drawn += _bars(stretches(spans, seconds / _LANE), y, 12, scale)
@@ -286,7 +285,7 @@ def svg(record: Record, counted: Counted, found: Profile, title: str) -> str:
         drawn.append(words_at("faint", f"{x:.0f}", y + 20, f"{seconds * tick / 4:.0f} s", "middle"))
     y += 50
     drawn.append(words_at("ink name", 16, y, "Critical path, longest steps first"))
-    for line in critical_path(found):
+    for line in critical_path(run_profile):
         y += 18
         drawn.append(words_at("ink", 16, y, line))
-    return str(picture(_WIDE, y + 16, title, words, drawn)) + "\n"
+    return str(picture(_WIDTH, y + 16, title, words, drawn)) + "\n"

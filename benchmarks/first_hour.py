@@ -1,8 +1,9 @@
 """Time a new user's path from a fresh clone to a failover, and write the timings to bench-results/first-hour.md.
 
-Usage: python -m benchmarks.first_hour     (with no lab on this computer; it takes its own away)
+Usage: python -m benchmarks.first_hour     (requires that no lab is running, and removes its own)
 
-Everything is typed in a fresh clone with an empty home, and the images that swarmbook built here before are removed first. How long reading takes is counted by words, how long commands take is measured.
+The commands run in a fresh clone with an empty home directory, after swarmbook's images have been removed. Command
+times are measured, and reading times are estimated from word counts.
 """
 
 from __future__ import annotations
@@ -21,13 +22,13 @@ from tools.lab import machine
 
 ROOT = Path(__file__).resolve().parents[1]
 FILE = ROOT / "bench-results" / "first-hour.md"
-#: Words of technical text that are read in a minute, with a look at what they are about.
+#: The reading speed for technical text, in words per minute, including time to look at the subject.
 PACE = 150
 PARAMS = "params/lab.yaml"
 KILLS = "kill the writer's container"
 ACTIVATE = ". .venv/bin/activate"
-#: Seconds for which the application works, and after which its writer is killed.
-WORKS_S, KILLED_S = 30, 8
+#: How long the application runs, and when its writer is killed, in seconds.
+WORKLOAD_S, KILL_AT_S = 30, 8
 
 
 def words(path: str) -> int:
@@ -39,21 +40,21 @@ def words(path: str) -> int:
     return len(re.sub(r"```.*?```|<[^>]*>|\(http[^)]*\)", "", text, flags=re.DOTALL).split())
 
 
-def box(notebook: str, after: str) -> str:
-    """Return the commands that a notebook gives to type after these words."""
+def shell_block(notebook: str, after: str) -> str:
+    """Return the first shell block in a notebook after the text ``after``."""
     cells = json.loads((ROOT / "notebooks" / notebook).read_text("utf-8"))["cells"]
     text = "\n".join("".join(cell["source"]) for cell in cells)
-    found = re.search(re.escape(after) + r".*?```sh\n(.*?)```", text, re.DOTALL)
-    assert found, f"{notebook} has no commands after {after!r}"
-    return found[1]
+    match = re.search(re.escape(after) + r".*?```sh\n(.*?)```", text, re.DOTALL)
+    assert match, f"{notebook} has no commands after {after!r}"
+    return match[1]
 
 
 class Newcomer:
-    """Someone with a fresh clone, an empty home, and a clock."""
+    """A simulated new user with a fresh clone and an empty home directory."""
 
     def __init__(self, folder: Path) -> None:
         self.book, self.rows = folder / "swarmbook", list[tuple[str, str, float, float]]()
-        #: What was typed into this shell that changes it.
+        #: Commands that change the shell's state, prepended to every later command.
         self.shell = ""
         self._env = {
             "PATH": os.environ["PATH"],
@@ -63,40 +64,40 @@ class Newcomer:
         (folder / "home").mkdir()
 
     def start(self, command: str) -> subprocess.Popen[str]:
-        """Type a command and do not wait for it."""
+        """Start a command without waiting for it."""
         print(f"$ {command.strip()}", flush=True)
         where = self.book if self.book.exists() else self.book.parent
         return subprocess.Popen(["sh", "-ec", self.shell + command], cwd=where, env=self._env, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)  # fmt: skip
 
-    def end(self, typed: subprocess.Popen[str]) -> str:
-        """Wait for a command that has to end well, and return what it said."""
-        said, _ = typed.communicate()
-        if typed.returncode:
-            raise SystemExit(f"exit {typed.returncode}:\n{said[-3000:]}")
-        return said
+    def end(self, process: subprocess.Popen[str]) -> str:
+        """Wait for a command and return its output. Exit if it fails."""
+        output, _ = process.communicate()
+        if process.returncode:
+            raise SystemExit(f"exit {process.returncode}:\n{output[-3000:]}")
+        return output
 
-    def does(self, what: str, command: str = "", reads: tuple[str, ...] = ()) -> None:
-        """Add a row: reading, then typing."""
-        begun = time.monotonic()
+    def perform(self, what: str, command: str = "", reads: tuple[str, ...] = ()) -> None:
+        """Add a row for reading some pages and then running a command."""
+        began = time.monotonic()
         if command:
             self.end(self.start(command))
-        self.rows.append((what, command, sum(map(words, reads)) / PACE, (time.monotonic() - begun) / 60))
+        self.rows.append((what, command, sum(map(words, reads)) / PACE, (time.monotonic() - began) / 60))
 
 
 def _minutes(spent: float, digits: int) -> str:
-    """Say how many minutes; nothing for a few seconds."""
+    """Format a number of minutes; empty if it rounds to zero."""
     return f"{spent:.{digits}f} min" if round(spent, digits) else ""
 
 
 def page(rows: list[tuple[str, str, float, float]], gap: str) -> str:
     """Render the page."""
-    here, total = machine(), 0.0
+    hardware, total = machine(), 0.0
     lines = [
         "<!-- Written by benchmarks/first_hour.py. Do not edit. -->",
         "# The first hour",
         "",
         "The time that a new user needs from a fresh clone to a failover.",
-        f"Reading time is estimated at {PACE} words per minute. Commands were timed in a fresh clone with an empty home directory, on {date.today()}, with {here['cores']} cores and {here['memory_gib']:.0f} GiB.",
+        f"Reading time is estimated at {PACE} words per minute. Commands were timed in a fresh clone with an empty home directory, on {date.today()}, with {hardware['cores']} cores and {hardware['memory_gib']:.0f} GiB.",
         "",
         "| | command | reading | waiting | elapsed |",
         "| --- | --- | ---: | ---: | ---: |",
@@ -109,31 +110,27 @@ def page(rows: list[tuple[str, str, float, float]], gap: str) -> str:
 
 
 def main() -> int:
-    """Spend the hour, and write it down.
-
-    Returns:
-        0; what fails ends the program with what it said.
-    """
+    """Time each stage and write the page. A failed command ends the program with its output."""
     subprocess.run([sys.executable, "-m", "swarmbook", "prune"], cwd=ROOT, check=True)
     with tempfile.TemporaryDirectory(prefix="first-hour-") as name:
-        one = Newcomer(Path(name))
-        one.does("Read the README", reads=("README.md",))
-        one.does("Clone the repository", f"git clone -q {ROOT} swarmbook")
-        one.rows[-1] = (one.rows[-1][0], "git clone ... swarmbook", *one.rows[-1][2:])
+        user = Newcomer(Path(name))
+        user.perform("Read the README", reads=("README.md",))
+        user.perform("Clone the repository", f"git clone -q {ROOT} swarmbook")
+        user.rows[-1] = (user.rows[-1][0], "git clone ... swarmbook", *user.rows[-1][2:])
         try:
-            one.does("Build the lab cluster", "make run")
-            one.does("Activate the virtual environment", ACTIVATE)
-            one.shell = f"{ACTIVATE}\n"
+            user.perform("Build the lab cluster", "make run")
+            user.perform("Activate the virtual environment", ACTIVATE)
+            user.shell = f"{ACTIVATE}\n"
             notebooks = sorted(path.name for path in (ROOT / "notebooks").glob("0[0-8]*.ipynb"))
-            one.does("Read notebooks 00 to 08", reads=tuple(f"notebooks/{each}" for each in notebooks))
-            one.does("Deploy the endpoint", f"swarmbook run {PARAMS} --only 20", ("notebooks/20_endpoint.ipynb",))
-            begun = time.monotonic()
-            use = one.start(f"swarmbook use {PARAMS} --seconds {WORKS_S}")
-            time.sleep(KILLED_S)  # the learner watches
-            one.end(one.start(box("09_use_it.ipynb", KILLS)))
-            said = one.end(use)
-            took = (time.monotonic() - begun) / 60
-            one.rows += [
+            user.perform("Read notebooks 00 to 08", reads=tuple(f"notebooks/{each}" for each in notebooks))
+            user.perform("Deploy the endpoint", f"swarmbook run {PARAMS} --only 20", ("notebooks/20_endpoint.ipynb",))
+            began = time.monotonic()
+            use = user.start(f"swarmbook use {PARAMS} --seconds {WORKLOAD_S}")
+            time.sleep(KILL_AT_S)  # the learner watches
+            user.end(user.start(shell_block("09_use_it.ipynb", KILLS)))
+            output = user.end(use)
+            took = (time.monotonic() - began) / 60
+            user.rows += [
                 (
                     "Run the sample application",
                     f"swarmbook use {PARAMS}",
@@ -142,13 +139,13 @@ def main() -> int:
                 ),
                 ("Kill the writer with the commands in notebook 09", "", 0.0, 0.0),
             ]
-            print(said)
+            print(output)
         finally:
-            if one.book.exists():
-                one.does("Destroy the cluster", "make destroy")
-        gap = next(" ".join(line.split()) for line in said.splitlines() if "longest time without a commit" in line)
+            if user.book.exists():
+                user.perform("Destroy the cluster", "make destroy")
+        gap = next(" ".join(line.split()) for line in output.splitlines() if "longest time without a commit" in line)
         FILE.parent.mkdir(exist_ok=True)
-        FILE.write_text(page(one.rows, gap), "utf-8")
+        FILE.write_text(page(user.rows, gap), "utf-8")
     print(f"written: {FILE.relative_to(ROOT)}")
     return 0
 

@@ -2,9 +2,9 @@
 
 Usage: python -m benchmarks.hosts [--hosts 10 50 100] [--repeat 3] [--delay 0.2] [--out bench-results/]
 
-One lab machine is real; the hosts are played after it (:mod:`benchmarks.simulated_hosts`). The real command line plans the whole book for them, runs it
-from nothing to the end of 02, and again. Then a runner logs in to all of them, and asks what a second run asks of nodes in 02, 03, 04 and
-06, as it was recorded on real ones (``tests/unit/answers``). Writes OUT/many.json.
+One real lab machine serves as the model for the simulated hosts (:mod:`benchmarks.simulated_hosts`). The real command
+line plans the whole book for them, and runs it twice up to notebook 02. Then the library alone runs the probes of
+notebooks 02 to 06 against answers recorded on real nodes (``tests/unit/answers``). Writes OUT/many.json.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from typing import Any
 import paramiko
 import yaml
 
-from benchmarks.simulated_hosts import Likeness, Recorded, played
+from benchmarks.simulated_hosts import Imitation, Recorded, simulated
 from swarmbook.base.calls import Kind, read_calls
 from swarmbook.base.files import write_atomic
 from swarmbook.model.node import Endpoint, Node
@@ -42,22 +42,22 @@ from swarmbook.state.cluster import Cluster
 from tests.unit.ssh.test_probe_answers import ANSWERS, probe_of
 from tools.lab import Lab, a_lab, columns, interrupt, machine
 
-#: What 02, 03, 04 and 06 ask each node when there is nothing to do, in a file that has an answer.
-ASKED = ("disk", "engine", "swarm", "consul", "overlay")
+#: The answer folders of the probes that phases 02, 03, 04 and 06 run on each node when nothing has to change.
+PROBE_FOLDERS = ("disk", "engine", "swarm", "consul", "overlay")
 
 
 # -- the command line --------------------------------------------------------------------------------------------------
 
 
-def _played_lab(like: Lab, ends: Sequence[tuple[int, str]]) -> Lab:
-    """Return a lab of hosts of one's own, which are played after a machine of another lab."""
-    lab = Lab(len(ends))
+def _simulated_lab(like: Lab, endpoints: Sequence[tuple[int, str]]) -> Lab:
+    """Return a lab with the generic provider whose hosts simulate the machine of the lab ``like``."""
+    lab = Lab(len(endpoints))
     params = yaml.safe_load(lab.params.read_text("utf-8"))
-    names = [f"h{at}" for at in range(1, len(ends) + 1)]
+    names = [f"h{at}" for at in range(1, len(endpoints) + 1)]
     params = {key: value for key, value in params.items() if not key.startswith("lab_")} | {
         "provider": "generic",
         "nodes": names,
-        "hosts": [f"{name}=root@127.0.0.1:{port}" for name, (port, _) in zip(names, ends)],
+        "hosts": [f"{name}=root@127.0.0.1:{port}" for name, (port, _) in zip(names, endpoints)],
         "ssh_key_file": str(like.home / "clusters" / like.name / "id_ed25519"),
         "overlay_subnet": "10.200.0.0/22",
         "docker_disk": "/dev/disk/by-id/lab-second-disk",
@@ -68,15 +68,15 @@ def _played_lab(like: Lab, ends: Sequence[tuple[int, str]]) -> Lab:
 
 
 def run_all(like: Lab, hosts: int, delay_s: float) -> dict[str, float]:
-    """Plan the book for so many hosts, run its beginning, and again.
+    """Plan the book for simulated hosts, and run its first notebooks twice.
 
     Args:
-        like: A lab of one machine, after which they are played.
-        hosts: How many.
-        delay_s: Seconds that each answer takes.
+        like: A lab with one machine, which the hosts imitate.
+        hosts: The number of hosts.
+        delay_s: The delay of each response.
     """
-    with played(hosts, functools.partial(Likeness, f"swarmbook-{like.name}-sw1", "sw1"), delay_s) as ends:
-        lab = _played_lab(like, ends)
+    with simulated(hosts, functools.partial(Imitation, f"swarmbook-{like.name}-sw1", "sw1"), delay_s) as endpoints:
+        lab = _simulated_lab(like, endpoints)
         try:
             plan = lab.command("plan")
             first, again = (lab.command("run", "--to", "02") for _ in range(2))
@@ -97,13 +97,9 @@ def run_all(like: Lab, hosts: int, delay_s: float) -> dict[str, float]:
 
 
 def bare(hosts: int, logins: int, commands: int, delay_s: float) -> float:
-    """Return the seconds that paramiko alone takes for a run's logins and round trips: nothing is sent, checked or recorded.
+    """Return the seconds that paramiko alone takes for a run's logins and round trips, without payloads or records.
 
-    Args:
-        hosts: How many.
-        logins: To each.
-        commands: On each; as in a run, all hosts have answered one before the next is sent.
-        delay_s: Seconds that each answer takes.
+    ``logins`` and ``commands`` are per host. As in a run, all hosts finish one command before the next is sent.
     """
     key = paramiko.ECDSAKey.generate()
 
@@ -118,10 +114,13 @@ def bare(hosts: int, logins: int, commands: int, delay_s: float) -> float:
             channel.shutdown_write()
             channel.recv_exit_status()
 
-    with played(hosts, functools.partial(Recorded, {"": ""}), delay_s) as ends, ThreadPoolExecutor(hosts) as pool:
+    with (
+        simulated(hosts, functools.partial(Recorded, {"": ""}), delay_s) as endpoints,
+        ThreadPoolExecutor(hosts) as pool,
+    ):
         began = time.monotonic()
         for turn in range(logins):
-            connections = list(pool.map(log_in, (port for port, _ in ends)))
+            connections = list(pool.map(log_in, (port for port, _ in endpoints)))
             for _ in range(turn, commands, logins):
                 list(pool.map(ask, connections))
             for connection in connections:
@@ -133,39 +132,34 @@ def bare(hosts: int, logins: int, commands: int, delay_s: float) -> float:
 
 
 def recorded() -> dict[str, tuple[Probe[Any], str]]:
-    """Return the probes that nodes are asked, by their scripts, each with an answer of a healthy one."""
-    found: dict[str, tuple[Probe[Any], str]] = {}
-    for folder in ASKED:
+    """Return each probe with a healthy node's answer, by the probe's script."""
+    probes: dict[str, tuple[Probe[Any], str]] = {}
+    for folder in PROBE_FOLDERS:
         for file in sorted((ANSWERS / folder).glob("*.yaml")):
             case = yaml.safe_load(file.read_text("utf-8"))
             if not case.get("refused"):
                 probe = probe_of(case)
-                found.setdefault(probe.command, (probe, case["answer"]))
-    return found
+                probes.setdefault(probe.command, (probe, case["answer"]))
+    return probes
 
 
 def ask_all(hosts: int, delay_s: float) -> dict[str, float]:
-    """Log in to so many hosts, and ask them everything.
+    """Log in to simulated hosts, and run every probe on them.
 
-    ``work_s`` is how long the runner itself was at work; the rest is the hosts' own: their delay, and what they take of this computer's
-    cores to be played.
-
-    Args:
-        hosts: How many.
-        delay_s: Seconds that each answer takes.
+    ``work_s`` is the runner's own CPU time. The rest of the time is the hosts' delay and the CPU used to simulate them.
     """
     probes = recorded()
     answers = {script: answer for script, (_, answer) in probes.items()}
     with (
         tempfile.TemporaryDirectory() as folder,
-        played(hosts, functools.partial(Recorded, answers), delay_s) as ends,
+        simulated(hosts, functools.partial(Recorded, answers), delay_s) as endpoints,
     ):
         cluster = Cluster("many", Path(folder))
         cluster.folder.mkdir(parents=True)
         generate_key(cluster.key_file, "operator")
         nodes = [
             Node(f"h{at}", "", "", "127.0.0.1", Endpoint("127.0.0.1", port), key)
-            for at, (port, key) in enumerate(ends, 1)
+            for at, (port, key) in enumerate(endpoints, 1)
         ]
         cluster.save_nodes(nodes, "generic")
         fleet = Fleet(cluster, nodes, Transcript())
@@ -186,10 +180,10 @@ def measure(like: Lab, hosts: int, repeat: int, delay_s: float) -> dict[str, flo
     return {name: round(statistics.median(each[name] for each in rounds), 2) for name in rounds[0]}
 
 
-#: How much longer the largest number of hosts may take than the smallest.
-_WANTED = 1.3
-#: What the table shows, and how.
-_SHOWN = {
+#: The target ratio between the times for the largest and the smallest number of hosts.
+_TARGET_RATIO = 1.3
+#: The table's columns and their headings.
+_COLUMNS = {
     "plan_s": "plan",
     "first_s": "first run",
     "again_s": "second run",
@@ -203,15 +197,10 @@ _SHOWN = {
 
 
 def growth(few: Mapping[str, float], many: Mapping[str, float]) -> list[str]:
-    """Say how much longer many hosts take than few, and what stands in the way of the target.
-
-    Args:
-        few: Figures of the smallest number of hosts.
-        many: Figures of the largest.
-    """
+    """Compare the figures for the smallest and the largest number of hosts, and name the bottleneck."""
     hosts = f"{many['hosts']} hosts"
     lines = [
-        f"{_SHOWN[name]}: {hosts} take {many[name] / few[name]:.1f} times as long as {few['hosts']}; target: at most {_WANTED:g}"
+        f"{_COLUMNS[name]}: {hosts} take {many[name] / few[name]:.1f} times as long as {few['hosts']}; target: at most {_TARGET_RATIO:g}"
         for name in ("plan_s", "first_s", "again_s")
     ]
     both = many["login_s"] + many["ask_s"]
@@ -219,13 +208,13 @@ def growth(few: Mapping[str, float], many: Mapping[str, float]) -> list[str]:
         *lines,
         f"Bottleneck: logging in to {hosts} and probing them takes {both:.1f} s. The runner's CPU time on one core "
         f"is {many['work_s']:.1f} s, and another core simulates the hosts",
-        f"The target allows a second run to take {(_WANTED - 1) * few['again_s']:.1f} s longer for {hosts}; paramiko alone takes "
+        f"The target allows a second run to take {(_TARGET_RATIO - 1) * few['again_s']:.1f} s longer for {hosts}; paramiko alone takes "
         f"{many['bare_s'] - few['bare_s']:.1f} s longer for its {many['logins']:g} logins and {many['commands']:g} commands per host",
     ]
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Measure, and say how it grows."""
+    """Run the benchmark, and print how the times grow."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.hosts", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--hosts", type=int, nargs="+", default=[10, 50, 100], metavar="N")
     parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds per host count (default: 3)")
@@ -237,18 +226,18 @@ def main(arguments: Sequence[str]) -> int:
     )
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
-    rows, found = [["hosts", *_SHOWN.values()]], []
+    rows, results = [["hosts", *_COLUMNS.values()]], []
     about = {"date": f"{datetime.now(timezone.utc):%Y-%m-%d}", "delay_s": options.delay, "repeat": options.repeat}
     with a_lab(1) as like:
         like.command("run", "--to", "02")
         about["machine"] = machine()
         for hosts in options.hosts:
-            found.append({"hosts": hosts, **measure(like, hosts, options.repeat, options.delay)})
-            units = {name: "MB" if name.endswith("_mb") else "s" for name in _SHOWN}
-            rows.append([str(hosts), *(f"{found[-1][name]:.1f} {unit}" for name, unit in units.items())])
-            write_atomic(options.out / "many.json", json.dumps({**about, "hosts": found}, indent=1) + "\n")
+            results.append({"hosts": hosts, **measure(like, hosts, options.repeat, options.delay)})
+            units = {name: "MB" if name.endswith("_mb") else "s" for name in _COLUMNS}
+            rows.append([str(hosts), *(f"{results[-1][name]:.1f} {unit}" for name, unit in units.items())])
+            write_atomic(options.out / "many.json", json.dumps({**about, "hosts": results}, indent=1) + "\n")
     print(f"{columns(rows)}\n")
-    print("\n".join(growth(found[0], found[-1])))
+    print("\n".join(growth(results[0], results[-1])))
     return 0
 
 

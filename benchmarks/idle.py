@@ -56,7 +56,7 @@ def _drills(lab: Lab, faults: Sequence[str], repeat: int) -> dict[str, str]:
     return figures
 
 
-def _built(stack: contextlib.ExitStack, source: Path) -> Lab:
+def _build(stack: contextlib.ExitStack, source: Path) -> Lab:
     """Build a lab with the endpoint from a checkout. The stack removes it."""
     lab = stack.enter_context(a_lab(3, source))
     lab.params.write_text(yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | _ENDPOINT), "utf-8")
@@ -80,9 +80,9 @@ def main(arguments: Sequence[str]) -> None:
         subprocess.run(["tar", "-x"], cwd=earlier, input=archive.stdout, check=True)
         subprocess.run([sys.executable, "-m", "compileall", "-qq", "swarmbook"], cwd=earlier, check=True)
         with contextlib.ExitStack() as first:
-            old = _built(first, earlier)
+            old = _build(first, earlier)
             times = [_drills(old, options.faults, options.repeat)]
-            new = _built(stack, ROOT)
+            new = _build(stack, ROOT)
             before, now = _idle_cores([old, new])
         print(f"idle CPU: {before:.3f} cores at {options.commit}, {now:.3f} now, ratio {now / before:.2f}", flush=True)
         times.append(_drills(new, options.faults, options.repeat))

@@ -2,11 +2,12 @@
 
 Usage: python -m benchmarks.operate [--repeat 5] [--only roll scale proxy calm] [--seconds 3600] [--busy 28] [--out bench-results/]
 
-On a lab of its own, which it takes away. The application of 09 works meanwhile, and every commit that was acknowledged is looked for
-afterwards. Writes OUT/operate.json after each change. How long something takes is no failure; a commit that is missing is one, a transfer
-that failed at a second try too, and members that left each other behind though no one touched them. What faults
-do (a writer killed, a machine lost, a writer that hands over) is measured by `make drills`. `calm`, only where it is named, changes nothing:
-for an hour it keeps the computer at a load of about 30, and counts how often members left each other behind.
+Builds a temporary lab and runs the sample application of notebook 09 during each change. Every acknowledged commit is
+verified afterwards. Writes OUT/operate.json after each change. Slow results are not failures. A missing commit, a
+transfer that fails twice, or an unexpected membership change is a failure. `make drills` measures the effect of faults.
+
+The `calm` scenario runs only if it is named. It changes nothing, keeps the computer at a load of about 30 for an hour,
+and counts the membership changes.
 """
 
 from __future__ import annotations
@@ -51,26 +52,26 @@ from tools.loaded import busy
 WHAT = ("roll", "scale", "proxy", "calm")
 _NODES = [f"sw{number}" for number in range(1, 8)]
 _PORTS = {"with_endpoint": True, "endpoint_writer_port": 3307, "endpoint_reader_port": 3308, "mariadb_port": 3306}
-#: Seconds of the application before a change begins and after its end; and the most that it works in all.
-_BEFORE_S, _AFTER_S, _MOST_S = 4.0, 4.0, 1800.0
-#: Seconds of sysbench by each way; its connections, tables and rows.
+#: How long the application runs before and after a change, and at most in total, in seconds.
+_BEFORE_S, _AFTER_S, _MAX_S = 4.0, 4.0, 1800.0
+#: The duration of each sysbench run in seconds, and its connections, tables and rows.
 _SYSBENCH_S, _THREADS, _TABLES, _ROWS = 20, 4, 2, 10_000
 
 
 @dataclass(frozen=True)
 class Change:
-    """One change under load.
+    """The effect of one change under load.
 
     Args:
-        what: In words.
+        what: A description of the change.
         seconds: The command's wall time.
-        gap_s: Longest time without a commit, seconds.
-        gap_at_s: When that began, in seconds since the command's begin.
-        acknowledged: Commits that were acknowledged.
-        again: ... at a second try.
-        undone: Transfers that failed twice.
-        wrong: What did not hold, in words.
-        groups: How often the group of members became another one.
+        gap_s: The longest time without a commit.
+        gap_at_s: When that gap began, relative to the start of the command.
+        acknowledged: The number of acknowledged commits.
+        again: How many of those needed a retry.
+        undone: The number of transfers that failed twice.
+        wrong: Descriptions of the failed checks.
+        groups: The number of membership changes.
     """
 
     what: str
@@ -84,17 +85,13 @@ class Change:
     groups: int = 0
 
 
-def under_load(lab: Lab, what: str, act: Callable[[], float], most_s: float = _MOST_S) -> Change:
-    """Make a change while the application works.
+def under_load(lab: Lab, what: str, act: Callable[[], float], max_s: float = _MAX_S) -> Change:
+    """Make a change while the application runs.
 
     Args:
-        lab: Where.
-        what: In words.
-        act: Makes it, and returns its seconds.
-        most_s: The application works for this long at most.
-
-    Raises:
-        Failed: The command of the change did.
+        what: A description of the change.
+        act: Makes the change, and returns its duration in seconds.
+        max_s: The application's maximum run time.
     """
     began: list[float] = []
     took: list[float] = []
@@ -108,151 +105,141 @@ def under_load(lab: Lab, what: str, act: Callable[[], float], most_s: float = _M
             failed.append(error)
         ended[0] = time.monotonic()
 
-    acting = threading.Thread(target=change)
+    thread = threading.Thread(target=change)
 
-    def heard(seen: Counters) -> None:
-        if seen.seconds >= _BEFORE_S and acting.ident is None:
-            began.append(seen.seconds)
-            acting.start()
+    def on_progress(counters: Counters) -> None:
+        if counters.seconds >= _BEFORE_S and thread.ident is None:
+            began.append(counters.seconds)
+            thread.start()
         if time.monotonic() > ended[0] + _AFTER_S:
-            raise KeyboardInterrupt  # as a person ends it
+            raise KeyboardInterrupt  # stop the workload as Ctrl-C would
 
     with contextlib.closing(Book("", load_params(lab.params))) as book, claimed(book.cluster.name):
         try:
-            ran = run_it(book, most_s, heard, stoppable=True)
-            interrupted = ended[0] == float("inf")  # by a person: not by us, after the change
+            ran = run_it(book, max_s, on_progress, stoppable=True)
+            interrupted = ended[0] == float("inf")  # a real Ctrl-C, before the change finished
         finally:
-            if acting.ident is not None:
-                acting.join()
+            if thread.ident is not None:
+                thread.join()
     if interrupted:
         raise KeyboardInterrupt
     if failed:
         raise failed[0]
-    with contextlib.closing(Book("", load_params(lab.params))) as book:  # its nodes may be other ones by now
+    with contextlib.closing(Book("", load_params(lab.params))) as book:  # reopen, because the nodes may have changed
         checks = held(book, ran.folder)
         if not checks.failed:
             clean(book)
-    found = ran.figures
+    figures = ran.figures
     wrong = tuple(f"{one.host}, {one.name}: expected {one.wanted}, actual {one.seen}" for one in checks.failed)
-    if found.undone:
-        wrong += (f"{what}: {found.undone} transfers failed after a retry",)
+    if figures.undone:
+        wrong += (f"{what}: {figures.undone} transfers failed after a retry",)
     return Change(
-        what, took[0], found.gap_s, found.gap_at - began[0], found.acknowledged, found.again, found.undone, wrong
+        what,
+        took[0],
+        figures.gap_s,
+        figures.gap_at - began[0],
+        figures.acknowledged,
+        figures.again,
+        figures.undone,
+        wrong,
     )
 
 
-def sized(lab: Lab, nodes: int) -> float:
-    """Have the cluster run on so many nodes, by editing the parameters; return the seconds of the run."""
+def resize(lab: Lab, nodes: int) -> float:
+    """Resize the cluster by editing its parameters, and return the run's duration in seconds."""
     data = yaml.safe_load(lab.params.read_text("utf-8"))
     lab.params.write_text(yaml.safe_dump({**data, "nodes": _NODES[:nodes]}, sort_keys=False), "utf-8")
     return lab.command("run", "--yes")
 
 
-def group_number(lab: Lab) -> int:
-    """Return the number of the members' present group: each one that comes or goes adds one."""
+def membership_id(lab: Lab) -> int:
+    """Return wsrep_cluster_conf_id, which increases with every membership change."""
     ask = "docker exec $(@!{running} -q | head -n 1) mariadb -u root -N -B -e \"SHOW GLOBAL STATUS LIKE 'wsrep_cluster_conf_id'\""
     with contextlib.closing(Book("", load_params(lab.params))) as book:
         node = book.params.members()[0]
-        said = book.fleet[node].run(sh(ask, running=of_service(service_name(book.params, node))))
-    return int(said.stdout.split()[-1])
+        output = book.fleet[node].run(sh(ask, running=of_service(service_name(book.params, node))))
+    return int(output.stdout.split()[-1])
 
 
 def calm(lab: Lab, seconds: float, cores: int) -> Change:
-    """Keep the computer busy, touch nothing, and count how often members leave each other behind.
-
-    Args:
-        lab: Where.
-        seconds: For how long.
-        cores: How many processes of stress-ng compete for the computer's.
-    """
+    """Run ``cores`` stress-ng processes for ``seconds``, change nothing, and count the membership changes."""
 
     def wait() -> float:
         with busy(cores):
-            threading.Event().wait(seconds)  # what is measured is what happens by itself meanwhile
+            threading.Event().wait(seconds)  # just observe
         return seconds
 
-    before = group_number(lab)
+    before = membership_id(lab)
     change = under_load(lab, f"no change, {cores} stress-ng processes", wait, seconds + 300)
-    groups = group_number(lab) - before
+    groups = membership_id(lab) - before
     left = (f"cluster membership changed unexpectedly {groups} times",) if groups else ()
     return replace(change, groups=groups, wrong=change.wrong + left)
 
 
-def per_second(said: str) -> float:
-    """Read sysbench's transactions per second.
+def per_second(output: str) -> float:
+    """Parse the transactions per second from sysbench's output.
 
     Example:
         >>> per_second("    transactions:                        1234   (61.66 per sec.)")
         61.66
-
-    Args:
-        said: What it printed.
     """
-    found = re.search(r"transactions:\s+\d+\s+\((\d+(?:\.\d+)?) per sec", said)
-    if found is None:
-        raise ValueError(f"no transaction rate in the sysbench output: {said[-500:]!r}")
-    return float(found[1])
+    match = re.search(r"transactions:\s+\d+\s+\((\d+(?:\.\d+)?) per sec", output)
+    if match is None:
+        raise ValueError(f"no transaction rate in the sysbench output: {output[-500:]!r}")
+    return float(match[1])
 
 
 def proxy(lab: Lab, repeat: int) -> dict[str, list[float]]:
-    """Measure oltp_read_write by the endpoint and at the writer itself, in turns.
-
-    Args:
-        lab: Where; both are published.
-        repeat: How many turns.
-
-    Returns:
-        Transactions per second, by way.
-    """
+    """Return the oltp_read_write rates through the endpoint and directly at the writer, measured alternately."""
     with contextlib.closing(Book("", load_params(lab.params))) as book:
         nodes = {member_name(book.params, node.name): node for node in book.nodes}
         writer = nodes[writer_now(book)]
         login, authority = login_of(book), book.authority(Purpose.DATABASE)
-        ours = operator(authority)
-        # At the node's own address: by what a lab publishes, this computer's engine copies every byte once more.
+        client = operator(authority)
+        # Use the node's own address. A published lab port would add a copy through this computer's engine.
         ports = {"endpoint": _PORTS["endpoint_writer_port"], "member": _PORTS["mariadb_port"]}
-        ways = {way: Endpoint(writer.private_address, port) for way, port in ports.items()}
+        routes = {route: Endpoint(writer.private_address, port) for route, port in ports.items()}
     folder = Path(tempfile.mkdtemp(prefix="swarmbook-sysbench-"))
     try:
         files = {}
-        # It wants a certificate of its own, by these names in its folder, though the server asks for none.
-        for name, content in (("cacert.pem", authority.bundle), ("client-cert.pem", ours.certificate), ("client-key.pem", ours.key)):  # fmt: skip
+        # sysbench requires a client certificate under these file names, although the server does not ask for one.
+        for name, content in (("cacert.pem", authority.bundle), ("client-cert.pem", client.certificate), ("client-key.pem", client.key)):  # fmt: skip
             (folder / name).write_bytes(content)
-        for way, end in ways.items():
-            # By a file, which only we can read: a command line shows.
-            files[way] = folder / way
-            files[way].touch(0o600)
+        for route, endpoint in routes.items():
+            # Use a private file, because the password would be visible on a command line.
+            files[route] = folder / route
+            files[route].touch(0o600)
             options = {
-                "mysql-host": end.host, "mysql-port": end.port, "mysql-user": login.user, "mysql-password": login.password.reveal(),
+                "mysql-host": endpoint.host, "mysql-port": endpoint.port, "mysql-user": login.user, "mysql-password": login.password.reveal(),
                 "mysql-db": login.database, "mysql-ssl": "REQUIRED", "threads": _THREADS,
                 "time": _SYSBENCH_S, "mysql-ignore-errors": "1213,1205,1020",
             }  # fmt: skip
-            files[way].write_text("".join(f"{key}={value}\n" for key, value in options.items()))
+            files[route].write_text("".join(f"{key}={value}\n" for key, value in options.items()))
         _sysbench(files["member"], "prepare")
-        found: dict[str, list[float]] = {way: [] for way in ways}
+        rates: dict[str, list[float]] = {route: [] for route in routes}
         for _ in range(repeat):
-            for way, file in files.items():
-                found[way].append(per_second(_sysbench(file, "run")))
+            for route, file in files.items():
+                rates[route].append(per_second(_sysbench(file, "run")))
         _sysbench(files["member"], "cleanup")
-        return found
+        return rates
     finally:
         shutil.rmtree(folder)
 
 
 def _sysbench(file: Path, verb: str) -> str:
-    # What belongs to a script is not read from the file.
+    # sysbench does not read a script's own options from the file.
     command = ["sysbench", f"--config-file={file}", f"--tables={_TABLES}", f"--table-size={_ROWS}", "oltp_read_write", verb]  # fmt: skip
-    for _ in range(5):  # its threads load a plugin at once, and one of them may find it "already loaded"
-        done = subprocess.run(command, cwd=file.parent, capture_output=True, text=True, check=False)
-        if "it is already loaded" not in done.stdout + done.stderr:
+    for _ in range(5):  # its threads load a plugin concurrently, and one may fail with "already loaded"
+        result = subprocess.run(command, cwd=file.parent, capture_output=True, text=True, check=False)
+        if "it is already loaded" not in result.stdout + result.stderr:
             break
-    if done.returncode:
-        raise Failed(f"sysbench oltp_read_write {verb}", done.returncode, done.stdout + done.stderr)
-    return done.stdout
+    if result.returncode:
+        raise Failed(f"sysbench oltp_read_write {verb}", result.returncode, result.stdout + result.stderr)
+    return result.stdout
 
 
-def summary(changes: Sequence[Change], ways: dict[str, list[float]]) -> str:
-    """Put all into a table: the median, and the worst."""
+def summary(changes: Sequence[Change], routes: dict[str, list[float]]) -> str:
+    """Render a table of the median and the worst results."""
     rows = [
         [
             "change",
@@ -267,33 +254,29 @@ def summary(changes: Sequence[Change], ways: dict[str, list[float]]) -> str:
         ]
     ]
     for what in dict.fromkeys(one.what for one in changes):
-        tries = [one for one in changes if one.what == what]
-        seconds = [one.seconds for one in tries]
+        runs = [one for one in changes if one.what == what]
+        seconds = [one.seconds for one in runs]
         rows.append([
-            what, str(len(tries)), f"{statistics.median(seconds):.1f}", f"{max(seconds):.1f}", f"{max(one.gap_s for one in tries):.1f} s",
-            str(sum(one.acknowledged for one in tries)), str(sum(one.again for one in tries)), str(sum(one.undone for one in tries)),
-            str(sum(one.groups for one in tries)),
+            what, str(len(runs)), f"{statistics.median(seconds):.1f}", f"{max(seconds):.1f}", f"{max(one.gap_s for one in runs):.1f} s",
+            str(sum(one.acknowledged for one in runs)), str(sum(one.again for one in runs)), str(sum(one.undone for one in runs)),
+            str(sum(one.groups for one in runs)),
         ])  # fmt: skip
     text = columns(rows) if len(rows) > 1 else ""
-    if ways:
-        middle = {way: statistics.median(values) for way, values in ways.items()}
-        cost = 1 - middle["endpoint"] / middle["member"]
-        text += f"\noltp_read_write, transactions per second: {middle['member']:.1f} direct, {middle['endpoint']:.1f} through the endpoint ({cost:.1%} overhead)"
+    if routes:
+        medians = {route: statistics.median(values) for route, values in routes.items()}
+        cost = 1 - medians["endpoint"] / medians["member"]
+        text += f"\noltp_read_write, transactions per second: {medians['member']:.1f} direct, {medians['endpoint']:.1f} through the endpoint ({cost:.1%} overhead)"
     return text
 
 
-def _write(out: Path, changes: Sequence[Change], ways: Mapping[str, Sequence[float]]) -> None:
+def _write(out: Path, changes: Sequence[Change], routes: Mapping[str, Sequence[float]]) -> None:
     date = datetime.now(timezone.utc).strftime("%Y-%m-%d")
-    about = {"date": date, "machine": machine(), "changes": [asdict(one) for one in changes], "transactions": ways}
-    write_atomic(out / "operate.json", json.dumps(about, indent=1) + "\n")
+    report = {"date": date, "machine": machine(), "changes": [asdict(one) for one in changes], "transactions": routes}
+    write_atomic(out / "operate.json", json.dumps(report, indent=1) + "\n")
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Measure, and say what was found.
-
-    Returns:
-        0, or 1 where something went wrong or a command failed.
-    """
+    """Run the benchmark and print the results. Return 1 if a check or a command failed."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.operate", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--repeat", type=int, default=5, metavar="N", help="runs per scenario (default: 5)")
     parser.add_argument("--only", nargs="+", choices=WHAT, default=WHAT[:3], metavar="WHAT", help=", ".join(WHAT))
@@ -307,7 +290,7 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
     changes: list[Change] = []
-    ways: dict[str, list[float]] = {}
+    routes: dict[str, list[float]] = {}
     try:
         with a_lab(3) as lab:
             data = {**yaml.safe_load(lab.params.read_text("utf-8")), **_PORTS}
@@ -315,31 +298,31 @@ def main(arguments: Sequence[str]) -> int:
             lab.command("run")
             os.environ["SWARMBOOK_HOME"] = str(lab.home)
             if "proxy" in options.only:
-                ways = proxy(lab, options.repeat)
-                print(f"transactions per second: {ways}", flush=True)
-                _write(options.out, changes, ways)
+                routes = proxy(lab, options.repeat)
+                print(f"transactions per second: {routes}", flush=True)
+                _write(options.out, changes, routes)
             if "calm" in options.only:
                 changes.append(calm(lab, options.seconds, options.busy))
                 print(changes[-1], flush=True)
-                _write(options.out, changes, ways)
+                _write(options.out, changes, routes)
             for turn in range(options.repeat):
                 if "roll" in options.only:
                     changes.append(
                         under_load(lab, "rolling restart of 3 members", lambda: lab.command("roll", "members"))
                     )
                     print(f"{turn + 1}: {changes[-1]}", flush=True)
-                    _write(options.out, changes, ways)
+                    _write(options.out, changes, routes)
                 if "scale" in options.only:
                     for before, after in ((3, 5), (5, 7), (7, 3)):
-                        changes.append(under_load(lab, f"{before} to {after} nodes", partial(sized, lab, after)))
+                        changes.append(under_load(lab, f"{before} to {after} nodes", partial(resize, lab, after)))
                         print(f"{turn + 1}: {changes[-1]}", flush=True)
-                        _write(options.out, changes, ways)
+                        _write(options.out, changes, routes)
     except (SwarmbookError, Failed) as error:
         print(error, file=sys.stderr)
         return getattr(error, "exit_code", 1)
     except KeyboardInterrupt:
         return 130
-    print(summary(changes, ways))
+    print(summary(changes, routes))
     wrong = [each for one in changes for each in one.wrong]
     for each in wrong:
         print(each, file=sys.stderr)

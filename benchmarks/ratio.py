@@ -2,9 +2,9 @@
 
 Usage: python -m benchmarks.ratio [--repeat 1] [--keep]
 
-Builds three machines by the book and by the fewest raw commands (``benchmarks/raw_docker.py``), divides the two times, and compares the quotient
-with those kept in ``docs/speed.json``. If the book has become slower, this says so and still exits with 0. --keep adds the new
-quotient to that file and draws all of them in ``bench-results/speed.svg``.
+Builds three machines with swarmbook and with the fewest raw commands (``benchmarks/raw_docker.py``), and compares the
+ratio of the times with those saved in ``docs/speed.json``. A slowdown is reported, but the exit code is still 0. --keep
+adds the new ratio to that file, and plots all of them in ``bench-results/speed.svg``.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from tools.lab import ROOT, Failed, a_lab, interrupt, machine, warm_images
 NODES = 3
 #: The smallest change that is reported.
 NOTABLE = 0.15
-#: With how many of the last ones a new one is compared.
+#: The number of recent results that a new one is compared with.
 LAST = 5
-_KEPT = ROOT / "docs" / "speed.json"
+_SAVED = ROOT / "docs" / "speed.json"
 _PICTURE = ROOT / "bench-results" / "speed.svg"
 
 
@@ -37,10 +37,10 @@ class Measured:
     """One comparison.
 
     Args:
-        date: When, UTC, in ISO 8601.
-        cores: Of the computer.
-        book_s: Seconds from nothing to a verified cluster; the median, where it was built more than once.
-        raw_s: Seconds that the raw commands took.
+        date: The UTC time, in ISO 8601.
+        cores: The number of the computer's cores.
+        book_s: The median time that swarmbook took to build and verify a cluster.
+        raw_s: The median time that the raw commands took.
     """
 
     date: str
@@ -50,41 +50,32 @@ class Measured:
 
     @property
     def ratio(self) -> float:
-        """What the book takes of the raw commands' time."""
+        """swarmbook's time relative to that of the raw commands."""
         return self.book_s / self.raw_s
 
 
-def verdict(now: Measured, kept: Sequence[Measured]) -> str:
-    """Say how a comparison stands beside the last ones on as many cores.
-
-    Args:
-        now: The new one.
-        kept: The earlier ones, oldest first.
-    """
-    said = f"{NODES} nodes take {now.ratio:.2f} times as long as with raw docker commands ({now.book_s:.1f} s and {now.raw_s:.1f} s)"
-    alike = [each.ratio for each in kept if each.cores == now.cores][-LAST:]
-    if not alike:
-        return f"{said}; no saved result for {now.cores} cores to compare with"
-    before = statistics.median(alike)
+def verdict(now: Measured, saved: Sequence[Measured]) -> str:
+    """Compare a new result with the latest saved ones, given oldest first, for the same number of cores."""
+    summary = f"{NODES} nodes take {now.ratio:.2f} times as long as with raw docker commands ({now.book_s:.1f} s and {now.raw_s:.1f} s)"
+    comparable = [each.ratio for each in saved if each.cores == now.cores][-LAST:]
+    if not comparable:
+        return f"{summary}; no saved result for {now.cores} cores to compare with"
+    before = statistics.median(comparable)
     change = now.ratio / before - 1
     word = "SLOWER" if change > NOTABLE else "faster" if change < -NOTABLE else "unchanged"
-    return f"{said}; {word}: {before:.2f} is the median of the last {len(alike)} saved results, {change:+.0%}"
+    return f"{summary}; {word}: {before:.2f} is the median of the last {len(comparable)} saved results, {change:+.0%}"
 
 
-def drawn(kept: Sequence[Measured]) -> str:
-    """Draw the quotients over time."""
-    last = datetime.fromisoformat(kept[-1].date)
-    points = [((datetime.fromisoformat(each.date) - last).total_seconds(), each.ratio) for each in kept]
+def plot(saved: Sequence[Measured]) -> str:
+    """Plot the ratios over time."""
+    last = datetime.fromisoformat(saved[-1].date)
+    points = [((datetime.fromisoformat(each.date) - last).total_seconds(), each.ratio) for each in saved]
     title = f"Time to build and verify {NODES} nodes, relative to raw docker commands"
     return curves([Curve("swarmbook", points), Curve("raw", [(at, 1.0) for at, _ in points])], title, now=last)
 
 
 def measure(repeat: int) -> Measured:
-    """Build both, turn by turn.
-
-    Raises:
-        Failed: One was not built.
-    """
+    """Time both builds, alternating between them."""
     book, raw = [], []
     warm_images()
     for _ in range(repeat):
@@ -96,7 +87,7 @@ def measure(repeat: int) -> Measured:
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Measure, compare, tell; keep it, if asked."""
+    """Run the comparison, print the verdict, and save the result if requested."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--repeat", type=int, default=1, metavar="N", help="builds per method (default: 1)")
     parser.add_argument(
@@ -106,7 +97,7 @@ def main(arguments: Sequence[str]) -> int:
     )
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
-    kept = [Measured(**each) for each in json.loads(_KEPT.read_text("utf-8"))] if _KEPT.exists() else []
+    saved = [Measured(**each) for each in json.loads(_SAVED.read_text("utf-8"))] if _SAVED.exists() else []
     try:
         now = measure(options.repeat)
     except Failed as error:
@@ -114,13 +105,13 @@ def main(arguments: Sequence[str]) -> int:
         return error.code
     except KeyboardInterrupt:
         return 130
-    print(verdict(now, kept))
+    print(verdict(now, saved))
     if options.keep:
-        kept.append(now)
-        write_atomic(_KEPT, json.dumps([asdict(each) for each in kept], indent=1) + "\n")
-        if len(kept) > 1:
+        saved.append(now)
+        write_atomic(_SAVED, json.dumps([asdict(each) for each in saved], indent=1) + "\n")
+        if len(saved) > 1:
             _PICTURE.parent.mkdir(exist_ok=True)
-            write_atomic(_PICTURE, drawn(kept))
+            write_atomic(_PICTURE, plot(saved))
     return 0
 
 

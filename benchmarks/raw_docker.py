@@ -2,9 +2,9 @@
 
 Usage: python -m benchmarks.raw_docker [--nodes 3] [--repeat 1]
 
-No TLS, no certificates, no passwords, no checks, no record, nothing kept over a restart. The book does all of that and more; how long it takes
-is held against this, measured on the same computer in the same hour. The machines and images are the lab's own, so a run of the book has
-to have built them before. What is made is labelled, and taken away at the end.
+The baseline has no TLS, certificates, passwords, checks, record or persistence across restarts. swarmbook's build time
+is compared with it on the same computer in the same hour. It uses the lab's images, so an earlier swarmbook run must
+have built them. Everything that it creates is labelled and removed at the end.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from tools.lab import Failed, columns, interrupt, managers_for
 
 _LABEL = "swarmbook.floor"
 _WAIT_S = 300.0
-#: A member's settings, and no more than it needs.
+#: Starts a member with the minimum settings.
 _GALERA = """set -e
 mkdir -p /var/lib/galera/data /run/mysqld && chown -R mysql:mysql /var/lib/galera /run/mysqld
 cat > /tmp/my.cnf <<END
@@ -58,31 +58,23 @@ exec mariadbd --defaults-file=/tmp/my.cnf --user=mysql
 
 
 def docker(*arguments: str, given: str | None = None) -> str:
-    """Run a docker command; return what it printed.
-
-    Raises:
-        Failed: It ended non-zero.
-    """
-    done = subprocess.run(["docker", *arguments], input=given, capture_output=True, text=True, check=False)
-    if done.returncode:
-        raise Failed(f"docker {' '.join(arguments)[:200]}", done.returncode, done.stdout + done.stderr)
-    return done.stdout.strip()
+    """Run a docker command and return its output. Raise :class:`Failed` on a non-zero exit code."""
+    result = subprocess.run(["docker", *arguments], input=given, capture_output=True, text=True, check=False)
+    if result.returncode:
+        raise Failed(f"docker {' '.join(arguments)[:200]}", result.returncode, result.stdout + result.stderr)
+    return result.stdout.strip()
 
 
 def newest(name: str) -> str:
-    """Return the image of ours that was made last.
-
-    Raises:
-        Failed: There is none.
-    """
-    found = docker("images", "--format", "{{.Repository}}:{{.Tag}}", f"{PREFIX}{name}").split()
-    if not found:
+    """Return swarmbook's most recent image of this name. Raise :class:`Failed` if there is none."""
+    tags = docker("images", "--format", "{{.Repository}}:{{.Tag}}", f"{PREFIX}{name}").split()
+    if not tags:
         raise Failed(f"docker images {PREFIX}{name}", 2, "image not found; build it with: make run")
-    return found[0]
+    return tags[0]
 
 
 class Floor:
-    """Machines by name, and what is typed on them."""
+    """The baseline cluster's machines, and the commands that build it."""
 
     def __init__(self, nodes: int) -> None:
         self.name = f"floor-{secrets.token_hex(3)}"
@@ -100,27 +92,27 @@ class Floor:
         with ThreadPoolExecutor(len(self.nodes)) as pool:
             list(pool.map(lambda node: self.on(node, script), nodes or self.nodes))
 
-    def until(self, node: str, script: str, wanted: str) -> None:
-        """Ask until the answer is there."""
-        limit, said = time.monotonic() + _WAIT_S, ""
-        while time.monotonic() < limit:
+    def until(self, node: str, script: str, expected: str) -> None:
+        """Run a script repeatedly until its output contains ``expected``."""
+        deadline, output = time.monotonic() + _WAIT_S, ""
+        while time.monotonic() < deadline:
             try:
-                said = self.on(node, script)
-                if wanted in said:
+                output = self.on(node, script)
+                if expected in output:
                     return
             except Failed as error:
-                said = str(error)
+                output = str(error)
             time.sleep(0.2)
-        raise Failed(script, 1, f"timed out after {_WAIT_S:g} s waiting for {wanted!r}; last output: {said}")
+        raise Failed(script, 1, f"timed out after {_WAIT_S:g} s waiting for {expected!r}; last output: {output}")
 
-    # -- what is typed -----------------------------------------------------------------------------------------------------
+    # -- the build stages ----------------------------------------------------------------------------------------------
 
     def boot(self) -> None:
         """Start the machines, each with its disk and its engine."""
-        may = wanted_privileges()
-        options = ["--privileged"] if may.all else [f"--cap-add={each}" for each in may.capabilities]
-        options += [f"--security-opt={each}" for each in (*may.security, "systempaths=unconfined")]
-        options += [f"--device-cgroup-rule={each}" for each in may.devices]
+        privileges = wanted_privileges()
+        options = ["--privileged"] if privileges.all else [f"--cap-add={each}" for each in privileges.capabilities]
+        options += [f"--security-opt={each}" for each in (*privileges.security, "systempaths=unconfined")]
+        options += [f"--device-cgroup-rule={each}" for each in privileges.devices]
         options += ["--cgroupns=private", "--env=LAB_DISK_GB=10", "--volume=/lab"]
         options += [f"--tmpfs={each}" for each in ("/run", "/run/lock", "/tmp")]  # noqa: S108 - in the machine
         if docker("info", "--format", "{{.CgroupVersion}}") == "1":
@@ -159,7 +151,7 @@ class Floor:
         self.on(first, "docker network create -d overlay --attachable db")
 
     def registry(self) -> None:
-        """Start Consul's servers; they have a leader at the end."""
+        """Start Consul's servers, and wait for a leader."""
         peers = " ".join(f"-retry-join={self.addresses[node]}" for node in self.servers)
         for node in self.servers:
             agent = f"agent -server -bootstrap-expect={len(self.servers)} -bind={self.addresses[node]} {peers} -data-dir=/tmp/consul"
@@ -167,13 +159,14 @@ class Floor:
         self.until(self.servers[0], "curl -s 127.0.0.1:8500/v1/status/leader || docker exec $(docker ps -q) consul operator raft list-peers", "leader")  # fmt: skip
 
     def database(self) -> None:
-        """Found the database, and let the other members join, one after the other."""
+        """Bootstrap the database, and join the other members one at a time."""
         for number, node in enumerate(self.nodes):
-            # By its address: with seven nodes, one of them often never resolved the founder's name.
+            # Use the address, because with seven nodes one of them often failed to resolve the first member's name.
             peers = self.on(self.nodes[0], "docker exec g1 hostname -i") if number else ""
-            # A joiner may fail, and come in at its second start; without this the whole measurement would be lost.
+            # A joiner may fail and succeed on its second start. Without a restart policy, the whole measurement would
+            # be lost.
             run = f"docker run -d --restart=on-failure --network=db --name=g{number + 1} --hostname=g{number + 1} --entrypoint=bash {self.galera} -s"
-            # The script by an argument: what is read from stdin ends with it.
+            # Pass the script as an argument, because a detached container gets no stdin.
             self.on(node, f"{run.removesuffix(' -s')} -c \"$(cat)\" galera '{peers}'", given=_GALERA)
             state = f"docker exec g{number + 1} mariadb -Ne \"SHOW STATUS LIKE 'wsrep_local_state_comment'\""
             try:
@@ -182,7 +175,7 @@ class Floor:
                 raise Failed(f"the member on {node}", 1, self.on(node, f"docker logs g{number + 1} 2>&1")) from None
 
     def end(self) -> None:
-        """Take it all away."""
+        """Remove the machines and their network."""
         for node in self.nodes:
             with contextlib.suppress(Failed):
                 self.on(node, "lab-machine detach")
@@ -194,7 +187,7 @@ class Floor:
 
 @contextlib.contextmanager
 def a_floor(nodes: int) -> Iterator[Floor]:
-    """Yield machines that are to be, and take them away at the end, come what may."""
+    """Yield a :class:`Floor`, and always remove its machines afterwards."""
     floor = Floor(nodes)
     try:
         yield floor
@@ -203,7 +196,7 @@ def a_floor(nodes: int) -> Iterator[Floor]:
 
 
 def measure(nodes: int) -> Mapping[str, float]:
-    """Build it once; return the seconds of each part, in order."""
+    """Build the cluster once, and return the seconds of each stage, in order."""
     with a_floor(nodes) as floor:
         took = {}
         for part in (floor.boot, floor.images, floor.swarm, floor.registry, floor.database):
@@ -214,7 +207,7 @@ def measure(nodes: int) -> Mapping[str, float]:
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Measure, and tell."""
+    """Run the benchmark and print the results."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--nodes", type=int, default=3, metavar="N", help="number of nodes (default: 3)")
     parser.add_argument("--repeat", type=int, default=1, metavar="N", help="number of builds (default: 1)")
@@ -222,17 +215,17 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
     try:
-        found = [measure(options.nodes) for _ in range(options.repeat)]
+        builds = [measure(options.nodes) for _ in range(options.repeat)]
     except Failed as error:
         print(error, file=sys.stderr)
         return error.code
     except KeyboardInterrupt:
         return 130
-    totals = [round(sum(each.values()), 2) for each in found]
+    totals = [round(sum(each.values()), 2) for each in builds]
     if options.json:
-        print(json.dumps({"nodes": options.nodes, "parts": found, "seconds": totals}))
+        print(json.dumps({"nodes": options.nodes, "parts": builds, "seconds": totals}))
         return 0
-    rows = [["seconds", *found[0], "total"], *([str(at), *(f"{s:.1f}" for s in each.values()), f"{total:.1f}"] for at, (each, total) in enumerate(zip(found, totals), 1))]  # fmt: skip
+    rows = [["seconds", *builds[0], "total"], *([str(at), *(f"{s:.1f}" for s in each.values()), f"{total:.1f}"] for at, (each, total) in enumerate(zip(builds, totals), 1))]  # fmt: skip
     print(columns(rows))
     print(f"{options.nodes} nodes with raw docker commands: median {statistics.median(totals):.1f} s")
     return 0

@@ -1,7 +1,7 @@
-"""Hosts that a process plays: an SSH server each, on the loopback, that takes as long to answer as a machine does.
+"""Simulated hosts: one SSH server each on the loopback, with the response delay of a real machine.
 
-What they say was recorded on real ones, or is said by one real machine, once, and given out under each host's own name. So a runner meets
-a hundred hosts on a computer that has room for ten.
+Their answers are either recorded, or come from one real machine and are rewritten with each host's name. This lets the
+runner be measured with a hundred hosts on a computer that has room for ten.
 """
 
 from __future__ import annotations
@@ -25,24 +25,15 @@ import paramiko
 
 
 class Answering(Protocol):
-    """Says what a host answers."""
+    """Produces a simulated host's answers."""
 
     def __call__(self, host: int, script: str) -> tuple[int, str]:
-        """Return the exit code and the standard output of a script.
-
-        Args:
-            host: Its number, from 1.
-            script: What it is to run.
-        """
+        """Return the exit code and standard output of a script on a host. Hosts are numbered from 1."""
 
 
 @dataclass(frozen=True)
 class Recorded:
-    """The same answers on every host.
-
-    Args:
-        answers: By script.
-    """
+    """Gives the same recorded answers, by script, on every host."""
 
     answers: Mapping[str, str]
 
@@ -50,17 +41,17 @@ class Recorded:
         return 0, self.answers[script]
 
 
-class Likeness:
-    """Every host is like one real machine, which is asked each question once. Only reads are to be asked: nothing changes on it for them.
+class Imitation:
+    """Makes every host imitate one real machine, which runs each script once. Only read-only scripts are supported.
 
-    What it cannot know is made up: that the hosts find each other's names, and that all ports are open between them.
+    Answers that depend on the other hosts are invented: all names resolve, and all ports are open.
 
     Args:
-        container: The machine, on this computer's engine.
-        name: What it calls itself.
+        container: The real machine's container on this computer.
+        name: Its host name.
     """
 
-    #: ``for other in sw2 sw3; do resolve ...``: the other nodes' names, in what 01 asks.
+    #: Matches the other nodes' names in phase 01's ``for other in sw2 sw3; do resolve ...``.
     _OTHERS = re.compile(r"(?<=for other in )[^;]*(?=;)")
     _NOW = re.compile(r"(?m)^ [0-9]{10}\.[0-9]{9}$")
     _FOUND = re.compile(r"(?m)^names\n(?: .*\n)*")
@@ -68,50 +59,54 @@ class Likeness:
 
     def __init__(self, container: str, name: str) -> None:
         self._container, self._name = container, name
-        said = self._run("cat /etc/machine-id /proc/sys/kernel/random/boot_id; hostname -I | cut -d' ' -f1")[1]
-        self._machine, self._boot, self._address = said.split()
-        self._said: dict[str, tuple[int, str]] = {}
-        self._asking = threading.Lock()
+        output = self._run("cat /etc/machine-id /proc/sys/kernel/random/boot_id; hostname -I | cut -d' ' -f1")[1]
+        self._machine, self._boot, self._address = output.split()
+        self._cache: dict[str, tuple[int, str]] = {}
+        self._lock = threading.Lock()
         self._arrived: defaultdict[str, set[str]] = defaultdict(set)
 
     def _run(self, script: str) -> tuple[int, str]:
-        done = subprocess.run(
+        result = subprocess.run(
             ["docker", "exec", "-i", self._container, "sh"], input=script, capture_output=True, text=True, check=False
         )
-        return done.returncode, done.stdout
+        return result.returncode, result.stdout
 
     @staticmethod
-    def _at(host: int) -> str:
+    def _address_of(host: int) -> str:
         return f"198.18.{host >> 8}.{host & 255}"  # RFC 2544: for benchmarks
 
     def __call__(self, host: int, script: str) -> tuple[int, str]:
         if "as tries" in script or ("swarmbook-preflight-" in script and "as hostname" not in script):
             return 0, self._link(host, script)
         others = self._OTHERS.search(script)
-        code, said = self._once(self._OTHERS.sub(self._name, script))
-        said = self._NOW.sub(f" {time.time():.9f}", said)
+        code, output = self._run_cached(self._OTHERS.sub(self._name, script))
+        output = self._NOW.sub(f" {time.time():.9f}", output)
         if others is not None:
-            found = "".join(f" {name} {self._at(int(name[1:]))}\n" for name in others[0].split())
-            said = self._FOUND.sub(f"names\n{found}", said)
-        own = {self._machine: f"{host:032x}", self._boot: f"boot-{host}", self._address: self._at(host)}
-        for its, ours in own.items():
-            said = said.replace(its, ours)
-        return code, re.sub(rf"\b{self._name}\b", f"h{host}", said)
+            found = "".join(f" {name} {self._address_of(int(name[1:]))}\n" for name in others[0].split())
+            output = self._FOUND.sub(f"names\n{found}", output)
+        replacements = {
+            self._machine: f"{host:032x}",
+            self._boot: f"boot-{host}",
+            self._address: self._address_of(host),
+        }
+        for original, replacement in replacements.items():
+            output = output.replace(original, replacement)
+        return code, re.sub(rf"\b{self._name}\b", f"h{host}", output)
 
-    def _once(self, script: str) -> tuple[int, str]:
-        with self._asking:  # a hundred ask the same at once
-            if script not in self._said:
-                self._said[script] = self._run(script)
-            return self._said[script]
+    def _run_cached(self, script: str) -> tuple[int, str]:
+        with self._lock:  # a hundred hosts send the same script at once
+            if script not in self._cache:
+                self._cache[script] = self._run(script)
+            return self._cache[script]
 
     def _link(self, host: int, script: str) -> str:
-        """Answer what 01 asks to find out whether nodes reach each other (:mod:`swarmbook.phases.provision.links`): all ways are open."""
+        """Answer the connectivity probes of :mod:`swarmbook.phases.provision.links` as if all ports were open."""
         if "mktemp" in script:
-            self._arrived.pop(self._at(host), None)
+            self._arrived.pop(self._address_of(host), None)
             ends = (f" {'tcp' if kind == 't' else 'udp'}/{port}\n" for kind, port in self._LISTENS.findall(script))
             return f"folder\n /run/swarmbook-preflight-{host:06d}\nup\n{''.join(ends)}\n"
         if "as arrived" in script:
-            return f"arrived\n{''.join(sorted(self._arrived[self._at(host)]))}\n"
+            return f"arrived\n{''.join(sorted(self._arrived[self._address_of(host)]))}\n"
         if "as tries" not in script:
             return ""
         words = _words(_words(script)[-4])
@@ -127,16 +122,16 @@ _QUOTED = r"""'([^']*)'|"([^"]*)\""""
 
 
 def _words(script: str) -> list[str]:
-    """Split what ``shlex.quote`` has quoted. ``shlex.split`` takes seconds for a hundred hosts, which would count against the runner."""
+    """Split the output of ``shlex.quote``. ``shlex.split`` is slow enough to distort the results."""
     words = re.finditer(rf"""(?:{_QUOTED}|[^\s'"])+""", script)
     return [re.sub(_QUOTED, r"\1\2", word[0]) for word in words]
 
 
-# -- the process that plays them -----------------------------------------------------------------------------------------
+# -- the server process ------------------------------------------------------------------------------------------------
 
 
-class _Door(paramiko.ServerInterface):  # type: ignore[misc]
-    """Lets everyone in, and takes one command a channel."""
+class _Server(paramiko.ServerInterface):  # type: ignore[misc]
+    """An SSH server that accepts any key, and runs one command per channel."""
 
     def __init__(self, host: int, answering: Answering, delay_s: float) -> None:
         self._host, self._answering, self._delay_s = host, answering, delay_s
@@ -158,62 +153,61 @@ class _Door(paramiko.ServerInterface):  # type: ignore[misc]
         return True
 
     def _answer(self, channel: paramiko.Channel, command: str) -> None:
-        """Answer as a login shell does that reaches ``sh`` as root: see :mod:`swarmbook.ssh.framing`."""
+        """Respond like a login shell that reaches ``sh`` as root; see :mod:`swarmbook.ssh.framing`."""
         mark = command.partition("swarmbook-")[2].partition("-in")[0]
         script = b"".join(iter(lambda: channel.recv(65536), b"")).decode()
-        code, said = self._answering(self._host, script)
+        code, output = self._answering(self._host, script)
         time.sleep(self._delay_s)
-        begun = f"swarmbook-{mark}-in\nswarmbook-{mark}-root\n"
-        with contextlib.suppress(OSError, EOFError):  # it has hung up
-            channel.sendall_stderr(begun.encode())
-            channel.sendall(f"{begun}{said}swarmbook-{mark}-end\n".encode())
+        markers = f"swarmbook-{mark}-in\nswarmbook-{mark}-root\n"
+        with contextlib.suppress(OSError, EOFError):  # the client has disconnected
+            channel.sendall_stderr(markers.encode())
+            channel.sendall(f"{markers}{output}swarmbook-{mark}-end\n".encode())
             channel.send_exit_status(code)
             channel.close()
 
 
-def _serve(door: socket.socket, key: paramiko.PKey, host: int, answering: Answering, delay_s: float) -> None:
+def _serve(listener: socket.socket, key: paramiko.PKey, host: int, answering: Answering, delay_s: float) -> None:
     while True:
-        connection = door.accept()[0]
+        connection = listener.accept()[0]
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # as OpenSSH's server does
         transport = paramiko.Transport(connection)
         transport.add_server_key(key)
-        transport.start_server(event=threading.Event(), server=_Door(host, answering, delay_s))
+        transport.start_server(event=threading.Event(), server=_Server(host, answering, delay_s))
 
 
-def _play(hosts: int, like: Callable[[], Answering], delay_s: float, said: Connection) -> None:
-    """Be so many hosts, until the process is ended."""
+def _serve_all(hosts: int, like: Callable[[], Answering], delay_s: float, pipe: Connection) -> None:
+    """Serve the hosts until the process is terminated."""
     answering = like()
-    logging.getLogger("paramiko").setLevel(logging.CRITICAL)  # clients hang up
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    doors = [socket.create_server(("127.0.0.1", 0), backlog=8) for _ in range(hosts)]
-    keys = [paramiko.ECDSAKey.generate() for _ in doors]
-    for at, (door, key) in enumerate(zip(doors, keys), 1):
-        threading.Thread(target=_serve, args=(door, key, at, answering, delay_s), daemon=True).start()
-    said.send([(door.getsockname()[1], f"{key.get_name()} {key.get_base64()}") for door, key in zip(doors, keys)])
+    logging.getLogger("paramiko").setLevel(logging.CRITICAL)  # clients disconnect abruptly
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+    listeners = [socket.create_server(("127.0.0.1", 0), backlog=8) for _ in range(hosts)]
+    keys = [paramiko.ECDSAKey.generate() for _ in listeners]
+    for at, (listener, key) in enumerate(zip(listeners, keys), 1):
+        threading.Thread(target=_serve, args=(listener, key, at, answering, delay_s), daemon=True).start()
+    pipe.send(
+        [(listener.getsockname()[1], f"{key.get_name()} {key.get_base64()}") for listener, key in zip(listeners, keys)]
+    )
     threading.Event().wait()
 
 
 @contextlib.contextmanager
-def played(hosts: int, like: Callable[[], Answering], delay_s: float) -> Iterator[list[tuple[int, str]]]:
-    """Play hosts as long as this lasts.
+def simulated(hosts: int, like: Callable[[], Answering], delay_s: float) -> Iterator[list[tuple[int, str]]]:
+    """Simulate hosts in a separate process, and yield each host's loopback port and host key.
 
     Args:
-        hosts: How many.
-        like: Makes what they say; called in the process that plays them.
-        delay_s: Seconds that each answer takes.
-
-    Yields:
-        The port of each on the loopback, and its host key.
+        hosts: The number of hosts.
+        like: Creates the source of the answers. It is called in the server process.
+        delay_s: The delay of each response.
     """
-    here, there = multiprocessing.Pipe()
-    playing = multiprocessing.get_context("spawn").Process(
-        target=_play, args=(hosts, like, delay_s, there), daemon=True
+    parent_end, child_end = multiprocessing.Pipe()
+    process = multiprocessing.get_context("spawn").Process(
+        target=_serve_all, args=(hosts, like, delay_s, child_end), daemon=True
     )
-    playing.start()
-    there.close()
+    process.start()
+    child_end.close()
     try:
-        yield here.recv()
+        yield parent_end.recv()
     finally:
-        playing.terminate()
-        playing.join()
+        process.terminate()
+        process.join()

@@ -43,7 +43,7 @@ _VARIABLES = "@@innodb_buffer_pool_size >> 20 buffer_pool_mb, @@innodb_log_file_
 
 
 def tuned(gb: float) -> dict[str, Any]:
-    """Return what an administrator would set who knows the size of the data. Durability stays the same."""
+    """Return the settings of an administrator who knows the data's size. Durability stays the same."""
     size = math.ceil(gb)
     settings = [f"innodb_log_file_size={size}G", "innodb_io_capacity=2000", "wsrep_slave_threads=4"]
     return {
@@ -86,10 +86,10 @@ def sysbench(folder: Path, rows: int, verb: str, *options: str) -> str:
         "sysbench", "--config-file=sysbench.cnf", f"--tables={_TABLES}", f"--table-size={rows}", "--rand-type=uniform",
         *options, "oltp_read_write", verb,
     ]  # fmt: skip
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=3600, check=False)
-    if done.returncode:
-        raise Failed(f"sysbench oltp_read_write {verb}", done.returncode, done.stdout + done.stderr)
-    return done.stdout
+    result = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=3600, check=False)
+    if result.returncode:
+        raise Failed(f"sysbench oltp_read_write {verb}", result.returncode, result.stdout + result.stderr)
+    return result.stdout
 
 
 def _configure(lab: Lab, params: Mapping[str, Any], *options: str) -> None:
@@ -120,19 +120,19 @@ def measure(lab: Lab, gb: float, repeat: int, seconds: int) -> dict[str, dict[st
     _write_client(lab)
     rows = round(gb * 1e9 / _ROW_BYTES / _TABLES)
     sysbench(lab.home, rows, "prepare", f"--threads={_TABLES}")
-    found: dict[str, dict[str, Any]] = {name: {"transactions": []} for name in configurations}
+    results: dict[str, dict[str, Any]] = {name: {"transactions": []} for name in configurations}
     current = None
     for name in order(repeat):
         if name != current:
             if current is not None:
                 _configure(lab, configurations[name], "--only", "07")
                 lab.command("run", "--only", "20")  # waits until the endpoint reaches the writer again
-            found[name] |= _warm(lab, rows)
+            results[name] |= _warm(lab, rows)
         current = name
         rate = per_second(sysbench(lab.home, rows, "run", f"--threads={_THREADS}", f"--time={seconds}"))
-        found[name]["transactions"].append(rate)
+        results[name]["transactions"].append(rate)
         print(f"{name}: {rate:.1f} transactions per second", flush=True)
-    return found
+    return results
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -154,20 +154,20 @@ def main(arguments: Sequence[str]) -> int:
     try:
         with a_lab(options.nodes) as lab:
             os.environ["SWARMBOOK_HOME"] = str(lab.home)
-            found = measure(lab, options.gb, options.repeat, options.seconds)
+            results = measure(lab, options.gb, options.repeat, options.seconds)
     except (SwarmbookError, Failed) as error:
         print(error, file=sys.stderr)
         return getattr(error, "exit_code", 1)
     except KeyboardInterrupt:
         return 130
-    median = {name: statistics.median(each["transactions"]) for name, each in found.items()}
+    median = {name: statistics.median(each["transactions"]) for name, each in results.items()}
     ratio = median[PROFILE] / median[TUNED]
     about = {"date": f"{datetime.now(timezone.utc):%Y-%m-%d}", "machine": machine(), "nodes": options.nodes}
-    result = about | {"gb": options.gb, "configurations": found, "ratio": ratio}
+    result = about | {"gb": options.gb, "configurations": results, "ratio": ratio}
     write_atomic(options.out / "sizing.json", json.dumps(result, indent=1) + "\n")
     rows = [
         [name, str(each["buffer_pool_mb"]), str(each["redo_log_mb"]), f"{median[name]:.1f}"]
-        for name, each in found.items()
+        for name, each in results.items()
     ]
     print(columns([["", "buffer pool (MiB)", "redo log (MiB)", "transactions per second"], *rows]))
     print(f"ratio: {ratio:.2f} (target: at least {_TARGET}; {'met' if ratio >= _TARGET else 'missed'})")

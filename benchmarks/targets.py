@@ -1,4 +1,4 @@
-"""What the book's speed is held against, and what stands in the way where it misses; pure."""
+"""The speed targets, and the bottleneck behind each missed one (pure)."""
 
 from __future__ import annotations
 
@@ -11,26 +11,27 @@ if TYPE_CHECKING:
     from benchmarks.build import Measured, Size
 
 
-#: What is aimed at: seconds for three nodes; that, over the floor's; how many times three nodes' a larger lab may take; seconds of a second run.
+#: The targets: seconds for three nodes, and their ratio to raw docker commands; each larger lab's ratio to three nodes;
+#: and seconds for a second run.
 THREE_NODES_S, TO_FLOOR = 30.0, 0.5
 TO_THREE: Mapping[int, float] = {7: 1.4, 15: 3.0}
 SECOND_RUN_S: Mapping[int, float] = {3: 5.0, 7: 8.0}
-#: Seconds of a notebook beyond its steps.
+#: A notebook's maximum overhead outside its steps, in seconds.
 NOTEBOOK_S = 0.5
-#: Seconds for three nodes where no image is built yet; seconds by which a wait may end late.
+#: The maximum seconds for three nodes without cached images, and for a wait's final polling interval.
 COLD_S, LATE_S = 90.0, 0.2
 
 
 @dataclass(frozen=True)
 class Target:
-    """One target.
+    """One target and its result.
 
     Args:
-        what: What was measured.
-        wanted: What is aimed at, in words.
-        seen: What it came to, in words.
-        met: None when it was not measured.
-        why: What stands in the way, where it was missed.
+        what: The metric.
+        wanted: The target, as text.
+        seen: The measured value, as text.
+        met: Whether the target was met; None if it was not measured.
+        why: The bottleneck, if the target was missed.
     """
 
     what: str
@@ -41,17 +42,17 @@ class Target:
 
     @property
     def verdict(self) -> str:
-        """In a word."""
+        """``met``, ``missed`` or ``not measured``."""
         return "not measured" if self.met is None else "met" if self.met else "missed"
 
 
 def obstacle(wall_s: float, least_s: float, most_s: float) -> str:
-    """Say what keeps a run from being as fast as it should be, and by how much.
+    """Describe the bottleneck of a run that missed its target; empty if it met the target.
 
     Args:
-        wall_s: Seconds that it took.
-        least_s: ... and would take if no core ever waited.
-        most_s: ... and may take.
+        wall_s: The run's duration.
+        least_s: Its duration if all cores were always busy.
+        most_s: The target duration.
     """
     if wall_s <= most_s:
         return ""
@@ -61,18 +62,22 @@ def obstacle(wall_s: float, least_s: float, most_s: float) -> str:
 
 
 def targets(sizes: Sequence[Size], cold: Measured | None = None) -> list[Target]:
-    """Compare what was measured with what is aimed at.
+    """Compare the results with the targets. ``cold`` is a run that had to build the images, if there was one."""
+    by_nodes = {size.nodes: size for size in sizes}
+    results = [
+        *_three_nodes(by_nodes.get(3)),
+        *(_larger_lab(nodes, times, by_nodes) for nodes, times in TO_THREE.items()),
+    ]
+    return [
+        *results,
+        *map(_second_run, sizes),
+        *map(_notebook_overhead, sizes),
+        *map(_polling_delay, sizes),
+        _cold_start(cold),
+    ]
 
-    Args:
-        sizes: With warm images.
-        cold: A run that had to build them, if there was one.
-    """
-    by = {size.nodes: size for size in sizes}
-    found = [*_three(by.get(3)), *(_larger(nodes, times, by) for nodes, times in TO_THREE.items())]
-    return [*found, *map(_again, sizes), *map(_notebook, sizes), *map(_late, sizes), _cold(cold)]
 
-
-def _notebook(size: Size) -> Target:
+def _notebook_overhead(size: Size) -> Target:
     costs = ((cost, name, run) for run in (size.fresh, size.again) for name, cost in run.costs.items())
     cost, name, run = max(costs, key=lambda each: each[0])
     others = max((each for other, each in run.costs.items() if other != name), default=0.0)
@@ -81,56 +86,56 @@ def _notebook(size: Size) -> Target:
     return Target(what, f"at most {NOTEBOOK_S} s", f"{cost:.2f} s ({name[:2]})", met, "" if met else why)
 
 
-def _late(size: Size) -> Target:
+def _polling_delay(size: Size) -> Target:
     late = max(size.fresh.late_seconds, size.again.late_seconds)
     why = "" if late <= LATE_S else "the polling interval grows after a slow poll, and after 20 s of waiting"
     return Target(f"final polling interval, {size.nodes} nodes", f"at most {LATE_S} s", f"{late:.2f} s", not why, why)
 
 
-def _cold(run: Measured | None) -> Target:
-    what, wanted = "3 nodes without images (make prune bench)", f"at most {COLD_S:.0f} s"
+def _cold_start(run: Measured | None) -> Target:
+    what, expected = "3 nodes without images (make prune bench)", f"at most {COLD_S:.0f} s"
     if run is None:
-        return Target(what, wanted, "", None)
+        return Target(what, expected, "", None)
     why = obstacle(run.wall_seconds, run.bound_seconds, COLD_S)
     if why:
         why += f"; notebook 01, which builds the images, takes {next(iter(run.phases.values())):.1f} s"
-    return Target(what, wanted, f"{run.wall_seconds:.1f} s", not why, why)
+    return Target(what, expected, f"{run.wall_seconds:.1f} s", not why, why)
 
 
-def _three(size: Size | None) -> list[Target]:
+def _three_nodes(size: Size | None) -> list[Target]:
     first = ("build and verify, 3 nodes", f"at most {THREE_NODES_S:.0f} s")
     floor = ("... relative to raw docker commands", f"at most {TO_FLOOR} times")
     if size is None:
         return [Target(*first, "", None), Target(*floor, "", None)]
     wall, least = size.fresh.wall_seconds, size.fresh.bound_seconds
-    found = [Target(*first, f"{wall:.1f} s", wall <= THREE_NODES_S, obstacle(wall, least, THREE_NODES_S))]
+    results = [Target(*first, f"{wall:.1f} s", wall <= THREE_NODES_S, obstacle(wall, least, THREE_NODES_S))]
     if not size.floor_walls:
-        return [*found, Target(*floor, "", None)]
+        return [*results, Target(*floor, "", None)]
     raw = statistics.median(size.floor_walls)
-    most = TO_FLOOR * raw
-    return [*found, Target(*floor, f"{wall / raw:.2f} ({raw:.1f} s)", wall <= most, obstacle(wall, least, most))]
+    limit = TO_FLOOR * raw
+    return [*results, Target(*floor, f"{wall / raw:.2f} ({raw:.1f} s)", wall <= limit, obstacle(wall, least, limit))]
 
 
-def _larger(nodes: int, times: float, by: Mapping[int, Size]) -> Target:
-    what, wanted = f"build and verify, {nodes} nodes", f"at most {times:g} times the 3-node build"
-    if 3 not in by or nodes not in by:
-        return Target(what, wanted, "", None)
-    three, run = by[3].fresh.wall_seconds, by[nodes].fresh
-    wall, most = run.wall_seconds, times * three
-    seen = f"{wall / three:.2f} times ({wall:.1f} s)"
-    return Target(what, wanted, seen, wall <= most, obstacle(wall, run.bound_seconds, most))
+def _larger_lab(nodes: int, times: float, by_nodes: Mapping[int, Size]) -> Target:
+    what, expected = f"build and verify, {nodes} nodes", f"at most {times:g} times the 3-node build"
+    if 3 not in by_nodes or nodes not in by_nodes:
+        return Target(what, expected, "", None)
+    three, run = by_nodes[3].fresh.wall_seconds, by_nodes[nodes].fresh
+    wall, limit = run.wall_seconds, times * three
+    actual = f"{wall / three:.2f} times ({wall:.1f} s)"
+    return Target(what, expected, actual, wall <= limit, obstacle(wall, run.bound_seconds, limit))
 
 
-def _again(size: Size) -> Target:
-    run, most = size.again, SECOND_RUN_S.get(size.nodes, float("inf"))
-    wanted = "0 changes" if most == float("inf") else f"at most {most:g} s, 0 changes"
-    why = obstacle(run.wall_seconds, run.bound_seconds, most)
+def _second_run(size: Size) -> Target:
+    run, limit = size.again, SECOND_RUN_S.get(size.nodes, float("inf"))
+    expected = "0 changes" if limit == float("inf") else f"at most {limit:g} s, 0 changes"
+    why = obstacle(run.wall_seconds, run.bound_seconds, limit)
     if why and size.empty_walls:
         why += f"; the notebooks without any step take {statistics.median(size.empty_walls):.1f} s"
     return Target(
         f"second run, {size.nodes} nodes",
-        wanted,
+        expected,
         f"{run.wall_seconds:.1f} s, {run.changes} changes",
-        run.wall_seconds <= most and run.changes == 0,
+        run.wall_seconds <= limit and run.changes == 0,
         why,
     )

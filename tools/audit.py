@@ -18,21 +18,21 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[1]
-#: `run` is a part of both.
+#: Both include the `run` lock.
 LOCKS = ("dev", "book")
-#: Vulnerabilities that are known and do not matter here: the id, and why.
+#: Known vulnerabilities that do not affect swarmbook: the ID, and the reason.
 ACCEPTED: Mapping[str, str] = {}
 _FIRST = re.compile(r"^([a-z0-9][a-z0-9._-]*==[^ ;\\]+)", re.MULTILINE)
 
 
 @dataclass(frozen=True)
 class Audit:
-    """What is known of the packages of a lock file.
+    """The audit result for a lock file.
 
     Args:
         vulnerable: A line for each vulnerability that is not accepted.
-        unknown: A line for each package of which nothing could be said.
-        asked: How many packages there were.
+        unknown: A line for each package that could not be audited.
+        asked: The number of packages.
     """
 
     vulnerable: tuple[str, ...]
@@ -41,65 +41,61 @@ class Audit:
 
 
 def read_report(report: Mapping[str, Any]) -> Audit:
-    """Read pip-audit's JSON.
-
-    Raises:
-        KeyError, TypeError: It is none.
-    """
+    """Parse pip-audit's JSON report."""
     vulnerable, unknown = [], []
     for package in report["dependencies"]:
         if "skip_reason" in package:
             unknown.append(f"{package['name']}: {package['skip_reason']}")
             continue
-        for found in package["vulns"]:
-            names = [found["id"], *found.get("aliases", ())]
+        for vulnerability in package["vulns"]:
+            names = [vulnerability["id"], *vulnerability.get("aliases", ())]
             if not any(name in ACCEPTED for name in names):
-                fixed = ", ".join(found.get("fix_versions") or ()) or "none yet"
+                fixed = ", ".join(vulnerability.get("fix_versions") or ()) or "none yet"
                 vulnerable.append(f"{package['name']} {package['version']}: {' '.join(names)}; fixed in: {fixed}")
     return Audit(tuple(vulnerable), tuple(unknown), len(report["dependencies"]))
 
 
-def _ask(requirements: Path, *options: str) -> Audit | str:
-    """Return what pip-audit says of a file of requirements, or its last words."""
+def _run_pip_audit(requirements: Path, *options: str) -> Audit | str:
+    """Return pip-audit's result for a requirements file, or its last error line."""
     command = [sys.executable, "-m", "pip_audit", "-f", "json", "--progress-spinner", "off", "--disable-pip", *options]
-    done = subprocess.run([*command, "-r", str(requirements)], capture_output=True, text=True, check=False)
+    process = subprocess.run([*command, "-r", str(requirements)], capture_output=True, text=True, check=False)
     try:
-        return read_report(json.loads(done.stdout))
+        return read_report(json.loads(process.stdout))
     except (ValueError, KeyError, TypeError):
-        return (done.stderr.strip().splitlines() or [f"exit code {done.returncode}"])[-1]
+        return (process.stderr.strip().splitlines() or [f"exit code {process.returncode}"])[-1]
 
 
-def _reachable(lock: Path) -> str:
-    """Try one package, so that an index without this data is not asked for each; return why not, or nothing."""
+def _unavailable_reason(lock: Path) -> str:
+    """Audit one package to test whether the index has vulnerability data. Return the reason if it does not."""
     first = _FIRST.search(lock.read_text())
     assert first
     with tempfile.TemporaryDirectory() as folder:
         one = Path(folder) / "one.txt"
         one.write_text(first[1] + "\n")
-        said = _ask(one, "--no-deps")
-    return said if isinstance(said, str) else "; ".join(said.unknown)
+        result = _run_pip_audit(one, "--no-deps")
+    return result if isinstance(result, str) else "; ".join(result.unknown)
 
 
 def main(arguments: list[str] | None = None) -> int:
     """Audit every lock file."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--if-reachable", action="store_true", help="exit 0 if vulnerability data is unavailable")
-    wanted = parser.parse_args(arguments)
+    options = parser.parse_args(arguments)
     locks = [ROOT / "requirements" / f"{name}.txt" for name in LOCKS]
-    if why := _reachable(locks[0]):
-        print(f"not audited: the package index does not provide PyPI's vulnerability data ({why})")
-        return 0 if wanted.if_reachable else 3
+    if reason := _unavailable_reason(locks[0]):
+        print(f"not audited: the package index does not provide PyPI's vulnerability data ({reason})")
+        return 0 if options.if_reachable else 3
     code = 0
     for lock in locks:
-        said = _ask(lock, "--require-hashes")
-        if isinstance(said, str):
-            print(f"{lock.name}: not audited: {said}")
+        result = _run_pip_audit(lock, "--require-hashes")
+        if isinstance(result, str):
+            print(f"{lock.name}: not audited: {result}")
             return 3
-        print("\n".join([*said.vulnerable, *said.unknown]), end="\n" if said.vulnerable or said.unknown else "")
+        print("\n".join([*result.vulnerable, *result.unknown]), end="\n" if result.vulnerable or result.unknown else "")
         print(
-            f"{lock.name}: {said.asked} packages, {len(said.vulnerable)} vulnerabilities, {len(said.unknown)} unknown"
+            f"{lock.name}: {result.asked} packages, {len(result.vulnerable)} vulnerabilities, {len(result.unknown)} unknown"
         )
-        code = max(code, 1 if said.vulnerable else 3 if said.unknown else 0, key=[0, 3, 1].index)
+        code = max(code, 1 if result.vulnerable else 3 if result.unknown else 0, key=[0, 3, 1].index)
     return code
 
 

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Records `swarmbook run` in a terminal, from nothing to a verified cluster, as docs/run.cast; the site plays it.
-# Usage: tools/cast.sh [PARAMS]     Like the benchmark, it wants the computer for itself, and images that are warm.
+# Records a complete `swarmbook run` in a terminal as docs/run.cast, which the site plays.
+# Usage: tools/cast.sh [PARAMS]     Like the benchmark, it needs an idle computer and cached images.
 set -eu
 cd "$(dirname "$0")/.."
 params=${1:-params/lab.yaml}
@@ -8,7 +8,7 @@ tools/needs.sh asciinema
 export PATH="$PWD/.venv/bin:$PATH" PYTHONUTF8=1
 swarmbook cancel "$params" --yes > /dev/null
 asciinema rec --overwrite --quiet --cols 104 --rows 40 --title "Building and verifying a cluster" --command "echo '$ swarmbook run $params'; swarmbook run $params" docs/run.cast
-# What a recorder adds of this computer says nothing to a reader.
+# Remove the details of this computer that the recorder adds.
 python - <<'END'
 import json, pathlib
 path = pathlib.Path("docs/run.cast")

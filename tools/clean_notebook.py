@@ -1,6 +1,6 @@
-"""Write a notebook of the book as the repository keeps it: without outputs, and without what editors add.
+"""Normalize a notebook for the repository: remove its outputs and the metadata that editors add.
 
-Usage: python3 tools/clean_notebook.py < NOTEBOOK     git's filter for notebooks/, which `make book` switches on.
+Usage: python3 tools/clean_notebook.py < NOTEBOOK     (git's filter for notebooks/, enabled by `make book`)
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ _METADATA = {
 
 
 def clean(text: str) -> str:
-    """Return a notebook's text, cleaned; what is no notebook stays as it is."""
+    """Return a notebook's normalized text. Other text is returned unchanged."""
     try:
         cells = json.loads(text)["cells"]
         kept = []

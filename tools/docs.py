@@ -1,8 +1,8 @@
-"""Write the pages of docs/ that have their source elsewhere, and check the links of all pages.
+"""Generate the derived pages of docs/, and check the links of all pages.
 
 ``parameters.md`` comes from the schema, and ``troubleshooting.md`` from the known failures.
 
-Usage: python tools/docs.py [--check]     (--check writes nothing; exit 1 when a page is out of date or a link leads nowhere)
+Usage: python tools/docs.py [--check]     (--check writes nothing, and exits with 1 for a stale page or a broken link)
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ _LINK = re.compile(r"\]\(([^)\s]+)\)|<img src=\"([^\"]+)\"")
 
 
 def _anchors(page: Path) -> set[str]:
-    """Return what a link into a page may name: its headings as GitHub spells them, and ids."""
+    """Return a page's link anchors: its headings as GitHub converts them, and explicit IDs."""
     text = page.read_text(encoding="utf-8")
     prose = re.sub(r"^```.*?^```", "", text, flags=re.MULTILINE | re.DOTALL)
     headings = re.findall(r"^#+ (.+)$", prose, flags=re.MULTILINE)
@@ -77,8 +77,8 @@ def _anchors(page: Path) -> set[str]:
 
 
 def broken_links() -> list[str]:
-    """List the pages' relative links that lead to no file, or to no heading in it."""
-    found = []
+    """List the pages' relative links whose file or heading does not exist."""
+    broken = []
     for page in [*sorted(ROOT.glob("*.md")), *sorted(DOCS.rglob("*.md"))]:
         prose = re.sub(r"^```.*?^```|`[^`\n]*`", "", page.read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL)
         for link in (one or other for one, other in _LINK.findall(prose)):
@@ -87,8 +87,8 @@ def broken_links() -> list[str]:
             name, _, anchor = link.partition("#")
             target = (page.parent / name).resolve() if name else page
             if not target.exists() or (anchor and target.suffix == ".md" and anchor not in _anchors(target)):
-                found.append(f"{page.relative_to(ROOT)}: broken link: {link}")
-    return found
+                broken.append(f"{page.relative_to(ROOT)}: broken link: {link}")
+    return broken
 
 
 def main(arguments: list[str]) -> int:

@@ -1,8 +1,10 @@
 #!/bin/sh
-# Installs what a lock names into an environment. Nothing is resolved or built, and a file with another hash is refused.
+# Installs a lock file's packages into an environment. Nothing is resolved or built, and a file with a wrong hash is
+# refused.
 # Usage: tools/install.sh [--pip] ENVIRONMENT LOCK
-# uv needs a quarter of pip's time, its own installation included. It does not read pip's settings, so pip does the work where they replace
-# the index or name a proxy, and wherever uv fails. An extra index does not matter, since the hashes identify the files.
+# uv takes a quarter of pip's time, including its own installation. It does not read pip's settings, so pip is used if
+# they replace the index or set a proxy, and whenever uv fails. An extra index does not matter, because hashes identify
+# the files.
 set -eu
 installer=uv
 if [ "$1" = --pip ]; then
@@ -20,11 +22,11 @@ by_uv() {
     pin=$(sed -n '/^uv==/,/[^\\]$/p' "$(dirname "$0")/../requirements/dev.txt")
     version=$(echo "$pin" | sed -n 's/^uv==\([^ ]*\).*/\1/p')
     "$1/bin/uv" --version 2> /dev/null | grep -qwF "$version" || echo "$pin" | by_pip /dev/stdin || return
-    # Copies, not links into uv's cache: a file that someone edits here must not change in every other environment.
+    # Copy instead of linking into uv's cache, so that editing a file here does not change it in other environments.
     "$1/bin/uv" pip install --python "$python" --system-certs --link-mode copy $locked -r "$lock"
 }
 
-# Not grep -q: newer pips print an error when their reader goes early.
+# Avoid grep -q, because newer pips print an error if the pipe closes early.
 if [ $installer = uv ] && ! "$python" -m pip config list | grep -E "[.](index-url|no-index|proxy)='[^']" > /dev/null; then
     by_uv "$1" && exit
     echo "uv could not install $lock; trying pip" >&2

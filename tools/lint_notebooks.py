@@ -1,8 +1,8 @@
-"""Holds the committed notebooks to the shape that the book promises its readers.
+"""Check that the committed notebooks have the structure that the book promises.
 
-Usage: python tools/lint_notebooks.py [--parameters] [NOTEBOOK ...]     (default: notebooks/*.ipynb; exit 1 when something is wrong)
+Usage: python tools/lint_notebooks.py [--parameters] [NOTEBOOK ...]     (default: notebooks/*.ipynb; exit 1 on findings)
 
-With --parameters, the parameters cells are first written as swarmbook.params has them.
+With --parameters, the parameters cells are first regenerated from swarmbook.params.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _LINK = re.compile(r"\]\(([^)\s]+)\)")
 
 @dataclass(frozen=True)
 class Finding:
-    """One thing that is not as promised."""
+    """One violation of the notebook conventions."""
 
     path: Path
     cell: int | None
@@ -41,7 +41,7 @@ class Finding:
 
 @dataclass(frozen=True)
 class Cell:
-    """A cell with its number, counted from 1 as a reader counts."""
+    """A cell and its number, counted from 1."""
 
     number: int
     kind: str
@@ -64,7 +64,7 @@ def lint(path: Path) -> list[Finding]:
         ]
     if not cells:
         return [Finding(path, None, "empty")]
-    found = [
+    findings = [
         *_format(data, cells),
         *_first(cells[0]),
         *_parameters(phase, cells),
@@ -76,11 +76,11 @@ def lint(path: Path) -> list[Finding]:
         *_links(path, cells),
         *_spelling(cells),
     ]
-    return [Finding(path, number, what) for number, what in found]
+    return [Finding(path, number, what) for number, what in findings]
 
 
 def parameter_line(name: str) -> str:
-    """Return the line of a parameter as it has to stand in a parameters cell."""
+    """Return a parameter's line as it must appear in a parameters cell."""
     field = Params.model_fields[name]
     default = json.dumps(field.default) if isinstance(field.default, (str, list)) else repr(field.default)
     return f"{name}: {_annotation(field.annotation)} = {default}  # {field.description}"
@@ -165,7 +165,7 @@ def _parameters(phase: str, cells: list[Cell]) -> Findings:
         yield cell.number, f"the parameters cell is not valid Python: {error.msg} in line {error.lineno}"
         return
     lines = cell.source.splitlines()
-    have = []
+    actual = []
     for statement in body:
         line = lines[statement.lineno - 1]
         if (
@@ -176,7 +176,7 @@ def _parameters(phase: str, cells: list[Cell]) -> Findings:
             yield cell.number, f"expected `name: type = default  # help`, found: {line}"
             continue
         name = statement.target.id
-        have.append(name)
+        actual.append(name)
         if name not in Params.model_fields:
             continue
         field = Params.model_fields[name]
@@ -192,13 +192,13 @@ def _parameters(phase: str, cells: list[Cell]) -> Findings:
             or annotation != _annotation(field.annotation).partition("[")[0]
         ):
             yield cell.number, f"differs from the schema: {line}\n    expected: {parameter_line(name)}"
-    wanted = phase_params(phase)
-    for name in [n for n in have if n not in wanted]:
+    expected = phase_params(phase)
+    for name in [n for n in actual if n not in expected]:
         yield cell.number, f"{name} is not a parameter of phase {phase}"
-    for name in [n for n in wanted if n not in have]:
+    for name in [n for n in expected if n not in actual]:
         yield cell.number, f"missing: {parameter_line(name)}"
-    if sorted(have) == sorted(wanted) and have != wanted:
-        yield cell.number, f"not in the schema's order: {', '.join(wanted)}"
+    if sorted(actual) == sorted(expected) and actual != expected:
+        yield cell.number, f"not in the schema's order: {', '.join(expected)}"
     if any(c.kind == "code" for c in cells[: cell.number - 1]):
         yield cell.number, "the parameters cell must be the first code cell"
     following = next((c for c in cells[cell.number :] if c.kind == "code"), None)
@@ -233,7 +233,7 @@ def _code(cells: list[Cell]) -> Findings:
 
 
 def _shadows(phase: str, cells: list[Cell]) -> Findings:
-    """Find imported modules with a parameter's name: they would take its place before the book is opened."""
+    """Find imported modules that shadow a parameter before the book is opened."""
     for cell in cells:
         for match in re.finditer(
             r"^from swarmbook\.phases import (.+)$", cell.source if cell.kind == "code" else "", re.MULTILINE
@@ -243,15 +243,15 @@ def _shadows(phase: str, cells: list[Cell]) -> Findings:
 
 
 def _steps(phase: str, cells: list[Cell]) -> Findings:
-    """Compare the cells with the library's own list of steps, by which a plan asks: they have to call just those."""
-    wanted = [f"{step.replace(':', '.')}(book)" for step in PHASES[phase].steps]
-    have = [
+    """Check that the cells call exactly the steps that the library lists, and that plans rely on."""
+    expected = [f"{step.replace(':', '.')}(book)" for step in PHASES[phase].steps]
+    actual = [
         cell.source.strip()
         for cell in cells
         if cell.kind == "code" and not {"parameters", "bootstrap"} & set(cell.tags)
     ]
-    if have != wanted:
-        yield None, f"its steps are {', '.join(have) or 'none'}; swarmbook.model.phases has {', '.join(wanted)}"
+    if actual != expected:
+        yield None, f"its steps are {', '.join(actual) or 'none'}; swarmbook.model.phases has {', '.join(expected)}"
 
 
 def _explore(cells: list[Cell]) -> Findings:
@@ -286,7 +286,7 @@ def _links(path: Path, cells: Iterable[Cell]) -> Findings:
                 yield cell.number, f"broken link: {target}"
 
 
-#: Names of others, as those write them.
+#: Product names, in their official spelling.
 _NAMES = (
     "MariaDB", "Galera", "Docker", "Consul", "Debian", "Ubuntu", "JupyterLab", "papermill", "SoftLayer", "OpenSSH", "GitHub", "VXLAN", "IPVS", "GPT", "LVM", "btrfs",
     "nbval", "systemd", "Python", "Jepsen", "HashiCorp",
@@ -296,13 +296,13 @@ _NAME = re.compile(rf"(?<![\w./@-])({'|'.join(_NAMES)})(?![\w/@-]|[.:]\w)", re.I
 
 
 def misspelt(line: str) -> list[str]:
-    """List the names in a line of prose that are not written as their owners write them.
+    """List the product names in a line of prose that are not in their official spelling.
 
-    Code, links and file names are left out.
+    Code, links and file names are ignored.
     """
     prose = re.sub(r"`[^`]*`|\]\([^)]*\)|https?://\S+|<[^>]*>", " ", line)
-    right = {*_NAMES, *(name[0].upper() + name[1:] for name in _NAMES)}  # at the begin of a sentence
-    return [found for found in _NAME.findall(prose) if found not in right]
+    right = {*_NAMES, *(name[0].upper() + name[1:] for name in _NAMES)}  # capitalized at the start of a sentence
+    return [word for word in _NAME.findall(prose) if word not in right]
 
 
 def _spelling(cells: Iterable[Cell]) -> Findings:
@@ -313,15 +313,15 @@ def _spelling(cells: Iterable[Cell]) -> Findings:
 
 
 def _page(path: Path) -> Findings:
-    """Yield what is wrong with a page of the docs: names, and links that lead nowhere."""
+    """Yield the misspelled names and broken links in a documentation page."""
     cell = Cell(1, "markdown", path.read_text(encoding="utf-8"), ())
-    # A page names commands and providers in passing, in small letters.
+    # Pages also use these names in lowercase, for commands and providers.
     yield from ((number, what) for number, what in _spelling([cell]) if not what.split()[0].islower())
     yield from _links(path, [cell])
 
 
 def _prose(cell: Cell) -> Iterator[str]:
-    """Yield the lines outside of fences: a `#` in a shell example is no heading."""
+    """Yield the lines outside code fences, so that a `#` in a shell example is not read as a heading."""
     fenced = False
     for line in cell.source.splitlines():
         if line.lstrip().startswith(("```", "~~~")):
@@ -336,7 +336,7 @@ def _headings(cell: Cell, level: int) -> list[str]:
 
 
 def write_parameters(path: Path) -> None:
-    """Write a notebook's parameters cell from the schema; everything else stays as it is, to the byte."""
+    """Regenerate a notebook's parameters cell from the schema, and leave every other byte unchanged."""
     text = path.read_text(encoding="utf-8")
     lines = "\n".join(parameter_line(name) for name in phase_params(path.stem[:2]))
     for cell in json.loads(text)["cells"]:
@@ -354,11 +354,11 @@ def main(arguments: list[str]) -> int:
         write_parameters(path)
     findings = [finding for path in paths for finding in lint(path)]
     if not arguments:
-        there = {path.stem for path in paths}
+        present = {path.stem for path in paths}
         findings += [
             Finding(ROOT / "notebooks" / phase.file, None, "file not found")
             for phase in PHASES.values()
-            if phase.file.removesuffix(".ipynb") not in there
+            if phase.file.removesuffix(".ipynb") not in present
         ]
         pages = [
             ROOT / "README.md",

@@ -2,8 +2,8 @@
 
 Usage: python tools/loaded.py [--nodes 7] [--managers 3] [--runs 10] [--busy 1]
 
-Each round is the whole book on a lab of its own, with the time limits that params/lab.yaml has, while stress-ng keeps some cores
-busy from the first machine to the last check. Nothing is tried twice: a round that fails is a failure, whatever the load was.
+Each round runs the whole book on a temporary lab, with the timeouts of params/lab.yaml, while stress-ng keeps some
+cores busy. There are no retries: a failed round is a failure, whatever the load.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def busy(cores: int) -> Iterator[None]:
 
 
 def round_of(nodes: int, managers: int) -> tuple[float | None, str]:
-    """Build one lab and take it away; return the seconds, or why it failed."""
+    """Build and remove one lab, and return the seconds or the reason for the failure."""
     with a_lab(nodes) as lab:
         given = yaml.safe_load(lab.params.read_text("utf-8"))
         lab.params.write_text(yaml.safe_dump({**given, "swarm_managers": managers}, sort_keys=False), "utf-8")
@@ -52,7 +52,7 @@ def round_of(nodes: int, managers: int) -> tuple[float | None, str]:
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Run the rounds, and say how each ended."""
+    """Run the rounds, and print each one's result."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--nodes", type=int, default=7, metavar="N", help="size of each lab (default: 7)")
     parser.add_argument("--managers", type=int, metavar="N", help="number of swarm managers (default: 3)")
@@ -65,21 +65,21 @@ def main(arguments: Sequence[str]) -> int:
     try:
         with busy(options.busy):
             for number in range(1, options.runs + 1):
-                seconds, why = round_of(options.nodes, managers)
+                seconds, reason = round_of(options.nodes, managers)
                 if seconds is None:
                     failed += 1
-                    print(why, file=sys.stderr)
+                    print(reason, file=sys.stderr)
                 else:
                     took.append(seconds)
                 shown = "-" if seconds is None else f"{seconds:.1f}"
-                rows.append([str(number), shown, f"{os.getloadavg()[0]:.1f}", "FAILED" if why else "verified"])
+                rows.append([str(number), shown, f"{os.getloadavg()[0]:.1f}", "FAILED" if reason else "verified"])
                 print(f"round {number}: {rows[-1][3]}, {shown} s, load {rows[-1][2]}", flush=True)
     except KeyboardInterrupt:
         return 130
     print(columns(rows, left=(3,)))
-    middle = f", median {statistics.median(took):.1f} s, worst {max(took):.1f} s" if took else ""
+    statistics_text = f", median {statistics.median(took):.1f} s, worst {max(took):.1f} s" if took else ""
     print(
-        f"{options.nodes} nodes, {managers} managers, {options.busy} of {os.cpu_count()} cores kept busy: {len(took)} of {options.runs} verified{middle}"
+        f"{options.nodes} nodes, {managers} managers, {options.busy} of {os.cpu_count()} cores kept busy: {len(took)} of {options.runs} verified{statistics_text}"
     )
     return 1 if failed else 0
 

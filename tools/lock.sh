@@ -1,7 +1,7 @@
 #!/bin/sh
-# Writes requirements/*.txt: what each environment holds, every file by its SHA-256, on Python 3.10 to 3.13.
-# Usage: tools/lock.sh [--upgrade]     Without it, versions that still fit stay as they are.
-# uv resolves for all Pythons at once, which pip cannot do; it is needed only here, so it is in an environment of its own.
+# Writes requirements/*.txt: each environment's packages with their SHA-256 hashes, for Python 3.10 to 3.13.
+# Usage: tools/lock.sh [--upgrade]     Without --upgrade, versions that still satisfy the constraints are kept.
+# uv resolves for all Python versions at once, which pip cannot do. It is installed in a temporary environment.
 set -eu
 cd "$(dirname "$0")/.."
 work=$(mktemp -d)
@@ -9,14 +9,14 @@ trap 'rm -rf "$work"' EXIT
 
 .venv/bin/python -m venv "$work/venv"
 "$work/venv/bin/python" -m pip install -q --disable-pip-version-check uv
-# The build backend, too: `pip install -e .` takes it from the environment, and fetches none.
+# Include the build backend, because `pip install -e .` takes it from the environment instead of downloading it.
 backend=$(sed -n 's/^requires = \["\(.*\)"\]$/\1/p' pyproject.toml)
 resolve() {
     printf '%s\n' "$backend" | "$work/venv/bin/uv" pip compile -q --universal --python-version 3.10 --no-annotate --no-header \
         --no-emit-index-url pyproject.toml - "$@"
 }
 
-# One version of each for all environments: first everything together, then each environment held to that.
+# Use the same versions in all environments: resolve everything together, then constrain each environment to the result.
 if [ "${1:-}" != --upgrade ]; then
     cat requirements/*.txt | sed -n 's/ \\$//; /^[A-Za-z0-9]/p' | sort -u > "$work/all.txt"
 fi
@@ -36,7 +36,7 @@ lock dev --extra test --extra check --extra release --extra s3 --extra ec2
 lock book --extra book
 lock docs --extra docs
 
-# The validator of the crates is no part of any of them, and of another opinion on rich.
+# The RO-Crate validator has its own lock, because it requires a different version of rich.
 crate=tests/unit/ro-crate/requirements.txt
 {
     echo "# The validator of the runs' crates, by hash, on Python 3.10 to 3.13. Made by: make lock"

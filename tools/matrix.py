@@ -1,6 +1,6 @@
-"""Runs a sample of the matrix of parameters on a lab: the whole book, a second run that changes nothing, verify, destroy and cancel.
+"""Run a sample of the parameter matrix on a lab: build, run again without changes, verify, destroy and cancel.
 
-Usage: tools/matrix.py [ROWS [SEED]]     The rows are drawn by lot, by default three of today's.
+Usage: tools/matrix.py [ROWS [SEED]]     The rows are random; by default three, seeded with today's date.
 """
 
 from __future__ import annotations
@@ -28,14 +28,14 @@ NODES = ["x1", "x2", "x3"]
 def main() -> int:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 3
     seed = int(sys.argv[2]) if len(sys.argv) > 2 else date.today().toordinal()
-    drawn = random.Random(seed).sample(list(enumerate(rows())), count)
-    failed = [number for number, row in drawn if not _holds(number, row)]
+    sample = random.Random(seed).sample(list(enumerate(rows())), count)
+    failed = [number for number, row in sample if not _run_row(number, row)]
     print(f"{count} rows with seed {seed}: {', '.join(map(str, failed)) + ' failed' if failed else 'all passed'}")
     return 1 if failed else 0
 
 
-def _holds(number: int, row: dict[str, object]) -> bool:
-    """Run a row; say what it was, and where it ended."""
+def _run_row(number: int, row: dict[str, object]) -> bool:
+    """Run one row, print its parameters and result, and return whether it passed."""
     given = {name: row[name] for name in row if name in LAB}
     chosen = row["galera_nodes"]
     assert isinstance(chosen, list)
@@ -50,24 +50,26 @@ def _holds(number: int, row: dict[str, object]) -> bool:
         (Path(home) / "notebooks").symlink_to(ROOT / "notebooks")
 
         def call(*words: str) -> bool:
-            done = subprocess.run([SWARMBOOK, *words], env=environment, capture_output=True, text=True)
-            if done.returncode:
-                print(f"row {number}: swarmbook {' '.join(words)}: exit {done.returncode}\n{done.stdout}{done.stderr}")
-            return done.returncode == 0
+            result = subprocess.run([SWARMBOOK, *words], env=environment, capture_output=True, text=True)
+            if result.returncode:
+                print(
+                    f"row {number}: swarmbook {' '.join(words)}: exit {result.returncode}\n{result.stdout}{result.stderr}"
+                )
+            return result.returncode == 0
 
         try:
-            fine = (
+            passed = (
                 call("run", str(file)) and call("run", str(file)) and _changes(home) == 0 and call("verify", str(file))
             )
-            fine = fine and call("destroy", str(file), "--yes")
+            passed = passed and call("destroy", str(file), "--yes")
         finally:
             call("cancel", str(file), "--yes")
-    print(f"row {number}: {'passed' if fine else 'FAILED'}: {json.dumps(given)}", flush=True)
-    return fine
+    print(f"row {number}: {'passed' if passed else 'FAILED'}: {json.dumps(given)}", flush=True)
+    return passed
 
 
 def _changes(home: str) -> int:
-    """Count what the last run has changed."""
+    """Count the changes that the last run made."""
     last = sorted(Path(home, "runs").glob("*/2*/summary.json"))[-1]
     return sum(int(chapter["changes"]) for chapter in json.loads(last.read_text())["chapters"])
 

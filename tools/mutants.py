@@ -2,9 +2,9 @@
 
 Usage: python tools/mutants.py [--seed N] [--count N] [--jobs N] [--tests PATH]... MODULE...
 
-A mistake is another comparison or boolean operator, a condition turned round, a keyword argument or a statement left out, another constant;
-only on lines that the tests run. Each is tried on a copy of the repository by the tests that run its line, so the checkout stays as it is.
-Exit 1 when one survives: a test is lacking there, or the change is of no consequence, which only a reader can tell.
+A mutation changes a comparison, a boolean operator or a constant, negates a condition, or removes a keyword argument or
+a statement. Only lines that the tests cover are mutated. Each mutant is tested in a copy of the repository, by the
+tests that cover its line. Exits with 1 if a mutant survives, which means a missing test or a harmless change.
 
 Example: python tools/mutants.py --seed 3 --count 20 swarmbook/state/pki.py
 """
@@ -30,14 +30,14 @@ from pathlib import Path
 import coverage
 
 ROOT = Path(__file__).resolve().parents[1]
-#: Each other's mistake.
+#: The mutation of each comparison operator.
 _COMPARED: dict[type[ast.cmpop], type[ast.cmpop]] = {
     ast.Eq: ast.NotEq, ast.NotEq: ast.Eq, ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt,
     ast.Is: ast.IsNot, ast.IsNot: ast.Is, ast.In: ast.NotIn, ast.NotIn: ast.In,
 }  # fmt: skip
-#: Words for a person: whether they are right is not for a mutant to tell.
+#: Keyword arguments that hold only message text, which are not mutated.
 _DISPLAYED = {"where", "wanted", "seen", "next", "help", "because", "why"}
-#: Tells coverage which test runs, by its id.
+#: A pytest plugin that tells coverage the ID of the running test.
 _PLUGIN = """
 import coverage, pytest
 @pytest.hookimpl(wrapper=True)
@@ -52,7 +52,7 @@ def pytest_runtest_protocol(item):
 
 @dataclass(frozen=True)
 class Mutant:
-    """One mistake: bytes of a file that are to be replaced."""
+    """One mutation: a range of bytes in a file, and its replacement."""
 
     file: str
     line: int
@@ -67,12 +67,12 @@ class Mutant:
         return f"{self.file}:{self.line}  {self.kind}: {short[0]}  ->  {short[1]}"
 
     def applied(self, source: bytes) -> bytes:
-        """Return the file's content with the mistake in it."""
+        """Return the file's content with the mutation applied."""
         return source[: self.begin] + self.new.encode() + source[self.end :]
 
 
 def variants(node: ast.AST) -> Iterator[tuple[str, ast.expr | str]]:
-    """Yield what can go wrong with one node: a kind of mistake, and what stands there instead."""
+    """Yield the kind and the replacement of each possible mutation of a node."""
     if isinstance(node, ast.Compare):
         for index, op in enumerate(node.ops):
             other = copy.deepcopy(node)
@@ -107,9 +107,9 @@ def variants(node: ast.AST) -> Iterator[tuple[str, ast.expr | str]]:
 
 
 def children(node: ast.AST) -> Iterator[ast.AST]:
-    """Yield what stands in a node, but for annotations, docstrings, `__all__` and f-strings.
+    """Yield a node's children, except annotations, docstrings, `__all__` and f-strings.
 
-    Python before 3.12 gets the places in f-strings wrong.
+    Before 3.12, Python reports wrong positions inside f-strings.
     """
     if isinstance(node, ast.JoinedStr) or (isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "__all__"):
         return
@@ -127,20 +127,24 @@ def children(node: ast.AST) -> Iterator[ast.AST]:
 
 
 def mutants(file: str, source: bytes) -> Iterator[Mutant]:
-    """Yield every mistake that could be made in a file."""
+    """Yield every possible mutation of a file."""
     starts = [0]
     for line in source.splitlines(keepends=True):
         starts.append(starts[-1] + len(line))
 
     def walk(node: ast.AST) -> Iterator[Mutant]:
-        found = list(variants(node))
+        mutations = list(variants(node))
         if isinstance(node, (ast.If, ast.While, ast.IfExp)):
-            found += [("condition negated", ast.UnaryOp(ast.Not(), node.test))]
-        for kind, instead in found:
+            mutations += [("condition negated", ast.UnaryOp(ast.Not(), node.test))]
+        for kind, replacement in mutations:
             at = node.test if isinstance(node, (ast.If, ast.While, ast.IfExp)) else node
             assert isinstance(at, (ast.expr, ast.stmt)) and at.end_lineno is not None and at.end_col_offset is not None
             begin, end = starts[at.lineno - 1] + at.col_offset, starts[at.end_lineno - 1] + at.end_col_offset
-            new = instead if isinstance(instead, str) else f"({ast.unparse(ast.fix_missing_locations(instead))})"
+            new = (
+                replacement
+                if isinstance(replacement, str)
+                else f"({ast.unparse(ast.fix_missing_locations(replacement))})"
+            )
             yield Mutant(file, at.lineno, kind, begin, end, source[begin:end].decode(), new)
         for child in children(node):
             yield from walk(child)
@@ -170,7 +174,7 @@ class Tree:
                 shutil.copy2(ROOT / name, folder / name, follow_symlinks=False)
 
     def python(self, *arguments: str, timeout: float | None = None) -> int | None:
-        """Run Python on what lies here; return the exit code, or nothing where it did not end."""
+        """Run Python in this copy, and return the exit code, or None on a timeout."""
         env = {**os.environ, "PYTHONPATH": str(self.folder), "PYTHONDONTWRITEBYTECODE": "1"}
         process = subprocess.Popen(
             [sys.executable, *arguments], cwd=self.folder, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
@@ -183,8 +187,8 @@ class Tree:
             return None
 
 
-def runs(tree: Tree, modules: list[str], tests: list[str]) -> tuple[dict[str, dict[int, set[str]]], float]:
-    """Find which tests run which line of the modules, and how long all of them took together."""
+def measure_coverage(tree: Tree, modules: list[str], tests: list[str]) -> tuple[dict[str, dict[int, set[str]]], float]:
+    """Return the tests that cover each line of the modules, and the duration of the whole test run."""
     (tree.folder / "mutants_context.py").write_text(_PLUGIN)
     (tree.folder / "mutants.ini").write_text("[run]\ndata_file = mutants.data\n")
     measured = ["-m", "coverage", "run", "--rcfile=mutants.ini", f"--include={','.join(modules)}"]
@@ -194,13 +198,13 @@ def runs(tree: Tree, modules: list[str], tests: list[str]) -> tuple[dict[str, di
         raise SystemExit(f"the tests fail without mutations: pytest {' '.join(tests)} exited with {code}")
     data = coverage.CoverageData(str(tree.folder / "mutants.data"))
     data.read()
-    found: dict[str, dict[int, set[str]]] = {}
+    covering: dict[str, dict[int, set[str]]] = {}
     for module in modules:
         by_line = data.contexts_by_lineno(str((tree.folder / module).resolve()))
-        everyone = {test for ran in by_line.values() for test in ran} - {""}
-        # What runs at import alone concerns every test that runs anything of the module.
-        found[module] = {line: (set(ran) - {""}) or everyone for line, ran in by_line.items()}
-    return found, time.monotonic() - began
+        all_tests = {test for ran in by_line.values() for test in ran} - {""}
+        # A line that runs only at import is attributed to every test that uses the module.
+        covering[module] = {line: (set(ran) - {""}) or all_tests for line, ran in by_line.items()}
+    return covering, time.monotonic() - began
 
 
 def main() -> int:
@@ -210,15 +214,15 @@ def main() -> int:
     parser.add_argument("--count", type=int, default=20, help="mutants per module")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1)
     parser.add_argument("--tests", action="append", help="tests to run (default: tests/unit)")
-    given = parser.parse_args()
-    draw, chosen = random.Random(given.seed), list[tuple[Mutant, list[str]]]()
+    options = parser.parse_args()
+    rng, chosen = random.Random(options.seed), list[tuple[Mutant, list[str]]]()
     with tempfile.TemporaryDirectory(prefix="mutants-") as place:
-        trees = [Tree(Path(place).resolve() / str(number)) for number in range(given.jobs)]
-        lines, seconds = runs(trees[0], given.modules, given.tests or ["tests/unit"])
-        for module in given.modules:
+        trees = [Tree(Path(place).resolve() / str(number)) for number in range(options.jobs)]
+        lines, seconds = measure_coverage(trees[0], options.modules, options.tests or ["tests/unit"])
+        for module in options.modules:
             possible = [m for m in mutants(module, (ROOT / module).read_bytes()) if lines[module].get(m.line)]
             chosen += [
-                (m, sorted(lines[module][m.line])) for m in draw.sample(possible, min(given.count, len(possible)))
+                (m, sorted(lines[module][m.line])) for m in rng.sample(possible, min(options.count, len(possible)))
             ]
         free: queue.SimpleQueue[Tree] = queue.SimpleQueue()
         for tree in trees:
@@ -241,7 +245,7 @@ def main() -> int:
                 file.write_bytes(source)
                 free.put(tree)
 
-        survived = dict.fromkeys(given.modules, 0)
+        survived = dict.fromkeys(options.modules, 0)
         with concurrent.futures.ThreadPoolExecutor(len(trees)) as pool:
             tried = [(mutant, pool.submit(killed, mutant, tests)) for mutant, tests in chosen]
             for mutant, future in tried:

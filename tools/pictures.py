@@ -1,4 +1,4 @@
-"""Draws the pictures of docs/ that show a run, from that run's record: timeline.svg and states.svg.
+"""Draw docs/timeline.svg and docs/states.svg from a run's record.
 
 Usage: python tools/pictures.py runs/CLUSTER/STAMP
 """
@@ -32,9 +32,9 @@ def main(run: Path) -> int:
         "".join(output.get("data", {}).get("text/html", "")) for cell in cells for output in cell.get("outputs", [])
     ]
     pictures = [
-        base64.b64decode(found[1]).decode()
+        base64.b64decode(match[1]).decode()
         for page in pages
-        if (found := re.match('<img alt="Member states[^>]* src="data:image/svg.xml;base64,([^"]*)"', page))
+        if (match := re.match('<img alt="Member states[^>]* src="data:image/svg.xml;base64,([^"]*)"', page))
     ]
     if not pictures:
         print(f"{run}: no member joined in this run")

@@ -1,13 +1,14 @@
 #!/bin/sh
-# The tests that need no lab, on every supported Python that is found here: on PATH, or installed by pyenv.
-# Usage: tools/pythons.sh [VERSION...]     (3.10 3.12, say; all by default). Exit 1 when one fails, 2 when there is none.
+# Runs the tests that need no lab on every supported Python that is on PATH or installed by pyenv.
+# Usage: tools/pythons.sh [VERSION...]     (such as 3.10 3.12; all by default). Exits with 1 on a failure, or 2 if no
+# Python is found.
 set -eu
 cd "$(dirname "$0")/.."
 
-# The first one of each version: what is on PATH goes before what pyenv keeps.
+# Prints the first usable interpreter of a version. PATH takes precedence over pyenv.
 python_of() {
     for candidate in "$(command -v "python$1" || true)" "${PYENV_ROOT:-$HOME/.pyenv}/versions/$1".*/bin/python; do
-        # pyenv's shim is there for a version that is not chosen, too, and fails.
+        # pyenv's shim exists even for a version that is not selected, and then fails.
         if [ -x "$candidate" ] && "$candidate" -c 'import venv, ensurepip' 2> /dev/null; then
             echo "$candidate"
             return

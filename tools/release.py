@@ -1,9 +1,9 @@
 """Make a release: version and changelog, wheel, source, lock, bill of materials, site, hashes, signature, commit and tag.
 
-Usage: make release [VERSION=1.2.3] [SIGNING_KEY=FILE]     Nothing is published: the last lines say how to do that.
+Usage: make release [VERSION=1.2.3] [SIGNING_KEY=FILE]     Nothing is published; the output ends with the commands.
 
-All of it is made in a worktree of its own, and installed from an index on this computer with pip, pipx and uvx.
-Only what installs there becomes the branch's next commit, the tag and ``dist/``; until then nothing here has changed.
+The release is built in a temporary worktree, and test-installed from a local index with pipx and uvx. The commit, the
+tag and ``dist/`` are created only if that succeeds.
 Exit codes: 0 released, 1 a step failed, 2 refused.
 """
 
@@ -28,12 +28,12 @@ from pathlib import Path
 
 from packaging.version import InvalidVersion, Version
 
-#: What `ssh-keygen -Y` calls a signature of a file.
+#: The `ssh-keygen -Y` namespace for file signatures.
 NAMESPACE = "file"
 _ENTRY = re.compile(r"^- ", re.MULTILINE)
 
 
-# In a process of its own, which takes the package that is in its folder.
+# Runs in a separate process, so that it imports the package from the release's worktree.
 _MAN = """
 from click_man.core import write_man_pages
 from swarmbook import __version__
@@ -43,37 +43,28 @@ write_man_pages("swarmbook", main, version=__version__, target_dir="man")
 
 
 class Refused(Exception):
-    """Why there is no release, and what to do about it."""
+    """The release was refused. The message gives the reason and the fix."""
 
 
 def run(*words: str, cwd: Path, **environment: str) -> str:
-    """Run a command; return what it printed. Its errors and questions go to the terminal.
+    """Run a command and return its output. Its errors and prompts go to the terminal."""
+    result = subprocess.run(words, cwd=cwd, env={**os.environ, **environment}, stdout=subprocess.PIPE, text=True)
+    if result.returncode:
+        print(result.stdout, file=sys.stderr)
+        result.check_returncode()
+    return result.stdout.strip()
+
+
+def checked_version(requested: str, current: str, tags: list[str]) -> str:
+    """Return the version to release: ``requested``, or else the tree's ``current`` one.
 
     Raises:
-        subprocess.CalledProcessError: It failed.
-    """
-    done = subprocess.run(words, cwd=cwd, env={**os.environ, **environment}, stdout=subprocess.PIPE, text=True)
-    if done.returncode:
-        print(done.stdout, file=sys.stderr)
-        done.check_returncode()
-    return done.stdout.strip()
-
-
-def checked_version(wanted: str, current: str, tags: list[str]) -> str:
-    """Return the version to release.
-
-    Args:
-        wanted: The one that was asked for; empty: the current one.
-        current: The one that the tree has.
-        tags: The repository's tags.
-
-    Raises:
-        Refused: It is none, exists, or is older than one that does.
+        Refused: The version is invalid, already released, or older than a released one.
     """
     try:
-        version = Version(wanted or current)
+        version = Version(requested or current)
     except InvalidVersion:
-        raise Refused(f"{wanted} is not a valid version (example: 1.2.3)") from None
+        raise Refused(f"{requested} is not a valid version (example: 1.2.3)") from None
     released = [Version(tag[1:]) for tag in tags if re.fullmatch(r"v\d[\w.]*", tag)]
     if version in released:
         raise Refused(
@@ -85,10 +76,10 @@ def checked_version(wanted: str, current: str, tags: list[str]) -> str:
 
 
 def dated(changelog: str, version: str, day: str) -> str:
-    """Return the changelog with what is unreleased under the version's heading.
+    """Return the changelog with its unreleased entries under the version's heading.
 
     Raises:
-        Refused: Nothing is unreleased, or the version has a heading already.
+        Refused: There are no unreleased entries, or the version already has a heading.
     """
     if re.search(rf"^## \[?{re.escape(version)}\]?( |$)", changelog, re.MULTILINE):
         raise Refused(f"CHANGELOG.md already has a section for {version}")
@@ -99,11 +90,7 @@ def dated(changelog: str, version: str, day: str) -> str:
 
 
 def signing_key(root: Path, named: str) -> str:
-    """Return the key that signs: the one that is named, or git's.
-
-    Raises:
-        Refused: There is none.
-    """
+    """Return the path of the given signing key, or else git's. Raise :class:`Refused` if there is none."""
     key = named or os.environ.get("SWARMBOOK_SIGNING_KEY", "")
     if not key and subprocess.run(["git", "config", "gpg.format"], cwd=root, capture_output=True).stdout == b"ssh\n":
         key = run("git", "config", "--type=path", "--default=", "user.signingkey", cwd=root)
@@ -124,13 +111,11 @@ def write_version(tree: Path, version: str, changelog: str) -> None:
 
 
 def build(tree: Path, dist: Path, version: str, root: Path) -> None:
-    """Make everything that a release has, but for hashes and signature.
+    """Build all release files in ``dist``, except the hashes and the signature.
 
     Args:
-        tree: What is released, committed.
-        dist: Where to put it.
-        version: Its version.
-        root: The repository: it has the environment that builds the site, and the runs that the site shows.
+        tree: The committed worktree to release.
+        root: The repository, which has the site's build environment and the runs that the site shows.
     """
     epoch = run("git", "log", "-1", "--format=%ct", cwd=tree)
     python = partial(run, sys.executable, "-m", cwd=tree, SOURCE_DATE_EPOCH=epoch)
@@ -151,7 +136,7 @@ def build(tree: Path, dist: Path, version: str, root: Path) -> None:
 
 @contextmanager
 def index(dist: Path, folder: Path) -> Iterator[tuple[str, list[str]]]:
-    """Serve wheel and source as a package index on the loopback; yield its address, and what is fetched from it."""
+    """Serve the wheel and source as a local package index, and yield its URL and the list of fetched files."""
     (folder / "simple" / "swarmbook").mkdir(parents=True)
     for file in [*dist.glob("*.whl"), *dist.glob("swarmbook-*[0-9].tar.gz")]:
         shutil.copy(file, folder / "simple" / "swarmbook")
@@ -167,62 +152,65 @@ def index(dist: Path, folder: Path) -> Iterator[tuple[str, list[str]]]:
         server.shutdown()
 
 
-def try_out(dist: Path, version: str, aside: Path) -> None:
-    """Install the release from an index, as people do, and ask it for its version.
+def try_out(dist: Path, version: str, workspace: Path) -> None:
+    """Install the release from an index as users do, and check its version.
 
     Raises:
-        Refused: It was not what was just built, or says another version.
-        subprocess.CalledProcessError: It does not install.
+        Refused: Another package was installed, or it reports another version.
     """
     wheel = next(dist.glob("*.whl")).name
-    here = {"PIPX_HOME": str(aside / "pipx"), "PIPX_BIN_DIR": str(aside / "bin"), "PIPX_MAN_DIR": str(aside / "man")}
-    with index(dist, aside / "index") as (address, fetched):
+    pipx_environment = {
+        "PIPX_HOME": str(workspace / "pipx"),
+        "PIPX_BIN_DIR": str(workspace / "bin"),
+        "PIPX_MAN_DIR": str(workspace / "man"),
+    }
+    with index(dist, workspace / "index") as (address, fetched):
         for name, words in {
             "pipx": ("pipx", "install", "--pip-args", f"--extra-index-url {address}", f"swarmbook=={version}"),
             "uvx": ("uv", "tool", "run", "--refresh-package=swarmbook", f"--index={address}", f"swarmbook@{version}", "--version"),
         }.items():  # fmt: skip
-            said = run(sys.executable, "-m", *words, cwd=aside, **here)
+            output = run(sys.executable, "-m", *words, cwd=workspace, **pipx_environment)
             if name == "pipx":
-                said = run(str(aside / "bin" / "swarmbook"), "--version", cwd=aside)
-            if wheel not in fetched or not said.endswith(f" {version}"):
-                raise Refused(f"{name} did not install {wheel}: it fetched {fetched}, and --version printed: {said}")
+                output = run(str(workspace / "bin" / "swarmbook"), "--version", cwd=workspace)
+            if wheel not in fetched or not output.endswith(f" {version}"):
+                raise Refused(f"{name} did not install {wheel}: it fetched {fetched}, and --version printed: {output}")
             fetched.clear()
-            print(f"{name} installed the wheel from a local index: {said}")
+            print(f"{name} installed the wheel from a local index: {output}")
 
 
 def sign(dist: Path, key: str) -> None:
-    """Write the hashes of all files into SHA256SUMS, and a signature of that beside it."""
+    """Write the hashes of all files to SHA256SUMS, and sign that file."""
     files = sorted(dist.iterdir())
     sums = dist / "SHA256SUMS"
     sums.write_text("".join(f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n" for file in files))
     run("ssh-keygen", "-Y", "sign", "-q", "-n", NAMESPACE, "-f", key, str(sums), cwd=dist)
 
 
-def release(root: Path, wanted: str, named_key: str) -> str:
-    """Make a release of a repository's tree; return its version.
+def release(root: Path, requested: str, named_key: str) -> str:
+    """Make a release from a repository's tree, and return its version.
 
     Raises:
-        Refused: It cannot be one.
+        Refused: The tree cannot be released.
         subprocess.CalledProcessError: A step failed.
     """
     git = partial(run, "git", cwd=root)
     if changed := git("status", "--porcelain"):
         raise Refused(f"the working tree has uncommitted changes:\n{changed}")
-    found = re.search(r'^version = "(.*)"$', (root / "pyproject.toml").read_text("utf-8"), re.MULTILINE)
-    assert found
-    version = checked_version(wanted, found[1], git("tag", "--list").split())
+    match = re.search(r'^version = "(.*)"$', (root / "pyproject.toml").read_text("utf-8"), re.MULTILINE)
+    assert match
+    version = checked_version(requested, match[1], git("tag", "--list").split())
     changelog = dated((root / "CHANGELOG.md").read_text("utf-8"), version, f"{datetime.now(timezone.utc):%Y-%m-%d}")
     key = signing_key(root, named_key)
     with tempfile.TemporaryDirectory(prefix="swarmbook-release-") as folder:
-        aside = Path(folder)
-        tree, dist = aside / "tree", aside / "dist"
+        workspace = Path(folder)
+        tree, dist = workspace / "tree", workspace / "dist"
         git("worktree", "add", "--quiet", "--detach", str(tree))
         try:
             write_version(tree, version, changelog)
             run("git", "commit", "--quiet", "--all", "--message", f"Release {version}", cwd=tree)
             commit = run("git", "rev-parse", "HEAD", cwd=tree)
             build(tree, dist, version, root)
-            try_out(dist, version, aside)
+            try_out(dist, version, workspace)
         finally:
             git("worktree", "remove", "--force", str(tree))
         sign(dist, key)
@@ -235,16 +223,16 @@ def release(root: Path, wanted: str, named_key: str) -> str:
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Release, and say what there is."""
+    """Make the release, and list its files."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("version", nargs="?", default="", help="default: the one in pyproject.toml")
     parser.add_argument("--signing-key", default="", metavar="FILE", help="default: git's user.signingkey")
-    wanted = parser.parse_args(arguments)
+    options = parser.parse_args(arguments)
     root = Path(__file__).resolve().parents[1]
     try:
-        version = release(root, wanted.version, wanted.signing_key)
-    except Refused as why:
-        print(f"release aborted: {why}", file=sys.stderr)
+        version = release(root, options.version, options.signing_key)
+    except Refused as refusal:
+        print(f"release aborted: {refusal}", file=sys.stderr)
         return 2
     except subprocess.CalledProcessError as error:
         print(f"release aborted: {' '.join(map(str, error.cmd))} failed", file=sys.stderr)

@@ -1,9 +1,9 @@
-"""Draws docs/use.svg, the picture that README opens with: an application at work while its writer is killed, and later hands over.
+"""Draw docs/use.svg, the README's first picture: an application during a killed writer and a planned switchover.
 
-Usage: python tools/use_picture.py PARAMS     (a lab that runs, with its endpoint: swarmbook run PARAMS --only 20)
+Usage: python tools/use_picture.py PARAMS     (a running lab with the endpoint: swarmbook run PARAMS --only 20)
 
-It breaks the cluster on purpose, holds what was acknowledged against every member, and prints the figures. Nothing else
-should run meanwhile.
+It injects the faults, verifies the acknowledged commits on every member, and prints the figures. Nothing else should
+run meanwhile.
 """
 
 from __future__ import annotations
@@ -25,18 +25,14 @@ from swarmbook.ssh.commands import sh
 from swarmbook.workload.tally import Counters
 
 FILE = Path(__file__).resolve().parents[1] / "docs" / "use.svg"
-#: When the writer is killed, when the next one hands over, and when it ends; seconds.
-KILLED_S, HANDED_S, ENDS_S = 12.0, 28.0, 40.0
+#: The times of the kill, the switchover and the end, in seconds.
+KILL_AT_S, SWITCH_AT_S, END_AT_S = 12.0, 28.0, 40.0
 
 
 def main(path: str) -> int:
-    """Run the application, break the cluster, draw.
-
-    Returns:
-        0 where everything held, else 1.
-    """
+    """Run the application, inject the faults, and draw the picture. Return 1 if anything failed."""
     book = Book("", load_params(path))
-    params, broken = book.params, list[tuple[float, str]]()
+    params, events = book.params, list[tuple[float, str]]()
     node_of = {member_name(params, node): node for node in params.members()}
     first = node_of[writer_now(book)]
 
@@ -44,11 +40,11 @@ def main(path: str) -> int:
         service = service_name(params, first)
         book.fleet[first].run(sh("docker kill $(@!{running} -q | head -n 1)", running=of_service(service)))
 
-    def hand_over() -> None:
+    def switch_over() -> None:
         now = node_of[writer_now(book)]
         switch_writer(book, next(node for node in params.members() if node not in (first, now)))
 
-    todo = [(HANDED_S, "planned switchover", hand_over), (KILLED_S, "writer killed", kill)]
+    todo = [(SWITCH_AT_S, "planned switchover", switch_over), (KILL_AT_S, "writer killed", kill)]
     threads: list[threading.Thread] = []
     failed: list[SwarmbookError] = []
 
@@ -58,24 +54,24 @@ def main(path: str) -> int:
         except SwarmbookError as error:
             failed.append(error)
 
-    def heard(seen: Counters) -> None:
-        if todo and seen.seconds >= todo[-1][0]:
+    def on_progress(counters: Counters) -> None:
+        if todo and counters.seconds >= todo[-1][0]:
             _, what, act = todo.pop()
-            broken.append((seen.seconds, what))
+            events.append((counters.seconds, what))
             threads.append(threading.Thread(target=do, args=(act,)))
             threads[-1].start()
 
     try:
         with claimed(book.cluster.name):
-            ran = run_it(book, ENDS_S, heard, stoppable=False)
+            ran = run_it(book, END_AT_S, on_progress, stoppable=False)
             for thread in threads:
                 thread.join()
             checks = held(book, ran.folder)
             clean(book)
     finally:
         book.close()
-    words = ", ".join(f"{what} at {at:.0f} s" for at, what in broken)
-    title = f"Failover under load: {words}"
+    description = ", ".join(f"{what} at {at:.0f} s" for at, what in events)
+    title = f"Failover under load: {description}"
     FILE.write_text(picture(ran.seen, title=title) + "\n", encoding="utf-8")
     for error in failed:
         print(error)

@@ -1,1 +1,1 @@
-"""Drills: faults that are done to a lab while an application works, and what was seen of each."""
+"""Inject faults into a lab while an application runs, and document the results."""

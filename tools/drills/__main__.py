@@ -2,9 +2,9 @@
 
 Usage: python -m tools.drills [--seeds 3] [--first 1] [--only FAULT...] [--params FILE] [--docs]
 
-Without --params it builds a lab of its own, and takes it away. Writes drills.json; with --docs also docs/drills.json and
-docs/what-happens-when.md. What takes longer than wanted is reported and is no failure; a commit that is missing is one, and so are
-two writers at once, and a cluster that is not whole again by itself.
+Without --params, it builds a temporary lab. Writes drills.json, and with --docs also docs/drills.json and
+docs/what-happens-when.md. Slow recovery is reported but is not a failure. A missing commit, two simultaneous writers,
+or a cluster that does not recover by itself is a failure.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ _ENDPOINT = {"with_endpoint": True, "endpoint_writer_port": 3307, "endpoint_read
 
 
 @contextlib.contextmanager
-def _own_lab() -> Iterator[Path]:
+def _temporary_lab() -> Iterator[Path]:
     with a_lab(3) as lab:
         data = {**yaml.safe_load(lab.params.read_text("utf-8")), **_ENDPOINT}
         lab.params.write_text(yaml.safe_dump(data, sort_keys=False), "utf-8")
@@ -45,19 +45,21 @@ def _own_lab() -> Iterator[Path]:
         yield lab.params
 
 
-def _earlier(first: int) -> tuple[list[Result], dict[str, Any]]:
-    """Return what was kept of the seeds before one, and what is to be said of those tries."""
+def _saved_results(first: int) -> tuple[list[Result], dict[str, Any]]:
+    """Return the saved results for the seeds below ``first``, and the notes on the machine that produced them."""
     if first == 1:
         return [], {}
-    kept = json.loads((ROOT / "docs" / "drills.json").read_text("utf-8"))
-    about = {key: kept["machine"][key] for key in ("beside",) if key in kept["machine"]}
-    return [Result(**each) for each in kept["drills"] if each["seed"] < first], about
+    saved = json.loads((ROOT / "docs" / "drills.json").read_text("utf-8"))
+    about = {key: saved["machine"][key] for key in ("beside",) if key in saved["machine"]}
+    return [Result(**each) for each in saved["drills"] if each["seed"] < first], about
 
 
-def _write(out: Path, results: Sequence[Result], said: Mapping[str, Any], docs: bool) -> None:
+def _write(out: Path, results: Sequence[Result], notes: Mapping[str, Any], docs: bool) -> None:
     date = datetime.now(timezone.utc).strftime("%Y-%m-%d")
-    about = {**machine(), **said}
-    text = json.dumps({"date": date, "machine": about, "drills": [asdict(one) for one in results]}, indent=1) + "\n"
+    about = {**machine(), **notes}
+    text = (
+        json.dumps({"date": date, "machine": about, "drills": [asdict(result) for result in results]}, indent=1) + "\n"
+    )
     write_atomic(out / "drills.json", text)
     if docs:
         write_atomic(ROOT / "docs" / "drills.json", text)
@@ -65,10 +67,10 @@ def _write(out: Path, results: Sequence[Result], said: Mapping[str, Any], docs: 
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Do the drills.
+    """Run the drills.
 
     Returns:
-        0 where all was kept and all was whole again by itself, 1 where not, 2 for a usage error.
+        0 if no data was lost and the cluster always recovered by itself, 1 otherwise, and 2 for a usage error.
     """
     parser = argparse.ArgumentParser(prog="python -m tools.drills", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--seeds", type=int, default=3, metavar="N", help="runs per fault (default: 3)")
@@ -96,32 +98,32 @@ def main(arguments: Sequence[str]) -> int:
     )
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
-    results, said = _earlier(options.first)
+    results, notes = _saved_results(options.first)
     try:
-        with contextlib.nullcontext(options.params) if options.params else _own_lab() as params:
+        with contextlib.nullcontext(options.params) if options.params else _temporary_lab() as params:
             for seed in range(options.first, options.first + options.seeds):
                 for name in options.only:
                     with contextlib.closing(Book("", load_params(params))) as book:
-                        results.append(hold(book, name, seed, lambda seen: None).result)
+                        results.append(hold(book, name, seed, lambda counters: None).result)
                     print(f"{name}, seed {seed}: {json.dumps(asdict(results[-1]))}", flush=True)
-                    _write(options.out, results, said, options.docs)
+                    _write(options.out, results, notes, options.docs)
     except (SwarmbookError, Failed) as error:
         print(error, file=sys.stderr)
         return getattr(error, "exit_code", 1)
     except KeyboardInterrupt:
         return 130
     print(columns(rows(results)))
-    for one in results:
-        for wrong in filter(None, [*one.wrong, one.not_done, one.unhealed]):
-            print(f"{one.fault}, seed {one.seed}: {wrong}", file=sys.stderr)
+    for result in results:
+        for problem in filter(None, [*result.wrong, result.not_done, result.unhealed]):
+            print(f"{result.fault}, seed {result.seed}: {problem}", file=sys.stderr)
     return (
         0
         if all(
-            one.kept
-            and one.whole_s is not None
-            and not one.double_s
-            and not (one.wrong or one.not_done or one.unhealed)
-            for one in results
+            result.kept
+            and result.whole_s is not None
+            and not result.double_s
+            and not (result.wrong or result.not_done or result.unhealed)
+            for result in results
         )
         else 1
     )

@@ -44,12 +44,8 @@ Recovery is automatic, except as noted under **Action**.
 
 
 def rows(results: Sequence[Result]) -> list[list[str]]:
-    """Put the results into rows: one a fault, under a head.
-
-    Args:
-        results: In any order.
-    """
-    found = [
+    """Return the results table: a header, and one row per fault."""
+    table_rows = [
         [
             "Fault",
             "Name",
@@ -64,49 +60,45 @@ def rows(results: Sequence[Result]) -> list[list[str]]:
         ]
     ]
     for name, fault in FAULTS.items():
-        tries = [one for one in results if one.fault == name]
-        if tries:
-            found.append([
-                fault.what, name, _seconds([one.detect_s for one in tries]), _seconds([one.gap_s for one in tries]), _seconds([one.slowest_s for one in tries]), _seconds([one.whole_s for one in tries]),
-                str(sum(one.acknowledged for one in tries)), str(sum(one.again for one in tries)),
-                f"{sum(one.stale for one in tries)} of {sum(one.reads for one in tries)}", "none" if all(one.kept for one in tries) else "SOME",
+        runs = [run for run in results if run.fault == name]
+        if runs:
+            table_rows.append([
+                fault.what, name, _seconds([run.detect_s for run in runs]), _seconds([run.gap_s for run in runs]), _seconds([run.slowest_s for run in runs]), _seconds([run.whole_s for run in runs]),
+                str(sum(run.acknowledged for run in runs)), str(sum(run.again for run in runs)),
+                f"{sum(run.stale for run in runs)} of {sum(run.reads for run in runs)}", "none" if all(run.kept for run in runs) else "SOME",
             ])  # fmt: skip
-    return found
+    return table_rows
 
 
 def _seconds(values: Sequence[float | None]) -> str:
-    there = [value for value in values if value is not None]
-    if not there:
+    measured = [value for value in values if value is not None]
+    if not measured:
         return "-"
-    never = "" if len(there) == len(values) else f", {len(values) - len(there)} never"
-    middle, worst = statistics.median(there), max(there)
-    return (f"{middle:.1f} s" if len(values) == 1 else f"{middle:.1f} / {worst:.1f} s") + never
+    never = "" if len(measured) == len(values) else f", {len(values) - len(measured)} never"
+    median, worst = statistics.median(measured), max(measured)
+    return (f"{median:.1f} s" if len(values) == 1 else f"{median:.1f} / {worst:.1f} s") + never
 
 
 def page(results: Sequence[Result], machine: Mapping[str, Any], date: str) -> str:
-    """Write the page.
-
-    Args:
-        results: Of all drills.
-        machine: What it ran on.
-        date: When.
-    """
+    """Render the page from all drills' results, the machine's description and the date."""
     table = rows(results)
-    seeds = len({one.seed for one in results})
-    late = [fault.what for name, fault in FAULTS.items() if name not in {one.fault for one in results}]
-    beside = "; other processes were running during some measurements" if "beside" in machine else ""
-    about = f"{machine['cores']} cores, {machine['memory_gib']:.0f} GiB, Linux {machine['kernel']}, {date}{beside}."
+    seeds = len({run.seed for run in results})
+    unmeasured = [fault.what for name, fault in FAULTS.items() if name not in {run.fault for run in results}]
+    load_note = "; other processes were running during some measurements" if "beside" in machine else ""
+    description = (
+        f"{machine['cores']} cores, {machine['memory_gib']:.0f} GiB, Linux {machine['kernel']}, {date}{load_note}."
+    )
     return _HEAD.format(
-        machine=about,
+        machine=description,
         seeds="Each fault was run once."
         if seeds == 1
         else f"Times are the median and the worst of {seeds} runs, with varying start, target and duration.",
         table="\n".join([_line(table[0]), _line(["---"] * len(table[0])), *map(_line, table[1:])]),
         faults="".join(
-            _section(fault, [one for one in results if one.fault == name]) for name, fault in FAULTS.items()
+            _section(fault, [run for run in results if run.fault == name]) for name, fault in FAULTS.items()
         ),
         not_here="\n".join(f"- {what}. {why}" for what, why in NOT_HERE.items()),
-        not_yet="".join(f"\n- {what}. Not yet measured." for what in late),
+        not_yet="".join(f"\n- {what}. Not yet measured." for what in unmeasured),
     )
 
 
@@ -114,14 +106,14 @@ def _line(cells: Sequence[str]) -> str:
     return f"| {' | '.join(cells)} |"
 
 
-def _section(fault: Fault, tries: Sequence[Result]) -> str:
-    if not tries:
+def _section(fault: Fault, runs: Sequence[Result]) -> str:
+    if not runs:
         return ""
     lines = [fault.seen, fault.book]
     if fault.you != "None.":
         lines.append(f"**Action:** {fault.you.removeprefix('None. ')}")
-    if not all(one.kept for one in tries):
-        lines.append(f"**Data lost:** {'; '.join(word for one in tries for word in one.wrong)}")
-    if double := max(one.double_s for one in tries):
+    if not all(run.kept for run in runs):
+        lines.append(f"**Data lost:** {'; '.join(word for run in runs for word in run.wrong)}")
+    if double := max(run.double_s for run in runs):
         lines.append(f"**Two members accepted writes at the same time for {double:.1f} s.**")
     return "\n".join([f"### {fault.what}", "", *lines, "", ""])

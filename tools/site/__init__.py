@@ -1,1 +1,1 @@
-"""Builds the documentation's site from the repository and a run that was really executed."""
+"""Build the documentation site from the repository and from recorded runs."""

@@ -15,7 +15,7 @@ from pathlib import Path
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.model.rundir import home
 from tools.site import player
-from tools.site.executed import held, newest
+from tools.site.executed import audited, newest
 from tools.site.links import faults
 from tools.site.pages import ROOT, stage
 from tools.site.run_page import copy
@@ -24,14 +24,13 @@ THEME = Path(__file__).parent / "theme"
 
 
 def build(runs: Sequence[Path], out: Path) -> list[str]:
-    """Build the site aside, and put it in its place if nothing is wrong with it.
+    """Build the site in a temporary folder, and replace ``out`` with it if there are no errors.
 
     Args:
-        runs: Folders of runs, whose notebooks and reports are shown; what none of them ran is shown as it is.
-        out: The folder of the site. One that is there is replaced.
+        runs: The run folders whose notebooks and reports are shown. Other notebooks are shown without results.
 
     Returns:
-        What is wrong: the warnings, and the links that lead nowhere.
+        The errors: Sphinx's warnings and the broken links.
     """
     work = ROOT / "build" / "site"
     pages, fresh = work / "pages", work / "html"
@@ -43,19 +42,19 @@ def build(runs: Sequence[Path], out: Path) -> list[str]:
     stage(pages, runs)
     options = ["-W", "--keep-going", "-q", "-j", "auto", "-d", str(work / "doctrees"), "-c", str(THEME)]
     command = [sys.executable, "-m", "sphinx", "-b", "html", *options, str(pages), str(fresh)]
-    done = subprocess.run(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, check=False)
-    if done.returncode:
-        return done.stderr.replace(f"{pages}/", "").splitlines()
+    result = subprocess.run(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, check=False)
+    if result.returncode:
+        return result.stderr.replace(f"{pages}/", "").splitlines()
     copy(runs, fresh)
-    if wrong := faults(fresh):
-        return wrong
+    if errors := faults(fresh):
+        return errors
     shutil.rmtree(out, ignore_errors=True)
     fresh.rename(out)
     return []
 
 
 def main(arguments: list[str]) -> int:
-    """Build the site; returns the exit code."""
+    """Build the site, and return the exit code."""
     parser = argparse.ArgumentParser(prog="make docs", description=__doc__)
     parser.add_argument(
         "--run", type=Path, nargs="+", help="run directories to show (default: the newest complete run and later runs)"
@@ -63,7 +62,7 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--out", type=Path, default=ROOT / "site")
     options = parser.parse_args(arguments)
     try:
-        runs = held(options.run) if options.run else newest(home() / "runs")
+        runs = audited(options.run) if options.run else newest(home() / "runs")
     except SwarmbookError as error:
         print(error, file=sys.stderr)
         return error.exit_code
@@ -71,8 +70,8 @@ def main(arguments: list[str]) -> int:
         print(
             "no complete run was found, so the site shows the notebooks without results. To include results: `make run`, then `make docs`."
         )
-    if wrong := build(runs, options.out):
-        print(*wrong, "the site was not built: see the errors above", sep="\n", file=sys.stderr)
+    if errors := build(runs, options.out):
+        print(*errors, "the site was not built: see the errors above", sep="\n", file=sys.stderr)
         return 1
     print(f"{options.out}/index.html", *(f"  shows {run}" for run in runs), sep="\n")
     return 0

@@ -1,4 +1,4 @@
-"""Which runs the site shows: those whose records hold."""
+"""Select the runs that the site shows, which must pass their audit."""
 
 from __future__ import annotations
 
@@ -16,19 +16,12 @@ from swarmbook.record.notebooks import read_executed
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import runs_in
 
-#: The notebooks of the walkthrough; `verify`, each quarter of an hour perhaps, runs two of them.
-WALK = {phase.number for phase in PHASES.values() if phase.kind is Kind.BUILD}
+#: The notebooks of a complete build. A scheduled `verify` runs only two of them.
+BUILD_PHASES = {phase.number for phase in PHASES.values() if phase.kind is Kind.BUILD}
 
 
-def held(runs: Sequence[Path]) -> tuple[Path, ...]:
-    """Return runs that pass their audit.
-
-    Args:
-        runs: Their folders.
-
-    Raises:
-        UsageError: One does not, or it is no run.
-    """
+def audited(runs: Sequence[Path]) -> tuple[Path, ...]:
+    """Return the resolved run folders, and raise :class:`UsageError` if one fails its audit."""
     for run in runs:
         report = audit(run, home())
         if report.exit_code:
@@ -42,22 +35,19 @@ def held(runs: Sequence[Path]) -> tuple[Path, ...]:
 
 
 def newest(runs: Path) -> tuple[Path, ...]:
-    """Find the newest run of the whole book that was completed, and later ones of its cluster that ran further notebooks.
-
-    Args:
-        runs: The folder of all clusters' runs.
+    """Find the newest complete build, and its cluster's later runs that ran additional notebooks.
 
     Returns:
-        Their folders, the oldest first; none if no run of the whole book passes its audit.
+        Their folders, oldest first; empty if no complete build passes its audit.
     """
-    found = [folder for cluster in runs.glob("[!.]*/") for folder in runs_in(cluster)]
-    for folder in sorted(found, key=lambda folder: folder.name, reverse=True):
-        if (have := _reached(read_record(folder))) >= WALK and _holds(folder):
+    folders = [folder for cluster in runs.glob("[!.]*/") for folder in runs_in(cluster)]
+    for folder in sorted(folders, key=lambda folder: folder.name, reverse=True):
+        if (covered := _reached(read_record(folder))) >= BUILD_PHASES and _passes_audit(folder):
             shown = [folder]
             for later in reversed([run for run in runs_in(folder.parent) if run.name > folder.name]):
-                if (more := _reached(read_record(later)) - have) and _holds(later):
+                if (additional := _reached(read_record(later)) - covered) and _passes_audit(later):
                     shown.append(later)
-                    have |= more
+                    covered |= additional
             return tuple(run.resolve() for run in sorted(shown))
     return ()
 
@@ -67,18 +57,10 @@ def _reached(record: Record) -> set[str]:
     return {chapter.number for chapter in record.reached} if record.status == states.COMPLETED else set()
 
 
-def _holds(folder: Path) -> bool:
+def _passes_audit(folder: Path) -> bool:
     return not audit(folder, home()).exit_code
 
 
 def executed(runs: Sequence[Path], name: str) -> tuple[Path, Any] | None:
-    """Find the run that shows a notebook.
-
-    Args:
-        runs: The runs that are shown.
-        name: The notebook's file.
-
-    Returns:
-        The run's folder and the notebook as that run has saved it; None if no run has it.
-    """
-    return next(((run, done) for run in runs if (done := read_executed(run / name)) is not None), None)
+    """Return the first run that executed a notebook, and the saved notebook; None if no run did."""
+    return next(((run, saved) for run in runs if (saved := read_executed(run / name)) is not None), None)

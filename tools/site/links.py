@@ -1,4 +1,4 @@
-"""Whether every link of a built site leads somewhere: to a file in it, and to a place that this file has."""
+"""Check that every link in a built site points to an existing file and anchor."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-#: What a page loads by itself: nothing of it may come from elsewhere.
+#: The tags whose resources load automatically, and so must not be external.
 _LOADED = {"img", "script", "link", "iframe", "source", "video"}
 
 
 class _Page(HTMLParser):
-    """What a page links to, and the places in it."""
+    """A page's links and anchors."""
 
     def __init__(self, text: str) -> None:
         super().__init__()
         self.links: list[tuple[str, str]] = []
-        self.places = {"", "top"}
+        self.anchors = {"", "top"}
         self.feed(text)
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
@@ -25,32 +25,28 @@ class _Page(HTMLParser):
             if name in ("href", "src") and value:
                 self.links.append((tag, value))
             if name == "id" and value:
-                self.places.add(value)
+                self.anchors.add(value)
 
 
 def faults(site: Path) -> list[str]:
-    """List the links that lead nowhere, and what would be loaded from elsewhere.
-
-    Args:
-        site: The site's folder.
-    """
+    """List a site's broken links and external resources."""
 
     @cache
     def read(path: Path) -> _Page:
         return _Page(path.read_text(encoding="utf-8"))
 
-    found = []
+    problems = []
     for page in sorted(site.rglob("*.html")):
         for tag, link in dict.fromkeys(read(page).links):
             parts = urlsplit(link)
             if parts.scheme or parts.netloc:
                 if tag in _LOADED and parts.scheme != "data":
-                    found.append(f"{page.relative_to(site)}: <{tag}> loads {link}")
+                    problems.append(f"{page.relative_to(site)}: <{tag}> loads {link}")
                 continue
             target = (page.parent / unquote(parts.path)).resolve() if parts.path else page
             target = target / "index.html" if target.is_dir() else target
             if not target.is_file() or (
-                target.suffix == ".html" and unquote(parts.fragment) not in read(target).places
+                target.suffix == ".html" and unquote(parts.fragment) not in read(target).anchors
             ):
-                found.append(f"{page.relative_to(site)}: broken link: {link}")
-    return found
+                problems.append(f"{page.relative_to(site)}: broken link: {link}")
+    return problems

@@ -1,4 +1,4 @@
-"""The pages of the site: those of the repository, in its own layout, so that their links hold here as they do there."""
+"""The site's pages, in the repository's layout, so that the same relative links work in both."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tools.site.run_page import place, run_page
 
 ROOT = Path(__file__).resolve().parents[2]
 OWN = Path(__file__).parent / "theme"
-#: What readers of the library import: for a notebook, a phase, a provider, a program that reads records.
+#: The modules that users import to write a notebook, a phase, a provider or a program that reads records.
 MODULES = (
     "swarmbook.api.functions", "swarmbook.api.results",
     "swarmbook.notebook", "swarmbook.book.book", "swarmbook.book.step", "swarmbook.book.result", "swarmbook.model.change",
@@ -27,16 +27,11 @@ MODULES = (
 
 
 def stage(folder: Path, runs: Sequence[Path]) -> None:
-    """Lay out the pages for Sphinx; what has not changed stays untouched, so that it need not be read again.
-
-    Args:
-        folder: Where to.
-        runs: The runs whose notebooks are shown.
-    """
-    wanted = {folder / name: data for name, data in _pages(runs)}
-    for path in [path for path in folder.rglob("*") if path.is_file() and path not in wanted]:
+    """Write the pages for Sphinx into ``folder``. Unchanged files are left untouched, so that Sphinx skips them."""
+    contents = {folder / name: data for name, data in _pages(runs)}
+    for path in [path for path in folder.rglob("*") if path.is_file() and path not in contents]:
         path.unlink()
-    for path, data in wanted.items():
+    for path, data in contents.items():
         if not path.exists() or path.read_bytes() != data:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(data)
@@ -61,7 +56,7 @@ def _pages(runs: Sequence[Path]) -> Iterator[tuple[str, bytes]]:
 
 
 def _cast(recorded: bytes) -> str:
-    """Return the player with a recorded terminal in it: a page that is opened as a file may fetch none."""
+    """Render the player with the recording embedded, because a page opened as a local file cannot fetch it."""
     source = f"data:text/plain;base64,{base64.b64encode(recorded).decode()}"
     options = "{idleTimeLimit: 1, speed: 2, fit: 'width', poster: 'npt:1:30', terminalFontFamily: 'monospace'}"
     return (
@@ -71,7 +66,7 @@ def _cast(recorded: bytes) -> str:
 
 
 def _page(text: str) -> str:
-    """Let a page name its places as Sphinx knows them, not by ``<a id>``; the list of decisions also leads the way to them."""
+    """Convert ``<a id>`` anchors to Sphinx targets, and add the navigation to the list of decisions."""
     if text.startswith("# Decisions\n"):
         text += "\n```{toctree}\n:hidden:\n:glob:\n\n[a-z]*\n```\n"
     if re.match(r"# Decision \d+\n", text):  # a pointer from an old address, which the navigation leaves out
@@ -83,29 +78,24 @@ def _page(text: str) -> str:
 
 
 def notebook(path: Path, runs: Sequence[Path]) -> str:
-    """Render a notebook as Markdown: as a run has executed it, or as it is.
-
-    Args:
-        path: The notebook.
-        runs: The runs' folders.
-    """
-    run, done = executed(runs, path.name) or (None, None)
+    """Render a notebook as Markdown, with the results from the first run that executed it."""
+    run, saved = executed(runs, path.name) or (None, None)
     parts = []
-    for cell in (done or read_notebook(path)).cells:
+    for cell in (saved or read_notebook(path)).cells:
         if cell.cell_type == "markdown":
             parts.append(cell.source)
         elif cell.cell_type == "code" and cell.source.strip():
             parts.append(_code(cell))
         if len(parts) == 1 and runs:
-            parts.append(_said_of(run, path.name))
+            parts.append(_source_note(run, path.name))
     return "\n\n".join(parts) + "\n"
 
 
-def _said_of(run: Path | None, name: str) -> str:
+def _source_note(run: Path | None, name: str) -> str:
     if run is None:
         return "```{note}\nThis notebook is shown without results, because the [recorded runs](../run.md) did not include it.\n```"
-    at = f"../{place(run)}"
-    files = f'<a href="{at}/report.html">the report</a> and <a href="{at}/{name}">the notebook itself</a>'
+    location = f"../{place(run)}"
+    files = f'<a href="{location}/report.html">the report</a> and <a href="{location}/{name}">the notebook itself</a>'
     return f"```{{note}}\nThe results on this page come from [a real run](../run.md) on {run.name[:10]}. See also {files}.\n```"
 
 
@@ -120,7 +110,7 @@ def _code(cell: Mapping[str, object]) -> str:
 
 
 def _fenced(kind: str, text: str) -> str:
-    """Fence a text off by more backticks than it holds."""
+    """Put a text in a code fence that is longer than any run of backticks in it."""
     fence = "`" * max(3, *(len(ticks) + 1 for ticks in re.findall("`+", text)), 3)
     return f"{fence}{kind}\n{text}\n{fence}"
 
@@ -129,16 +119,16 @@ def _fenced(kind: str, text: str) -> str:
 
 
 def _commands() -> str:
-    """Render what each command says of itself."""
+    """Render every command's help."""
     context = click.Context(command, info_name="swarmbook")
     parts = ["# Command options", "This page shows the output of `swarmbook COMMAND --help` for every command."]
     for name in command.list_commands(context):
-        found = command.get_command(context, name)
-        if found is not None and not found.hidden:
-            said = found.get_help(
-                click.Context(found, info_name=name, parent=context, max_content_width=100, terminal_width=100)
+        subcommand = command.get_command(context, name)
+        if subcommand is not None and not subcommand.hidden:
+            help_text = subcommand.get_help(
+                click.Context(subcommand, info_name=name, parent=context, max_content_width=100, terminal_width=100)
             )
-            parts += [f"## {name}", _fenced("text", said)]
+            parts += [f"## {name}", _fenced("text", help_text)]
     return "\n\n".join(parts) + "\n"
 
 

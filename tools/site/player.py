@@ -27,10 +27,6 @@ class PlayerError(Exception):
 def install(cache: Path, static: Path) -> None:
     """Copy the player's files into a folder, downloading the package unless it is cached.
 
-    Args:
-        cache: The folder that keeps the package's archive between builds.
-        static: The site's folder of static files.
-
     Raises:
         PlayerError: npm is missing, the download failed, or the archive has the wrong digest.
     """
@@ -58,9 +54,9 @@ def _download(archive: Path) -> None:
     archive.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory() as folder:
         command = [npm, "pack", "--ignore-scripts", "--loglevel=error", package]
-        done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
-        if done.returncode:
-            raise PlayerError(f"npm could not download {package}:\n{done.stderr.strip()}")
+        result = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+        if result.returncode:
+            raise PlayerError(f"npm could not download {package}:\n{result.stderr.strip()}")
         downloaded = Path(folder) / archive.name
         if not _is_pinned(downloaded):
             raise PlayerError(f"the download of {package} does not match the SHA-256 digest in tools/site/player.py")

@@ -1,4 +1,4 @@
-"""The page about the runs that the site shows: what they did, and how a reader can hold them against their records."""
+"""The page that describes the site's runs, and how a reader can audit them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from swarmbook.record.audit import audit
 from swarmbook.record.page import span, utc
 from swarmbook.record.reader import read_record
 
-#: A report's link to that of the run before it, or of the one that it resumes.
+#: Matches a report's link to the report of the previous or the resumed run.
 _EARLIER = re.compile(r'href="\.\./([\w-]+)/report\.html"')
 _NOT_SHOWN = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><title>An earlier run</title>
@@ -33,16 +33,12 @@ make docs
 
 
 def place(run: Path) -> str:
-    """Return where a run lies in the site: as in the book's folder."""
+    """Return a run's path in the site, which is the same as in the project directory."""
     return f"runs/{run.parent.name}/{run.name}"
 
 
 def run_page(runs: Sequence[Path]) -> str:
-    """Return the page as Markdown.
-
-    Args:
-        runs: The runs' folders.
-    """
+    """Render the page as Markdown."""
     if not runs:
         return _NONE
     parts = [
@@ -50,7 +46,7 @@ def run_page(runs: Sequence[Path]) -> str:
         "The notebook output on this site comes from the runs below.\n"
         "Each run's record passed an audit when the site was built.",
     ]
-    parts += [_told(run) for run in runs]
+    parts += [_describe_run(run) for run in runs]
     parts.append(
         "## Check it yourself\n\n"
         "Download and unpack a run, then check that it is unchanged with `swarmbook audit FOLDER`.\n"
@@ -59,8 +55,8 @@ def run_page(runs: Sequence[Path]) -> str:
     return "\n\n".join(parts) + "\n"
 
 
-def _told(run: Path) -> str:
-    record, report, at = read_record(run), audit(run, home()), place(run)
+def _describe_run(run: Path) -> str:
+    record, report, location = read_record(run), audit(run, home()), place(run)
     nodes = record.parameters.get("nodes")
     rows = {
         "notebooks": ", ".join(
@@ -71,7 +67,7 @@ def _told(run: Path) -> str:
         "result": f"{record.status} in {span(record.seconds)}",
         "recorded": f"{many(len(record.commands), 'command')}, {many(len(record.checks), 'check')}, {many(report.files, 'file')}",
         "signed by": "{0}<br>`{2}`".format(*report.signature.partition(", as ")[0].removeprefix("by ").partition(", ")),
-        "files": f'<a href="{at}/report.html">report</a>, <a href="{at}.zip">run directory</a> (zip)',
+        "files": f'<a href="{location}/report.html">report</a>, <a href="{location}.zip">run directory</a> (zip)',
     }
     return f"## Run of {utc(record.began)}\n\n| | |\n|---|---|\n" + "\n".join(
         f"| {key} | {value} |" for key, value in rows.items()
@@ -79,17 +75,12 @@ def _told(run: Path) -> str:
 
 
 def copy(runs: Sequence[Path], site: Path) -> None:
-    """Put the runs' folders into the site, to be looked at and to be taken along.
-
-    Args:
-        runs: The runs' folders.
-        site: The built site.
-    """
+    """Copy the run folders into the built site, for browsing and as zip downloads."""
     for run in runs:
-        there = site / place(run)
-        shutil.copytree(run, there)
-        shutil.make_archive(str(there), "zip", run.parent, run.name)
-    # A report is part of its record and stays as it is, so its links get a page to lead to.
+        target = site / place(run)
+        shutil.copytree(run, target)
+        shutil.make_archive(str(target), "zip", run.parent, run.name)
+    # A report is part of a signed record and cannot be edited, so create placeholder pages for its links.
     for report in [report for run in runs for report in (site / place(run)).glob("report.html")]:
         for name in _EARLIER.findall(report.read_text("utf-8")):
             if not (earlier := report.parent.with_name(name)).exists():

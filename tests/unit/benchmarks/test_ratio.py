@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from benchmarks.ratio import Measured, drawn, verdict
+from benchmarks.ratio import Measured, plot, verdict
 
 
 def measured(book_s: float, cores: int = 2, day: int = 1) -> Measured:
@@ -28,4 +28,4 @@ def test_only_computers_of_a_kind_are_compared() -> None:
 
 
 def test_the_picture_has_dates() -> None:
-    assert ">2026-12-01<" in drawn(KEPT) and ">2026-12-04<" in drawn(KEPT)
+    assert ">2026-12-01<" in plot(KEPT) and ">2026-12-04<" in plot(KEPT)

@@ -6,7 +6,7 @@ import functools
 from pathlib import Path
 
 from benchmarks.hosts import growth
-from benchmarks.simulated_hosts import Recorded, played
+from benchmarks.simulated_hosts import Recorded, simulated
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.ssh.commands import sh
@@ -22,7 +22,7 @@ def test_a_runner_meets_more_hosts_than_it_logs_in_to_at_once(tmp_path: Path) ->
     cluster = Cluster("many", tmp_path)
     cluster.folder.mkdir(parents=True)
     generate_key(cluster.key_file, "operator")
-    with played(40, functools.partial(Recorded, {str(WHO.command): "name\n one of many\n"}), 0) as ends:
+    with simulated(40, functools.partial(Recorded, {str(WHO.command): "name\n one of many\n"}), 0) as ends:
         nodes = [Node(f"h{port}", "", "", "127.0.0.1", Endpoint("127.0.0.1", port), key) for port, key in ends]
         cluster.save_nodes(nodes, "generic")
         fleet = Fleet(cluster, nodes, Transcript())

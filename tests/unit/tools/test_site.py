@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook.base.errors import UsageError
-from tools.site.executed import WALK, held, newest
+from tools.site.executed import BUILD_PHASES, audited, newest
 from tools.site.links import faults
 from tools.site.pages import notebook, stage
 from tools.site.run_page import copy, run_page
@@ -28,11 +28,11 @@ def run(root: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_a_run_that_holds_is_shown_and_a_changed_one_is_refused(run: Path) -> None:
-    assert held([run]) == (run,)
+    assert audited([run]) == (run,)
     with (run / "summary.json").open("a") as file:
         file.write(" ")
     with pytest.raises(UsageError, match="fails its audit") as refused:
-        held([run])
+        audited([run])
     assert "summary.json" in str(refused.value)
 
 
@@ -58,16 +58,16 @@ def test_what_it_says_of_a_run_and_gives_along(run: Path, tmp_path: Path) -> Non
     for link in re.findall('href="([^"]+)"', page):
         assert (tmp_path / "site" / link).is_file(), link
     shutil.unpack_archive(tmp_path / f"site/runs/lab/{run.name}.zip", tmp_path / "taken")
-    assert held([tmp_path / "taken" / run.name])
+    assert audited([tmp_path / "taken" / run.name])
 
 
 def test_the_whole_book_and_what_came_after(run: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Three runs: the whole book, a check of it, and a notebook of its own."""
-    ran = {"2026-11-25T09-00-00Z": WALK, "2026-11-25T10-00-00Z": {"05", "08"}, "2026-11-25T11-00-00Z": {"09"}}
+    ran = {"2026-11-25T09-00-00Z": BUILD_PHASES, "2026-11-25T10-00-00Z": {"05", "08"}, "2026-11-25T11-00-00Z": {"09"}}
     for name in sorted(ran)[1:]:
         shutil.copytree(run, run.parent / name)
     monkeypatch.setattr("tools.site.executed._reached", lambda record: set(ran[record.folder.name]))
-    monkeypatch.setattr("tools.site.executed._holds", lambda folder: True)
+    monkeypatch.setattr("tools.site.executed._passes_audit", lambda folder: True)
     assert [each.name for each in newest(run.parents[1])] == ["2026-11-25T09-00-00Z", "2026-11-25T11-00-00Z"]
 
 

@@ -1,11 +1,11 @@
-"""Sphinx's settings for the site. Every warning is an error: ``python -m tools.site``."""
+"""Sphinx's settings for the site. ``python -m tools.site`` treats every warning as an error."""
 
 from __future__ import annotations
 
 project = "swarmbook"
 html_title = "swarmbook"
 extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon"]
-# A notebook arrives here as Markdown under its own name, so that links to it hold.
+# Notebooks are staged as Markdown under their original names, so that links to them work.
 source_suffix = {".md": "markdown", ".ipynb": "markdown", ".rst": "restructuredtext"}
 exclude_patterns = ["README.md"]  # the first page includes its beginning
 highlight_language = "text"
