@@ -56,8 +56,7 @@ def fill(book: Book, machines: Machines, gb: float) -> None:
     node = book.params.members()[0]
     value = ", ".join(f"SHA2(CONCAT(RAND(), seq, {part}), 512)" for part in range(_BYTES // 128))
     table = "CREATE TABLE IF NOT EXISTS app.filled (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000))"
-
-    insert = f"INSERT INTO app.filled (v) SELECT CONCAT({value}) FROM seq_1_to_{_ROWS}"
+    insert = f"INSERT INTO app.filled (v) SELECT CONCAT({value}) FROM seq_1_to_{_ROWS}"  # noqa: S608 - constants only
     for sql in [table, *[insert] * round(gb * 1e9 / _ROWS / _BYTES)]:
         _run(machines, node, in_member(book, node, f'mariadb -u root app -e "{sql}"'))
 
