@@ -370,7 +370,7 @@ class Agent:
         )
 
     def serve_as_writer(self) -> None:
-        """Run the writer's blocking tasks in a separate thread: check for other readers, and manage scheduled events."""
+        """Run the writer's blocking tasks in a thread: check for other readers, and manage scheduled events."""
         events, term, logged = Events(log), 0, ""
         while self._elected.wait():
             self._other_readers_exist = any(map(_is_synced, self._peers))

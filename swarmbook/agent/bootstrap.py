@@ -92,7 +92,7 @@ def create(settings: Settings, processes: Processes) -> None:
 
 
 def _accounts(database: str, user: str) -> str:
-    """Return the SQL for the application's database and user. The user stays locked until phase 07 sets its password."""
+    """Return the SQL for the application's database and user, which is locked until phase 07 sets its password."""
     statements = ["DROP DATABASE IF EXISTS test", "DELETE FROM mysql.global_priv WHERE User = ''", "FLUSH PRIVILEGES"]
     if database:
         statements.append(f"CREATE DATABASE IF NOT EXISTS `{database}`")

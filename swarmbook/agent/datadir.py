@@ -66,7 +66,7 @@ def make_folder(path: Path, mode: str = "0750", owner: str = "mysql") -> None:
 
 
 def make_datadir(path: Path = DATA) -> None:
-    """Create a datadir without copy-on-write, with which btrfs writes almost twice as much per flush (docs/disks.md)."""
+    """Create a datadir without copy-on-write, which nearly doubles btrfs's writes per flush (docs/disks.md)."""
     make_folder(path)
     subprocess.run(["chattr", "+C", path], stderr=subprocess.DEVNULL, check=False)
 
@@ -95,7 +95,7 @@ def saved_state() -> Position:
 
 
 def recover_position(processes: Processes) -> str:
-    """Return InnoDB's ``UUID:SEQNO[,GTID]``; empty if it has none. The server's configuration must have been written."""
+    """Return InnoDB's ``UUID:SEQNO[,GTID]``, or an empty string. Requires the server's configuration file."""
     output = RUN / "recover.log"
     processes.run([*AS_MYSQL, "mariadbd", f"--defaults-file={CONFIG}", "--wsrep-recover"], output)
     positions: list[str] = re.findall(rf"WSREP: Recovered position: *({UUID}:[0-9]+(?:,[0-9-]+)?)", read(output))
@@ -127,7 +127,7 @@ def examine(processes: Processes) -> tuple[Data, str]:
 
 
 def members(own: str) -> tuple[str, ...]:
-    """Return the configured members. Release 0.1.0 wrote no list, but marked the only member with the file ``alone``."""
+    """Return the configured members. Release 0.1.0 wrote no list, but gave a single member the file ``alone``."""
     return tuple(read(ROOT / "members").split()) or ((own,) if (ROOT / "alone").exists() else ())
 
 

@@ -53,7 +53,7 @@ Statuses = dict[Event, str]
 
 
 def to_restore(local: Statuses, recorded: Statuses) -> Statuses:
-    """Return the statuses that a new writer has to set. An event that changed after it was recorded is left as it is."""
+    """Return the statuses that a new writer must set, skipping events that changed after they were recorded."""
     return {event: status for event, status in recorded.items() if local.get(event, status) != status}
 
 

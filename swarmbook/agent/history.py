@@ -124,7 +124,7 @@ def choose(members: Mapping[str, Data | None]) -> Choice:
 
 
 def divergence_point(first: Data, other: Data) -> int | None:
-    """Return the seqno after which two members with the same UUID hold different transactions; None if they do not."""
+    """Return the seqno after which two members with the same UUID diverge, or None if they do not."""
     if first.position is None or other.position is None or first.position.uuid != other.position.uuid:
         return None
     common = min(first.position.seqno, other.position.seqno)

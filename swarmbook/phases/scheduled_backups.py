@@ -174,7 +174,7 @@ class ScheduleBackups(Step[_CurrentState, _DesiredState]):
 
     def plan(self, wanted: _DesiredState, seen: _CurrentState) -> list[Change]:
         params, name = wanted.params, backup_stack(wanted.params)
-        account = seen.account.there.get(_LOGIN) if seen.account else None
+        account = seen.account.by_name.get(_LOGIN) if seen.account else None
         changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (seen.repository,))]
         if account is None or account.locked or account.hashes != {wanted.hash}:
             changes.append(Change("cluster", Action.LOGIN, (_LOGIN, "a password over TLS, to take backups")))

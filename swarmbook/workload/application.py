@@ -55,7 +55,7 @@ class Application:
         self._tally = Tally()
         workers: list[Writer | Reader] = []
         for number in range(1, self._connections + 1):
-            client = Client(self._writing, number, self._stop_event, self._tally.met)
+            client = Client(self._writing, number, self._stop_event, self._tally.connected)
             journal = JournalWriter(file_of(self._folder, number), number)
             workers.append(Writer(number, client, journal, self._tally, _TRANSFER_INTERVAL_S))
         for number in range(max(2, self._connections // 2)):
@@ -101,13 +101,13 @@ class Application:
                 self._stop_event.set()
                 self._ready.abort()
 
-    def seen(self) -> Counters:
+    def snapshot(self) -> Counters:
         """Return the application's counters so far.
 
         After the application has ended, the duration runs up to the stop request, and the counts include operations
         that finished later.
         """
-        counters = self._tally.seen()
+        counters = self._tally.snapshot()
         return counters if self._stopped_at is None else replace(counters, seconds=self._stopped_at)
 
     def run_for(
@@ -124,4 +124,4 @@ class Application:
         deadline = time.monotonic() + seconds
         while not self._stop_event.is_set() and (remaining := deadline - time.monotonic()) > 0 and not enough():
             self._stop_event.wait(min(remaining, every_s))
-            on_progress(self.seen())
+            on_progress(self.snapshot())

@@ -47,7 +47,7 @@ class Verdict:
     unknown_not: int
 
     @property
-    def holds(self) -> bool:
+    def passed(self) -> bool:
         """Whether all rules are satisfied."""
         return not (self.lost or self.twice or self.unexpected or self.balances) and self.total == TOTAL
 

@@ -95,7 +95,7 @@ class Tally:
         with self._lock:
             self._reads.append(read)
 
-    def met(self, member: str) -> None:
+    def connected(self, member: str) -> None:
         """Record the member that a writer's new session is connected to."""
         with self._lock:
             self._connections.append((self.now(), member))
@@ -121,7 +121,7 @@ class Tally:
         with self._lock:
             return dict(self._latest)
 
-    def seen(self) -> Counters:
+    def snapshot(self) -> Counters:
         """Return a snapshot of the counters."""
         with self._lock:
             commits = tuple(sorted(self._commits, key=lambda commit: commit.at))

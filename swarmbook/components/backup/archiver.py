@@ -49,7 +49,7 @@ class Source(Protocol):
         """Run a probe."""
 
     def stream_output(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:
-        """Run a script on the member's files and stream its output. Raise :func:`unreadable_logs_error` if the script fails."""
+        """Run a script on the member's files and stream its output, or raise :func:`unreadable_logs_error`."""
 
 
 def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int) -> list[Coverage]:
@@ -76,17 +76,17 @@ class ArchiveRun:
     Args:
         source: Access to the members.
         restic: The repository.
-        about: The tags that all new segments share.
+        template: The tags that all new segments share.
         members: By node, in the order in which they are asked for logs.
-        reaches: The backups that the archive builds on, oldest first.
+        coverages: The backups that the archive builds on, oldest first.
         log: The cluster's position when the run began.
     """
 
     source: Source
     restic: Restic
-    about: Segment
+    template: Segment
     members: Mapping[str, Member]
-    reaches: list[Coverage]
+    coverages: list[Coverage]
     log: BinlogPosition
 
     def __post_init__(self) -> None:
@@ -95,14 +95,14 @@ class ArchiveRun:
 
     def gaps(self) -> list[Span]:
         """List the sequence numbers that the archive lacks between consecutive backups, and after the last backup."""
-        ends = [*(each.number for each in self.reaches[1:]), self.log.number]
-        pairs = zip(self.reaches, ends, strict=True)
+        ends = [*(each.number for each in self.coverages[1:]), self.log.number]
+        pairs = zip(self.coverages, ends, strict=True)
         return [gap for each, end in pairs for gap in lacking([*each.pieces, *self.new], each.number, end)]
 
     def archive(self) -> None:
         """Store the logs and the index that the archive lacks."""
-        ends = (segment.until for segment in self.reaches[0].pieces if segment.since and segment.until)
-        self.store(self.gaps(), int(max(ends, default=self.reaches[0].base.time).timestamp()) - _OVERLAP_S)
+        ends = (segment.until for segment in self.coverages[0].pieces if segment.since and segment.until)
+        self.store(self.gaps(), int(max(ends, default=self.coverages[0].base.time).timestamp()) - _OVERLAP_S)
 
     def store(self, gaps: Sequence[Span], since: int, *, merged: bool = False) -> None:
         """Store the logs that cover some gaps, and the index from a given second.
@@ -112,7 +112,7 @@ class ArchiveRun:
         """
         log = self.log
         index = self._index(since)
-        bare = replace(self.about, time=_now(), history=log.history, source=log.source)
+        bare = replace(self.template, time=_now(), history=log.history, source=log.source)
         # The first segment of a run carries the index. It is stored even without new commits, to prove that there were
         # none.
         head = replace(
@@ -139,7 +139,7 @@ class ArchiveRun:
         if not stored:
             self.restic.save(head.cluster, tags_of(head), LOGS, lambda write: write(text + no_logs()))
         self.new += stored or [head]
-        if errors and not merged and any(last > self.reaches[-1].number for _, last in self.gaps()):
+        if errors and not merged and any(last > self.coverages[-1].number for _, last in self.gaps()):
             raise errors[0]
 
     def merge(self, *, all_members: bool) -> None:
@@ -151,9 +151,11 @@ class ArchiveRun:
         """
 
         def mergeable(segment: Segment) -> bool:
-            return not segment.merged and (all_members or (segment.scheduled and segment.member == self.about.member))
+            return not segment.merged and (
+                all_members or (segment.scheduled and segment.member == self.template.member)
+            )
 
-        segments = [*self.reaches[0].pieces, *self.new]
+        segments = [*self.coverages[0].pieces, *self.new]
         recent = [segment for segment in takewhile(mergeable, reversed(segments)) if segment.since]
         if len(recent) >= _MERGE_COUNT or (len(recent) >= 10 and sum(each.size for each in recent) >= _MERGE_BYTES):
             spans = [segment.span for segment in recent if segment.span]
@@ -185,7 +187,7 @@ class ArchiveRun:
         """Store a member's logs for a gap, and return the new segment; None if the member has none of them."""
         container, log = self.members[node].container, self.members[node].log
         if log.unlogged:  # after running without a binary log, its logs are continuous only from the next backup
-            later = (each.number for each in self.reaches if each.base.time.timestamp() > log.unlogged)
+            later = (each.number for each in self.coverages if each.base.time.timestamp() > log.unlogged)
             gap = max(gap[0], next(later, gap[1]) + 1), gap[1]
         if gap[0] > gap[1] or log.oldest >= gap[1]:
             return None
@@ -221,7 +223,7 @@ class ArchiveRun:
             if contents.span is None or contents.span[0] > gap[1]:
                 return None
             span = max(span[0], contents.span[0]), span[1]
-        member, size = f"{self.about.database}-{node}", sum(each.size for each in logs)
+        member, size = f"{self.template.database}-{node}", sum(each.size for each in logs)
         segment = replace(segment, time=_now(), member=member, span=span, size=size)
         if first := self.restic.save(segment.cluster, tags_of(segment), LOGS, copy).first:
             self.oldest = min(first[1], self.oldest or first[1])

@@ -76,7 +76,7 @@ class StreamContents:
         first: The first transaction in the selected range.
         reached: The last transaction in the selected range.
         beyond: The first transaction after the selected range.
-        joint: The start time of the transaction just before the selected range, if the stream holds it.
+        preceding_start: The start time of the transaction just before the selected range, if the stream holds it.
         followed: The last GTIDs that the cluster had received as a standby by the end of the selected range.
         others: The highest GTID of every other domain that the logs mention.
     """
@@ -88,7 +88,7 @@ class StreamContents:
     first: tuple[int, datetime] | None = None
     reached: tuple[int, datetime] | None = None
     beyond: tuple[int, datetime] | None = None
-    joint: datetime | None = None
+    preceding_start: datetime | None = None
     followed: str = ""
     others: tuple[str, ...] = ()
 
@@ -142,7 +142,7 @@ class Reader:
         self._first: tuple[int, int] | None = None
         self._reached: tuple[int, int] | None = None
         self._beyond: tuple[int, int] | None = None
-        self._joint: int | None = None
+        self._preceding_start: int | None = None
         self._selected = False
         #: The last GTID of each other domain: so far, and up to the end of the selected range.
         self._others: dict[int, str] = {}
@@ -186,7 +186,7 @@ class Reader:
             _with_datetime(self._first),
             _with_datetime(self._reached),
             _with_datetime(self._beyond),
-            _to_datetime(self._joint) if self._joint is not None else None,
+            _to_datetime(self._preceding_start) if self._preceding_start is not None else None,
             followed_in(",".join(self._followed.values()), self._source),
             tuple(self._others.values()),
         )
@@ -291,7 +291,7 @@ class Reader:
             raise InvalidStream(f"transaction {number} follows transaction {self._span[1]}")
         self._span = self._span[0] if self._span else number, number
         if number == self._after:
-            self._joint = timestamp
+            self._preceding_start = timestamp
         if number <= self._after or self._beyond:
             return
         if server != self._server:

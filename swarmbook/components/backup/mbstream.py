@@ -62,7 +62,7 @@ class BackupInfo:
         """``UUID:SEQNO``, or an empty string if it is unknown."""
         return f"{self.uuid}:{self.seqno}" if self.uuid else ""
 
-    def completing(self, template: Snapshot, seconds: float, source: str, followed: str) -> Snapshot:
+    def to_snapshot(self, template: Snapshot, seconds: float, source: str, followed: str) -> Snapshot:
         """Return the description of the finished backup. The other arguments are the fields of those names."""
         return replace(
             template, position=self.position, gtid=self.gtid, server=self.server, size=self.size, complete=True,

@@ -212,7 +212,7 @@ class _Scheduler:
             if not ok or "completed OK!" not in message:
                 raise InvalidBackupStream(f"mariadb-backup failed: {message[-600:]}")
             followed = followed_by_any({"": Member("", log)})
-            return reader.end().completing(template, time.monotonic() - started, log.source, followed)
+            return reader.end().to_snapshot(template, time.monotonic() - started, log.source, followed)
 
         # Connections are never accepted, so the backlog must hold every test of the port during one backup.
         with socket.create_server(("", _BUSY_PORT), backlog=4096):

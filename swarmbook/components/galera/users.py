@@ -85,13 +85,13 @@ class Logins:
 
     Args:
         container: The member's container ID.
-        there: The requested accounts that exist, by name.
+        by_name: The requested accounts that exist, by name.
         node: The member's node.
         catalog: Its databases, accounts and grants.
     """
 
     container: str
-    there: Mapping[str, Login]
+    by_name: Mapping[str, Login]
     node: str = ""
     catalog: Catalog = field(default_factory=Catalog)
 

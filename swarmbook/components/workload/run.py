@@ -103,7 +103,7 @@ def run_it(
         with contextlib.suppress(SwarmbookError):  # the next run drops any leftover tables
             clean(book)
         raise
-    counters = application.seen()
+    counters = application.snapshot()
     measured = figures(counters)
     save_figures(folder, measured.to_json())
     return WorkloadResult(folder, counters, measured)

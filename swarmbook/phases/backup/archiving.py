@@ -123,7 +123,7 @@ class _OverSsh:
 def _rows(book: Book, run: ArchiveRun, seconds: float) -> list[Check]:
     """Report the state of the archive. Anything that blocks restores after the last backup is a failure."""
     log, (node, member) = run.log, next(iter(run.members.items()))
-    coverage = replace(run.reaches[-1], pieces=(*run.reaches[-1].pieces, *run.new))
+    coverage = replace(run.coverages[-1], pieces=(*run.coverages[-1].pieces, *run.new))
 
     def describe(spans: Sequence[Span]) -> str:
         return "; ".join(span_in_words(log.source, span) for span in spans)

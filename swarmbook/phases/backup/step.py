@@ -53,30 +53,30 @@ class Backups:
     """The state of the repository, and the member to back up.
 
     Args:
-        place: The repository's address.
-        there: Whether the repository exists.
+        repository: The repository's address.
+        exists: Whether the repository exists.
         opened: When this notebook was opened. A newer snapshot counts as this run's backup.
         snapshots: All swarmbook backups in the repository, oldest first.
         pieces: The archive segments.
         source: The node whose member supplies the backup.
         container: That member's container.
         owner: The owner tag of this cluster's snapshots.
-        wrong: The errors from ``restic check``, which runs once a backup exists.
-        left_out: Tables whose rows a backup of one member may lack.
-        takes: Whether this run takes a new backup.
+        check_errors: The errors from ``restic check``, which runs once a backup exists.
+        unreplicated_tables: Tables whose rows a backup of one member may lack.
+        takes_backup: Whether this run takes a new backup.
     """
 
-    place: str
-    there: bool
+    repository: str
+    exists: bool
     opened: datetime
     snapshots: tuple[Snapshot, ...] = ()
     pieces: tuple[Segment, ...] = ()
     source: str = ""
     container: str = field(default="", repr=False)
     owner: str = ""
-    wrong: str = ""
-    left_out: tuple[str, ...] = ()
-    takes: bool = True
+    check_errors: str = ""
+    unreplicated_tables: tuple[str, ...] = ()
+    takes_backup: bool = True
 
     @property
     def repeated(self) -> list[Segment]:
@@ -84,22 +84,24 @@ class Backups:
         return superseded([each for each in self.pieces if each.owner == self.owner])
 
     @property
-    def own(self) -> list[Snapshot]:
+    def own_backups(self) -> list[Snapshot]:
         """This cluster's backups."""
         return [each for each in self.snapshots if each.owner == self.owner]
 
     @property
     def taken(self) -> Snapshot | None:
         """The backup taken since this notebook was opened, or the latest backup if this run takes none."""
-        complete = (each for each in reversed(self.own) if each.complete)
-        return next((each for each in complete if each.time >= self.opened or not self.takes), None)
+        complete = (each for each in reversed(self.own_backups) if each.complete)
+        return next((each for each in complete if each.time >= self.opened or not self.takes_backup), None)
 
-    def too_old(self, params: Params) -> tuple[list[Snapshot], list[Segment]]:
+    def expired_entries(self, params: Params) -> tuple[list[Snapshot], list[Segment]]:
         """Return the backups and segments that expire by age."""
         # A restore to the start of the period needs the segments since the backup before it.
         logs = timedelta(days=params.archive_days, hours=2 * params.backup_hours)
         pieces = [each for each in self.pieces if each.owner == self.owner]
-        return expired_by_age(self.own, pieces, self.opened - timedelta(days=params.backup_days), self.opened - logs)
+        return expired_by_age(
+            self.own_backups, pieces, self.opened - timedelta(days=params.backup_days), self.opened - logs
+        )
 
 
 @look(hosts=0)
@@ -128,14 +130,16 @@ class TakeBackup(Step[Backups, Params]):
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
         seen = Backups(
             place_of_backups(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.pieces),
-            owner=owner_of(book), takes=not params.backup_maintain,
+            owner=owner_of(book), takes_backup=not params.backup_maintain,
         )  # fmt: skip
-        if not seen.takes:
-            return replace(seen, wrong=repository_of(book).check())
+        if not seen.takes_backup:
+            return replace(seen, check_errors=repository_of(book).check())
         if seen.taken is not None:
             nodes = [node for node in params.members() if member_name(params, node) == seen.taken.member]
-            left_out = book.fleet[nodes[0]].ask(unreplicated(service_name(params, nodes[0]))) if nodes else ()
-            return replace(seen, wrong=repository_of(book).check(), left_out=left_out)
+            unreplicated_tables = (
+                book.fleet[nodes[0]].ask(unreplicated(service_name(params, nodes[0]))) if nodes else ()
+            )
+            return replace(seen, check_errors=repository_of(book).check(), unreplicated_tables=unreplicated_tables)
         agents = ask_agents(book, require_all=False)
         source = choose_backup_source(agents, len(params.members()), writer_among(params, agents))
         return replace(seen, source=source, container=agents[source].container)
@@ -144,11 +148,11 @@ class TakeBackup(Step[Backups, Params]):
         return book.params
 
     def plan(self, wanted: Params, seen: Backups) -> list[Change]:
-        changes = [] if seen.there else [Change("here", Action.MAKE_REPOSITORY, (seen.place,))]
-        if seen.takes and seen.taken is None:
-            changes.append(Change(seen.source, Action.BACKUP, (seen.place,)))
+        changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (seen.repository,))]
+        if seen.takes_backup and seen.taken is None:
+            changes.append(Change(seen.source, Action.BACKUP, (seen.repository,)))
         if wanted.with_backups:
-            backups, pieces = seen.too_old(wanted)
+            backups, pieces = seen.expired_entries(wanted)
             details = (str(len(pieces)), *(each.short for each in backups))
             return changes + ([Change("here", Action.EXPIRE_BACKUPS, details)] if backups or pieces else [])
         if not changes:
@@ -158,7 +162,7 @@ class TakeBackup(Step[Backups, Params]):
         if seen.repeated:
             changes.append(Change("here", Action.REMOVE_MERGED, (str(len(seen.repeated)),)))
         # A killed run can leave incomplete backups.
-        incomplete = tuple(each.short for each in seen.own if not each.complete)
+        incomplete = tuple(each.short for each in seen.own_backups if not each.complete)
         return changes + ([Change("here", Action.REMOVE_BROKEN, incomplete)] if incomplete else [])
 
     def apply(self, book: Book, wanted: Params, seen: Backups, changes: list[Change]) -> None:
@@ -172,7 +176,7 @@ class TakeBackup(Step[Backups, Params]):
             if todo.take(Action.REMOVE_MERGED):
                 ids += [each.id for each in seen.repeated]
             if todo.take(Action.EXPIRE_BACKUPS):
-                restic.forget(_ids(*seen.too_old(wanted)))
+                restic.forget(_ids(*seen.expired_entries(wanted)))
             elif todo.take(Action.FORGET_BACKUPS):
                 contents = contents_of(book) or Contents()
                 start = datetime.now(timezone.utc) - timedelta(days=wanted.archive_days)
@@ -194,22 +198,22 @@ class TakeBackup(Step[Backups, Params]):
                 Check("here", "size and time", "measured", _size_and_speed(taken), taken.size > 0),
                 Check("here", "position", "known", taken.position or "unknown", bool(taken.position)),
             ]
-        complete_count = sum(each.complete for each in seen.own)
-        rows.append(equal("here", "restic's check of the repository", "no errors", seen.wrong or "no errors"))
+        complete_count = sum(each.complete for each in seen.own_backups)
+        rows.append(equal("here", "restic's check of the repository", "no errors", seen.check_errors or "no errors"))
         rows.append(Check(
             "here", "snapshots of this cluster", "1 or more, all complete",
-            f"{complete_count} complete, {len(seen.own) - complete_count} incomplete",
-            complete_count > 0 and (complete_count == len(seen.own) or not wanted.backup_keep or wanted.with_backups),
+            f"{complete_count} complete, {len(seen.own_backups) - complete_count} incomplete",
+            complete_count > 0 and (complete_count == len(seen.own_backups) or not wanted.backup_keep or wanted.with_backups),
         ))  # fmt: skip
         if seen.repeated and not wanted.backup_keep and not wanted.with_backups:
             rows.append(Check(
                 "here", "redundant archive segments", "removed, unless the repository is append-only",
                 str(len(seen.repeated)), True,
             ))  # fmt: skip
-        if seen.left_out:
+        if seen.unreplicated_tables:
             rows.append(Check(
                 "here", "WARNING: tables whose rows may be missing", "none; convert them with mariadb_convert_tables",
-                ", ".join(seen.left_out), True,
+                ", ".join(seen.unreplicated_tables), True,
             ))  # fmt: skip
         if wanted.backup_password == "generate":  # noqa: S105
             rows.append(Check(
@@ -305,7 +309,7 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
             raise _backup_error(node, error.seen or error.what) from None
         if not output.ok or "completed OK!" not in output.stderr:
             raise _backup_error(node, output.stderr)
-        return _finish_stream(node, reader).completing(template, time.monotonic() - started, log.source, followed)
+        return _finish_stream(node, reader).to_snapshot(template, time.monotonic() - started, log.source, followed)
 
     result = restic.back_up(template, copy)
     record_repository_use(book)

@@ -100,11 +100,11 @@ class Accounts(Step[Logins, DesiredAccounts]):
         changes = [
             Change("cluster", Action.LOGIN, (name, login.words))
             for name, login in wanted.logins.items()
-            if seen.there.get(name) != login
+            if seen.by_name.get(name) != login
         ]
         if wanted.issued:  # generated files are saved only if the plan has a change
             changes.append(Change("here", Action.ISSUE, (wanted.issued,)))
-        changes += plan_declared(wanted.declared, seen.catalog, seen.there)
+        changes += plan_declared(wanted.declared, seen.catalog, seen.by_name)
         return changes + [Change("cluster", Action.REMOVE_LOGIN, (name,)) for name in _obsolete_accounts(wanted, seen)]
 
     def apply(self, book: Book, wanted: DesiredAccounts, seen: Logins, changes: list[Change]) -> None:
@@ -142,7 +142,7 @@ def drift(book: Book) -> list[Check]:
 def _login_checks(logins: Mapping[str, Login], seen: Logins) -> list[Check]:
     rows = []
     for name, login in logins.items():
-        actual = seen.there.get(name)
+        actual = seen.by_name.get(name)
         method = actual.words if actual is not None else "no such login"
         if actual is not None and method == login.words and actual != login:
             method = "another password"
@@ -159,7 +159,7 @@ def _obsolete_accounts(wanted: DesiredAccounts, seen: Logins) -> list[str]:
     """List the accounts that swarmbook created and no longer needs: root's, and former administrators'."""
     return [
         name
-        for name, login in seen.there.items()
+        for name, login in seen.by_name.items()
         if name not in wanted.logins and (name in _RETIRED_ACCOUNTS or login.subject.startswith(wanted.admins))
     ]
 

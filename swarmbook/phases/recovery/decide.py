@@ -61,7 +61,7 @@ class MemberState:
         return self.data and not self.broken_off and self.position is not None
 
     @property
-    def holds(self) -> Data:
+    def as_data(self) -> Data:
         """Its data, as its supervisor would report it."""
         if self.usable:
             return Data(Condition.UNSAFE if self.unsafe else Condition.SOUND, self.position, self.forks)
@@ -90,7 +90,7 @@ class Verdict:
 
     Args:
         chosen: The member to continue from, or empty if there is none.
-        living: Promote the chosen member's running server to a primary component. Only for release 0.1.0, which cannot
+        promote_running: Promote the chosen member's running server to a primary component. Only for release 0.1.0, which cannot
             restart the server in place.
         why: The reason for the choice, or why none is needed.
         refused: The reasons why no member can be chosen.
@@ -100,7 +100,7 @@ class Verdict:
     """
 
     chosen: str = ""
-    living: bool = False
+    promote_running: bool = False
     why: str = ""
     refused: tuple[str, ...] = ()
     behind: Mapping[str, int | None] = field(default_factory=dict)
@@ -128,7 +128,7 @@ def decide(members: Mapping[str, MemberState], known: Mapping[str, Position], pr
     if not known and all(member.reached and not member.data for member in members.values()):
         return Verdict(why="no member has data; phase 07 bootstraps the cluster")
     order = sorted(members, key=lambda name: (name != preferred, not members[name].survives))
-    choice = choose({name: members[name].holds if members[name].reached else None for name in order})
+    choice = choose({name: members[name].as_data if members[name].reached else None for name in order})
     if not choice.best:
         return Verdict(refused=choice.obstacles)
     best = members[choice.best].position
@@ -159,14 +159,14 @@ def loss_of(members: Mapping[str, MemberState], known: Mapping[str, Position], n
     assert position is not None
     highest, counted, uncounted = position.seqno, [], []
     for other, member in members.items():
-        other_position = member.holds.position
+        other_position = member.as_data.position
         if other == name or other_position == NOTHING:
             continue
         if other_position is None:
             uncounted.append(f"the position of {other} is unknown")
         elif other_position.uuid != position.uuid:
             uncounted.append(f"{other} has a different history, up to {other_position}")
-        elif (seqno := divergence_point(members[name].holds, member.holds)) is not None:
+        elif (seqno := divergence_point(members[name].as_data, member.as_data)) is not None:
             uncounted.append(f"{other} has a divergent history from {seqno} to {other_position.seqno}")
         elif other_position.seqno > position.seqno:
             highest = max(highest, other_position.seqno)
@@ -191,7 +191,7 @@ def _verdict_for(members: Mapping[str, MemberState], chosen: str, why: str, loss
     assert position is not None
     behind = {
         name: position.seqno - member.position.seqno
-        if loss is None and member.holds.condition is Condition.SOUND
+        if loss is None and member.as_data.condition is Condition.SOUND
         and member.position and member.position.uuid == position.uuid
         else None
         for name, member in members.items()

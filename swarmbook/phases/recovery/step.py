@@ -112,7 +112,7 @@ class Recover(Step[Outage, Verdict]):
             Change(
                 wanted.chosen,
                 Action.RECOVER,
-                (str(chosen.position), "living" if wanted.living else "stopped", *([lost] if lost else [])),
+                (str(chosen.position), "living" if wanted.promote_running else "stopped", *([lost] if lost else [])),
                 Word.LOSE if lost else None,
                 wanted.why,
             )

@@ -208,7 +208,7 @@ def _require_continuity(plan: RestorePlan, part: Part, contents: StreamContents,
     """
     if ahead := ahead_of(contents.followed, plan.base.known):
         actual = f"{Obstacle.STANDBY.value} (GTID {ahead})"
-    elif latest and contents.joint and contents.joint > latest:
+    elif latest and contents.preceding_start and contents.preceding_start > latest:
         actual = f"GTID {plan.source}-{part.after} identifies two different transactions, because a recovery discarded commits"
     else:
         return

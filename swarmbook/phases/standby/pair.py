@@ -194,7 +194,7 @@ def observe_pair(book: Book) -> Pair:
             logins = source_side.fleet[next(iter(upstream.members))].ask(
                 logins_of(service_name(source_side.params, next(iter(upstream.members))), [name], "/CN=-"), quiet=True
             )
-            login = logins.there.get(name) if logins is not None else None
+            login = logins.by_name.get(name) if logins is not None else None
     return Pair(source, standby, upstream if upstream.members else None, login, why)
 
 

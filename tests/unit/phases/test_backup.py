@@ -272,13 +272,13 @@ def test_the_backup_source_is_the_last_synced_member_that_is_not_the_writer() ->
 
 def backups(*snapshots: Snapshot, **other: Any) -> Backups:
     return Backups(
-        "/b", opened=NOW, snapshots=snapshots, owner="lab/galera", **{"there": True, "source": "sw3", **other}
+        "/b", opened=NOW, snapshots=snapshots, owner="lab/galera", **{"exists": True, "source": "sw3", **other}
     )
 
 
 def test_the_backup_plan_creates_backs_up_and_cleans_up_as_needed() -> None:
     plan = TakeBackup().plan
-    assert [change.action for change in plan(Params(), backups(there=False))] == [
+    assert [change.action for change in plan(Params(), backups(exists=False))] == [
         Action.MAKE_REPOSITORY,
         Action.BACKUP,
         Action.FORGET_BACKUPS,
@@ -298,7 +298,7 @@ def test_verify_reports_a_missing_backup_a_damaged_repository_and_incomplete_sna
 
     assert failed(backups(snapshot(1))) == []
     assert failed(backups(snapshot(-1))) == ["the backup"]
-    assert failed(backups(snapshot(1), wrong="pack missing")) == ["restic's check of the repository"]
+    assert failed(backups(snapshot(1), check_errors="pack missing")) == ["restic's check of the repository"]
     assert failed(backups(snapshot(1), snapshot(2, complete=False))) == ["snapshots of this cluster"]
 
 

@@ -161,7 +161,7 @@ def test_no_acknowledged_transfer_is_lost_under_any_faults(
 ) -> None:
     all_journals, bank = run_writers(tmp_path_factory.mktemp("w"), FakeDatabase(statement_faults, commits), 10)
     verdict = judge(all_journals, bank)
-    assert verdict.holds, verdict
+    assert verdict.passed, verdict
     assert verdict.total == TOTAL
     known = sum(len(journal.acknowledged | journal.undone | journal.unknown) for journal in all_journals)
     assert known == 20, "each transfer has an outcome"
@@ -172,14 +172,14 @@ def test_one_retry_recovers_from_a_single_commit_failure(tmp_path: Path) -> None
     for fault in ("lost-before", "lost-after", "1213", "1290", "1180"):
         all_journals, bank = run_writers(tmp_path, FakeDatabase(commits=[fault]), 3)
         assert all(journal.acknowledged == {1, 2, 3} and not journal.unknown for journal in all_journals), fault
-        assert judge(all_journals, bank).holds
+        assert judge(all_journals, bank).passed
 
 
 def test_an_ambiguous_commit_is_recorded_as_unknown(tmp_path: Path) -> None:
     all_journals, bank = run_writers(tmp_path, FakeDatabase(commits=["1180", "1213"]), 3)
     assert all_journals[0].unknown == {1}, "the first attempt may have committed"
     verdict = judge(all_journals, bank)
-    assert verdict.holds and (verdict.unknown_there, verdict.unknown_not) == (0, 1)
+    assert verdict.passed and (verdict.unknown_there, verdict.unknown_not) == (0, 1)
     all_journals, _ = run_writers(tmp_path, FakeDatabase(commits=["1213", "1290"]), 3)
     assert all_journals[0].undone == {1} and not all_journals[0].unknown
 
@@ -205,7 +205,7 @@ def test_the_oracle_detects_a_lost_transfer(
     all_journals, bank = run_writers(tmp_path_factory.mktemp("w"), FakeDatabase(), 20)
     writer, number, transfer = bank.transfers[at]
     verdict = judge(all_journals, without(bank, at, adjust_balances=adjust_balances))
-    assert not verdict.holds and verdict.lost == ((writer, number),)
+    assert not verdict.passed and verdict.lost == ((writer, number),)
     assert bool(verdict.balances) == (not adjust_balances and transfer.amount > 0)
 
 
@@ -214,15 +214,15 @@ def test_the_oracle_detects_a_lost_transfer(
 def test_the_oracle_detects_a_duplicate_transfer(at: int, tmp_path_factory: pytest.TempPathFactory) -> None:
     all_journals, bank = run_writers(tmp_path_factory.mktemp("w"), FakeDatabase(), 20)
     verdict = judge(all_journals, replace(bank, transfers=(*bank.transfers, bank.transfers[at])))
-    assert not verdict.holds and verdict.twice == (bank.transfers[at][:2],)
+    assert not verdict.passed and verdict.twice == (bank.transfers[at][:2],)
 
 
 @given(account=st.integers(0, ACCOUNTS - 1), delta=st.integers(-500, 500).filter(bool))
 def test_the_oracle_detects_a_changed_total(account: int, delta: int) -> None:
     balances = dict.fromkeys(range(ACCOUNTS), INITIAL_BALANCE)
-    assert judge([], Bank(balances, ())).holds
+    assert judge([], Bank(balances, ())).passed
     verdict = judge([], Bank({**balances, account: INITIAL_BALANCE + delta}, ()))
-    assert not verdict.holds and verdict.total == TOTAL + delta and verdict.balances == (account,)
+    assert not verdict.passed and verdict.total == TOTAL + delta and verdict.balances == (account,)
 
 
 def test_the_oracle_detects_a_lost_update_that_preserves_the_total(completed_run: tuple[list[Journal], Bank]) -> None:
@@ -230,13 +230,13 @@ def test_the_oracle_detects_a_lost_update_that_preserves_the_total(completed_run
     verdict = judge(
         all_journals, Bank({**bank.balances, 0: bank.balances[0] + 5, 1: bank.balances[1] - 5}, bank.transfers)
     )
-    assert not verdict.holds and verdict.total == TOTAL and verdict.balances == (0, 1)
+    assert not verdict.passed and verdict.total == TOTAL and verdict.balances == (0, 1)
 
 
 def test_the_oracle_detects_a_missing_account(completed_run: tuple[list[Journal], Bank]) -> None:
     all_journals, bank = completed_run
     remaining = {key: balance for key, balance in bank.balances.items() if key}
-    assert not judge(all_journals, Bank(remaining, bank.transfers)).holds
+    assert not judge(all_journals, Bank(remaining, bank.transfers)).passed
 
 
 def test_the_oracle_detects_a_transfer_that_was_never_sent(completed_run: tuple[list[Journal], Bank]) -> None:
@@ -318,7 +318,7 @@ def test_a_reader_counts_stale_reads_and_wrong_totals() -> None:
     reader.read(1, 8)
     database.balances[0] -= 1
     reader.read(1, 7)
-    counters = tally.seen()
+    counters = tally.snapshot()
     assert [(each.stale, each.total - TOTAL) for each in counters.reads] == [(False, 0), (True, 0), (False, -1)]
     result = figures(counters)
     assert (result.reads, result.stale, result.wrong) == (3, 1, 1)
@@ -349,11 +349,11 @@ def test_the_application_starts_and_stops(tmp_path: Path) -> None:
     progress: list[Counters] = []
     with application:
         application.run_for(0.3, progress.append, 0.1)
-    counters = application.seen()
+    counters = application.snapshot()
     assert progress and len(counters.commits) >= len(progress[-1].commits) > 0 and counters.reads
     all_journals = journals(tmp_path)
     assert len(all_journals) == 3 and all(journal.ended for journal in all_journals)
-    assert judge(all_journals, database.bank).holds
+    assert judge(all_journals, database.bank).passed
     assert sum(len(journal.acknowledged) for journal in all_journals) == len(counters.commits)
 
 
