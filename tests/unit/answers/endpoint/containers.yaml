@@ -1,5 +1,5 @@
 case: the writer's container is healthy, the reader's is not there, and someone listens on its port
-probe: swarmbook.phases.endpoint.step:_containers
+probe: swarmbook.phases.endpoint.step:_containers_probe
 arguments:
 - params: {endpoint_reader_port: 3308}
 answer: |
