@@ -135,3 +135,22 @@ def fetch(addresses: Iterable[str]) -> dict[str, bytes]:
 def reports(addresses: Iterable[str]) -> list[Report]:
     """Return the reports of the members at these addresses that answer."""
     return [report for address, answer in fetch(addresses).items() if (report := read_report(address, answer))]
+
+
+def is_synced(address: str) -> bool:
+    """Ask another member's agent whether it is Synced. Return False without an address or a response."""
+    return _http_status(address, "/reader") == b"200"
+
+
+def wake(address: str) -> None:
+    """Ask another member's agent to poll its server at the full rate."""
+    _http_status(address, "/wake")
+
+
+def _http_status(address: str, path: str) -> bytes:
+    """Send a request to another member's agent, and return the status code; empty if there is no answer."""
+    if address:
+        with contextlib.suppress(OSError), socket.create_connection((address, PORT), timeout=0.3) as connection:
+            connection.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
+            return connection.recv(64)[9:12]
+    return b""

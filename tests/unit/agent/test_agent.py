@@ -6,10 +6,11 @@ import time
 
 import pytest
 
-from swarmbook.agent import agent as module
-from swarmbook.agent.agent import Agent, _is_synced
-from swarmbook.agent.election import MemberId, Memory, Observation, Row
+from swarmbook.agent.agent import Agent, _synced_candidates
+from swarmbook.agent.election import MemberId, Row
+from swarmbook.agent.election_sql import Poll
 from swarmbook.agent.evs_timeouts import SETTLED_S
+from swarmbook.agent.peers import is_synced
 from swarmbook.agent.polling import MAX_STATUS_AGE_S, STABLE_AFTER_S
 from swarmbook.agent.status import Status
 
@@ -25,48 +26,46 @@ def queried(monkeypatch: pytest.MonkeyPatch) -> list[str]:
         addresses.append(address)
         return False
 
-    monkeypatch.setattr(module, "_is_synced", ask)
+    monkeypatch.setattr("swarmbook.agent.agent.is_synced", ask)
+    monkeypatch.setattr("swarmbook.agent.evs_control.is_synced", ask)
     return addresses
 
 
 def agent() -> Agent:
-    subject = Agent("galera", "galera-a")
-    subject._addresses = {member.name: f"10.0.0.{number}" for number, member in enumerate((A, B, C, D), 1)}
-    return subject
+    return Agent("galera", "galera-a")
 
 
-def observation(*, asked: str = "", synced: bool = True) -> Observation:
-    return Observation(A, True, synced, not synced, False, (A, B, C, D), Row(1, A, asked), True)
+def poll(*, asked: str = "", synced: bool = True) -> Poll:
+    members = (A, B, C, D)
+    addresses = {member.name: f"10.0.0.{number}" for number, member in enumerate(members, 1)}
+    return Poll(A, True, synced, not synced, False, members, Row(1, A, asked), True, view_id="one", addresses=addresses)
 
 
 def test_a_member_without_an_address_is_not_synced() -> None:
-    assert not _is_synced(""), "an empty address would connect to this member"
+    assert not is_synced(""), "an empty address would connect to this member"
 
 
 def test_a_switchover_checks_only_its_target(queried: list[str]) -> None:
-    subject = agent()
-    assert not list(subject._synced_candidates(observation(asked=C.name))) and queried == ["10.0.0.3"]
+    assert not _synced_candidates(poll(asked=C.name), stopping=False) and queried == ["10.0.0.3"]
     queried.clear()
-    assert not list(subject._synced_candidates(observation(asked=C.name, synced=False))) and len(queried) == 3
+    assert not _synced_candidates(poll(asked=C.name, synced=False), stopping=False) and len(queried) == 3
     queried.clear()
-    subject._memory = Memory(stopping=True)
-    assert not list(subject._synced_candidates(observation(asked=C.name))) and len(queried) == 3
+    assert not _synced_candidates(poll(asked=C.name), stopping=True) and len(queried) == 3
 
 
 def test_one_unsynced_peer_keeps_the_long_timeouts(queried: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     subject, now = agent(), [0.0]
-    subject._current_view = "one"
     monkeypatch.setattr("time.monotonic", lambda: now[0])
     monkeypatch.setattr(subject._server, "query", lambda *_: pytest.fail("nothing is to be set"))
-    subject._update_evs_timeouts(observation())
+    subject._timeouts.update(poll())
     now[0] = SETTLED_S + 1
-    subject._update_evs_timeouts(observation())
+    subject._timeouts.update(poll())
     assert queried == ["10.0.0.2"], "the remaining peers must not be checked"
 
 
 def test_a_check_for_another_cluster_returns_503() -> None:
     """A member of another cluster may inherit an address that the first cluster's HAProxy still checks."""
-    subject = agent()
+    subject = agent().publisher
     subject.status = Status(writer=200, reader=200, observed_at=time.monotonic())
     assert subject.answer("/writer") == subject.answer("/writer", "galera") == (200, "starting")
     assert subject.answer("/writer", "galera-two")[0] == subject.answer("/reader", "shop")[0] == 503
@@ -74,7 +73,7 @@ def test_a_check_for_another_cluster_returns_503() -> None:
 
 def test_a_stale_status_returns_504() -> None:
     """On 503, HAProxy would close the sessions of a writer that is merely short of CPU."""
-    subject = agent()
+    subject = agent().publisher
     assert subject.answer("/writer")[0] == subject.answer("/reader")[0] == 504
     subject.status = Status(writer=200, reader=200, observed_at=time.monotonic() - MAX_STATUS_AGE_S - 0.1)
     assert subject.answer("/writer")[0] == subject.answer("/reader")[0] == 504
@@ -83,12 +82,12 @@ def test_a_stale_status_returns_504() -> None:
 def test_answers_are_delayed_only_while_the_report_is_fresh_and_unchanged(monkeypatch):
     now = [100.0]
     monkeypatch.setattr("time.monotonic", lambda: now[0])
-    subject = agent()
+    subject = agent().publisher
 
     def report(after, **fields):
         now[0] += after
         subject.status = Status(reader=200, observed_at=now[0], **fields)
-        return subject._may_hold("/writer")
+        return subject.may_hold("/writer")
 
     assert [
         report(0),
@@ -102,9 +101,9 @@ def test_answers_are_delayed_only_while_the_report_is_fresh_and_unchanged(monkey
         True,
     ]
     now[0] += MAX_STATUS_AGE_S + 0.1
-    assert not subject._may_hold("/writer")
+    assert not subject.may_hold("/writer")
     assert report(0, asked="galera-b")
-    assert subject.answer("/wake")[0] == 200 and not subject._may_hold("/writer")
+    assert subject.answer("/wake")[0] == 200 and not subject.may_hold("/writer")
 
 
 def statements_of(agent: Agent, monkeypatch: pytest.MonkeyPatch, rows: list[list[str]]) -> list[str]:
@@ -117,7 +116,7 @@ def statements_of(agent: Agent, monkeypatch: pytest.MonkeyPatch, rows: list[list
 def test_a_causal_read_turns_dirty_reads_off(monkeypatch: pytest.MonkeyPatch) -> None:
     agent = Agent("galera", A.name)
     sent = statements_of(agent, monkeypatch, [])
-    agent._observe(causal=True)
+    agent._election.poll(causal=True)
     assert sent[0] == "SET SESSION wsrep_sync_wait = 1, wsrep_dirty_reads = OFF;" and "swarmbook.writer" in sent[1]
 
 
@@ -135,7 +134,7 @@ def test_an_evicted_server_is_not_fenced(monkeypatch: pytest.MonkeyPatch, status
 )
 def test_readers_avoid_the_writer_and_stay_on_a_donor(writer, synced, others_read, code):
     subject = agent()
-    subject._other_readers_exist = others_read
-    subject._publish_status(Observation(A, True, synced, not synced, writer != A, (A, B), Row(1, writer), True))
-    assert subject.answer("/reader", "galera")[0] == code
-    assert subject.answer("/reader")[0] == (200 if synced else 503), "other agents ask whether it is Synced"
+    subject.writer_tasks.other_readers_exist = others_read
+    subject._publish_status(Poll(A, True, synced, not synced, writer != A, (A, B), Row(1, writer), True))
+    assert subject.publisher.answer("/reader", "galera")[0] == code
+    assert subject.publisher.answer("/reader")[0] == (200 if synced else 503), "other agents ask whether it is Synced"

@@ -16,7 +16,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.agent import agent, peers
+from swarmbook.agent import peers, publisher
 from swarmbook.agent.history import Condition, Data, Position
 from swarmbook.agent.startup import Decision, Report, State
 from swarmbook.agent.status import Status
@@ -33,11 +33,11 @@ def read(body: object) -> Report | None:
 
 @pytest.fixture
 def member(tmp_path, monkeypatch):
-    """An agent whose supervisor has published a report."""
+    """The publisher of an agent whose supervisor has published a report."""
     monkeypatch.setattr(peers, "REPORT", tmp_path / "report")
-    monkeypatch.setattr(agent, "MAX_STATUS_AGE_S", float("inf"))
+    monkeypatch.setattr(publisher, "MAX_STATUS_AGE_S", float("inf"))
     (tmp_path / "report").write_text(peers.to_json(RESUMING, Decision(why="waiting for b", waits_for=("b",))))
-    return agent.Agent("galera", "a")
+    return publisher.Publisher("galera", "a", "lan", threading.Event())
 
 
 def test_a_report_reaches_the_other_members_unchanged(member):

@@ -1,0 +1,157 @@
+"""The SQL of the writer election: poll the local server, and update the election row."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from swarmbook.agent import durability
+from swarmbook.agent.client import Client, ServerError
+from swarmbook.agent.election import MemberId, Observation, Row
+from swarmbook.agent.log import log
+from swarmbook.agent.replica import QUERY as _REPLICATION_QUERY
+from swarmbook.agent.replica import read_following
+
+_STATUS_VARIABLES = (
+    "wsrep_cluster_status",
+    "wsrep_cluster_state_uuid",
+    "wsrep_local_state_comment",
+    "wsrep_ready",
+    "wsrep_gcomm_uuid",
+    "wsrep_cluster_conf_id",
+    "wsrep_evs_state",
+    "Threads_connected",
+)
+_VARIABLES = ("read_only", "event_scheduler", "max_connections", durability.VARIABLE)
+_ELECTION_QUERY = "SELECT 'row', term, uuid, name, asked FROM swarmbook.writer WHERE id = 1;"
+
+
+@dataclass(frozen=True)
+class Poll(Observation):
+    """The result of one poll: the observation that the election needs, and the rest of the server's state."""
+
+    view_id: str = ""  # changes with every view and every restart
+    addresses: Mapping[str, str] = field(default_factory=dict)  # by member name
+    local_state: str = ""
+    cluster_status: str = ""
+    cluster_uuid: str = ""
+    membership_changing: bool = False
+    scheduler_on: bool = False
+    connections_full: bool = False
+
+    @property
+    def is_writer(self) -> bool:
+        """Whether the election row names this member."""
+        return self.row is not None and self.row.writer.uuid == self.me.uuid
+
+    @property
+    def peers(self) -> list[str]:
+        """The addresses of the other members in the view."""
+        return [self.addresses.get(member.name, "") for member in self.view if member.uuid != self.me.uuid]
+
+
+class ElectionClient:
+    """Runs the election's statements for the member ``name``. Only the control loop uses it."""
+
+    def __init__(self, server: Client, name: str) -> None:
+        self._server, self._name = server, name
+        self._causal_view = ""  # the last view in which the election row was read with wsrep_sync_wait
+
+    def require_causal_read(self) -> None:
+        """Treat the election row as outdated until the next causal poll."""
+        self._causal_view = ""
+
+    def poll(self, *, causal: bool) -> Poll:
+        """Read the server's state, and adjust its durability to that state."""
+        # A causal read waits until this member has applied everything that the cluster has committed, or times out.
+        # With dirty reads, the server ignores wsrep_sync_wait.
+        session = "SET SESSION wsrep_sync_wait = {}, wsrep_dirty_reads = {};".format
+        row = [session(1, "OFF"), _ELECTION_QUERY, session(0, "ON")] if causal else [_ELECTION_QUERY]
+        names = ", ".join(f"'{name}'" for name in _STATUS_VARIABLES)
+        rows = self._server.query(
+            *row,
+            _REPLICATION_QUERY,
+            f"SHOW GLOBAL STATUS WHERE Variable_name IN ({names});",
+            " UNION ALL ".join(f"SELECT '{name}', @@GLOBAL.{name}" for name in _VARIABLES) + ";",
+            "SELECT 'member', node_uuid, node_name, node_incoming_address FROM mysql.wsrep_cluster_members;",
+        )
+        values = {each[0]: each[1] for each in rows if len(each) == 2}
+        status = {name: values.get(name, "") for name in _STATUS_VARIABLES}
+        election_rows = [each for each in rows if each[0] == "row"]
+        errors = [each[0] for each in rows if each[0].startswith("ERROR")]
+        source_rows = [each for each in rows if each[0] == "following"]
+        # A missing database or table means that there is no election or no replication source. After any other error,
+        # both are unknown.
+        tables_readable = all(error.startswith(("ERROR 1049", "ERROR 1146")) for error in errors)
+        state = status["wsrep_local_state_comment"]
+        self._update_durability(state, values.get(durability.VARIABLE, ""))
+        view = f"{status['wsrep_gcomm_uuid']} {status['wsrep_cluster_conf_id']}"
+        if causal and tables_readable:
+            self._causal_view = view
+        members = [each for each in rows if each[0] == "member" and len(each) == 4]
+        return Poll(
+            MemberId(status["wsrep_gcomm_uuid"], self._name),
+            primary=tables_readable and status["wsrep_cluster_status"] == "Primary" and status["wsrep_ready"] == "ON",
+            synced=state == "Synced",
+            donor=state == "Donor/Desynced",
+            read_only=values.get("read_only") not in ("0", "OFF"),
+            view=tuple(MemberId(each[1], each[2]) for each in members),
+            row=Row(int(election_rows[0][1]), MemberId(election_rows[0][2], election_rows[0][3]), election_rows[0][4])
+            if election_rows
+            else None,
+            row_is_current=self._causal_view == view,
+            following=read_following(source_rows[0]) if source_rows else None,
+            view_id=view,
+            addresses={each[2]: each[3].partition(":")[0] for each in members},
+            local_state=state,
+            cluster_status=status["wsrep_cluster_status"],
+            cluster_uuid=status["wsrep_cluster_state_uuid"],
+            membership_changing=status["wsrep_evs_state"] != "OPERATIONAL",
+            scheduler_on=values.get("event_scheduler") == "ON",
+            connections_full=int(status["Threads_connected"] or 0) >= int(values.get("max_connections", 1)),
+        )
+
+    def _update_durability(self, state: str, current: str) -> None:
+        """Set the redo log flush mode, so that commits are durable before the agent reports that the member serves."""
+        desired = durability.desired_value(state, current)
+        # The query returns a row only on error. That is not logged: the next poll retries in 0.1 s, and notebook 08
+        # reports a value that stays wrong.
+        if not current or desired == current or self._server.query(f"SET GLOBAL {durability.VARIABLE} = {desired};"):
+            return
+        if desired == durability.EACH_COMMIT:
+            self._server.query("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS;")
+        log(f"set {durability.VARIABLE} to {desired}")
+
+    def is_still_writer(self, term: int) -> bool:
+        """Tell whether this member is still the writer of this term, and no switchover is requested.
+
+        Dirty reads are turned off, so that the query fails as soon as quorum is lost.
+        """
+        with contextlib.suppress(ServerError):
+            rows = self._server.query(
+                "SET SESSION wsrep_dirty_reads = OFF;", _ELECTION_QUERY, "SET SESSION wsrep_dirty_reads = ON;"
+            )
+            return [[*row[:2], *row[3:]] for row in rows] == [["row", str(term), self._name, ""]]
+        return False
+
+    def claim(self, row: Row, me: MemberId, why: str) -> None:
+        """Make this member the writer, unless the row's writer is in the cluster."""
+        gone = "NOT EXISTS (SELECT 1 FROM mysql.wsrep_cluster_members m WHERE m.node_uuid = swarmbook.writer.uuid)"
+        self.set_writer(row, me, why, f" AND {gone}")
+
+    def set_writer(self, row: Row, to: MemberId, why: str, condition: str = "") -> None:
+        """Start the next term with the writer ``to``, unless the term has changed since ``row`` was read."""
+        text = why.replace("\\", "").replace("'", "")[:120]
+        rows = self._server.query(
+            # Member names and UUIDs cannot contain quotes.
+            f"UPDATE swarmbook.writer SET term = term + 1, uuid = '{to.uuid}', name = '{to.name}', asked = '', why = '{text}', "  # noqa: S608
+            f"since = UTC_TIMESTAMP(3) WHERE id = 1 AND term = {row.term}{condition};"
+        )
+        for each in rows:
+            if each[0].startswith("ERROR"):
+                log(f"cannot change the writer to {to.name or 'none'}: {each[0]}")
+
+    def cancel_switchover(self, row: Row) -> None:
+        """Clear the requested switchover, unless the term has changed since ``row`` was read."""
+        self._server.query(f"UPDATE swarmbook.writer SET asked = '' WHERE id = 1 AND term = {row.term};")  # noqa: S608 - a number

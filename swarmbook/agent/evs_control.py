@@ -1,0 +1,47 @@
+"""Apply the EVS timeouts that :mod:`swarmbook.agent.evs_timeouts` chooses."""
+
+from __future__ import annotations
+
+import time
+
+from swarmbook.agent.client import Client
+from swarmbook.agent.election_sql import Poll
+from swarmbook.agent.evs_timeouts import LARGE, PATIENT, TimeoutPolicy, as_options, statements
+from swarmbook.agent.links import Links
+from swarmbook.agent.log import log
+from swarmbook.agent.peers import is_synced
+
+
+class TimeoutControl:
+    """Keeps the local server's EVS timeouts up to date. Only the control loop uses it."""
+
+    def __init__(self, server: Client, network: str) -> None:
+        self._server, self._policy, self._links = server, TimeoutPolicy(network), Links()
+        self._peers: list[str] = []
+
+    def link_closed(self) -> bool:
+        """Tell whether the connection to another member has closed while the short timeouts are in effect."""
+        return self._policy.is_short and self._links.broken(self._peers)
+
+    def update(self, poll: Poll) -> None:
+        """Apply the timeouts that the policy calls for, if they have changed."""
+        now, self._peers = time.monotonic(), poll.peers
+        timeouts = self._policy.next_timeouts(
+            poll.view_id, poll.primary and poll.synced, now, len(poll.view), self.link_closed()
+        )
+        if timeouts is None:
+            return
+        # Stop at the first member that is not Synced, because this agent's status ages during the requests.
+        if not self._policy.is_short and timeouts not in (PATIENT, LARGE) and not all(map(is_synced, self._peers)):
+            self._policy.postpone(now)
+            return
+        rows = self._server.query(*statements(timeouts))
+        if any(each[0].startswith("ERROR 1193") for each in rows):  # unknown variable on MariaDB 10.11
+            rows = self._server.query(*as_options(timeouts))
+        errors = [each[0] for each in rows if each[0].startswith("ERROR")]
+        self._policy.record_applied(timeouts)
+        log(
+            f"cannot set the timeouts: {errors[0]}"
+            if errors
+            else f"set evs.suspect_timeout to {timeouts.suspect_s:g} s"
+        )

@@ -1,0 +1,71 @@
+"""Fence the local server: set read_only and kill the client sessions."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Iterator
+
+from swarmbook.agent.client import LOCK_TIMEOUT_S, QUERY_TIMEOUT_S, Client, ServerError
+from swarmbook.agent.log import log
+
+#: The sessions that fencing must kill, including those still logging in. Server threads and accounts that may write
+#: despite read_only are excluded.
+_CLIENT_SESSIONS = (
+    "SELECT 'id', ID FROM information_schema.PROCESSLIST WHERE USER NOT IN ('root', 'mysql', 'system user', 'event_scheduler') "
+    "AND COMMAND <> 'Daemon' AND CONCAT('''', USER, '''@''%''') NOT IN "
+    "(SELECT GRANTEE FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE IN ('READ_ONLY ADMIN', 'READ ONLY ADMIN'))"
+)
+
+#: Client sessions that wait for the fence's read lock. Such a session may hold a row lock that blocks a statement which
+#: the read lock is waiting for, and that deadlock would last until LOCK_TIMEOUT_S. Committing sessions are not killed,
+#: because their clients could not know the outcome.
+_BLOCKED_SESSIONS = f"{_CLIENT_SESSIONS} AND STATE = 'Waiting for backup lock' AND INFO NOT LIKE 'COMMIT%'"
+#: Seconds between attempts to kill those sessions while the fence waits for its lock.
+KILL_INTERVAL_S = 0.1
+
+
+def fence(server: Client, *, kill: bool) -> None:
+    """Set read_only. With ``kill``, first wait for running commits, and then kill all client sessions.
+
+    The read lock is held until all sessions are killed. Otherwise a session could fail once on read_only and again
+    when it is killed, and a client that retries only once would give up.
+    """
+    lock = ["FLUSH TABLES WITH READ LOCK;"] if kill else []
+    for attempt in range(3):
+        with _kill_blockers() if kill else contextlib.nullcontext():
+            rows = server.query(*lock, "SET GLOBAL read_only = 1;", timeout_s=2 * LOCK_TIMEOUT_S + QUERY_TIMEOUT_S)
+        errors = [each[0] for each in rows if each[0].startswith("ERROR")]
+        if kill:
+            _kill_sessions(server, _CLIENT_SESSIONS)
+            server.query("UNLOCK TABLES;")
+        if not errors:
+            return
+        log(f"cannot set read_only (attempt {attempt + 1}): {errors[0]}")
+    raise ServerError(errors[0])
+
+
+def _kill_sessions(server: Client, selection: str) -> None:
+    ids = [each[1] for each in server.query(f"{selection};") if each[0] == "id"]
+    if ids:
+        server.query(*(f"KILL {int(each)};" for each in ids))
+
+
+@contextlib.contextmanager
+def _kill_blockers() -> Iterator[None]:
+    """Keep killing the sessions that could block the read lock, from a thread with its own connection."""
+    finished, client = threading.Event(), Client()
+
+    def kill_until_finished() -> None:
+        with contextlib.suppress(ServerError):
+            while not finished.wait(KILL_INTERVAL_S):
+                _kill_sessions(client, _BLOCKED_SESSIONS)
+        client.close()
+
+    thread = threading.Thread(target=kill_until_finished, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        finished.set()
+        thread.join()
