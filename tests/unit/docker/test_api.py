@@ -1,4 +1,4 @@
-"""The adapter of the Docker SDK, against an engine that speaks Docker's API on a port of this computer."""
+"""The Docker SDK adapter, tested against a fake engine on a local port."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ SERVICES = [
 
 
 class Daemon(ThreadingHTTPServer):
-    """Answers what a test says, and keeps what it was asked."""
+    """A fake engine that returns preset responses and records the requests."""
 
     daemon_threads = True
 
     def __init__(self) -> None:
         self.answers: Answers = {"GET /_ping": (200, "OK")}
-        self.asked: list[tuple[str, bytes]] = []
+        self.requests: list[tuple[str, bytes]] = []
         super().__init__(("127.0.0.1", 0), Handler)
 
 
@@ -50,7 +50,7 @@ class Handler(BaseHTTPRequestHandler):
         path = self.path.partition("?")[0].removeprefix("/v1.41")
         encoded = self.headers.get("Transfer-Encoding") == "chunked"
         body = b"".join(self._chunks()) if encoded else self.rfile.read(int(self.headers.get("Content-Length") or 0))
-        self.server.asked.append((f"{self.command} {path}", body))
+        self.server.requests.append((f"{self.command} {path}", body))
         status, answer = self.server.answers.get(f"{self.command} {path}", (404, {"message": f"no such thing: {path}"}))
         data = (
             answer
@@ -79,7 +79,7 @@ class Handler(BaseHTTPRequestHandler):
 def make() -> Iterator[Callable[[Answers], tuple[Engine, Daemon]]]:
     daemons: list[tuple[Daemon, Engine]] = []
 
-    def one(answers: Answers) -> tuple[Engine, Daemon]:
+    def create(answers: Answers) -> tuple[Engine, Daemon]:
         daemon = Daemon()
         daemon.answers |= answers
         threading.Thread(target=daemon.serve_forever, args=(0.01,), daemon=True).start()
@@ -88,7 +88,7 @@ def make() -> Iterator[Callable[[Answers], tuple[Engine, Daemon]]]:
         daemons.append((daemon, Engine(client, "n1")))
         return daemons[-1][1], daemon
 
-    yield one
+    yield create
     for daemon, engine in daemons:
         engine.close()
         daemon.shutdown()
@@ -98,11 +98,11 @@ def make() -> Iterator[Callable[[Answers], tuple[Engine, Daemon]]]:
 Make = Callable[[Answers], tuple[Engine, Daemon]]
 
 
-#: Made up.
+#: Fake join tokens.
 TOKENS = [f"SWMTKN-1-{letter * 50}-{letter * 25}" for letter in "mw"]
 
 
-def test_a_swarm_in_our_types(make: Make) -> None:
+def test_swarm_responses_are_parsed_into_typed_objects(make: Make) -> None:
     engine, _ = make(
         {
             "GET /nodes": (200, NODES),
@@ -117,7 +117,7 @@ def test_a_swarm_in_our_types(make: Make) -> None:
     one, two = engine.swarm_nodes()
     assert (one.role, one.labels, one.hostname, one.state) == (Role.MANAGER, {"name": "n1"}, "n1", "ready")
     assert (two.role, two.labels, two.availability) == (Role.WORKER, {}, "drain")
-    assert (two.hostname, two.engine, two.manager) == ("", "", ""), "one that is joining has not described itself yet"
+    assert (two.hostname, two.engine, two.manager) == ("", "", ""), "a joining node has no description yet"
     services = engine.stack_services("galera")
     assert {name: (s.labels.get("swarmbook.spec"), s.update) for name, s in services.items()} == {
         "n1": ("abc", "updating"),
@@ -130,16 +130,16 @@ def test_a_swarm_in_our_types(make: Make) -> None:
 
 
 @pytest.mark.parametrize(
-    "lie", [{"ID": "$(reboot)"}, {"Spec": {"Role": "king"}}, {"Description": {"Hostname": "-v /:/x"}}]
+    "invalid", [{"ID": "$(reboot)"}, {"Spec": {"Role": "king"}}, {"Description": {"Hostname": "-v /:/x"}}]
 )
-def test_a_node_that_cannot_be_is_refused(make: Make, lie: dict[str, Any]) -> None:
-    engine, _ = make({"GET /nodes": (200, [{**NODES[0], **lie}])})
+def test_an_invalid_node_is_refused(make: Make, invalid: dict[str, Any]) -> None:
+    engine, _ = make({"GET /nodes": (200, [{**NODES[0], **invalid}])})
     with pytest.raises(Refused) as caught:
         engine.swarm_nodes()
     assert caught.value.code is Code.ANSWER_REFUSED and caught.value.where == "n1"
 
 
-def test_images(make: Make) -> None:
+def test_image_inspection_and_a_missing_image(make: Make) -> None:
     engine, _ = make({"GET /images/a:1/json": (200, {"Id": "sha256:1", "Size": 7, "Config": {"Labels": None}})})
     assert engine.has_image("a:1") and not engine.has_image("b:1")
     assert engine.image_labels("a:1") == {} and (engine.image_size("a:1"), engine.image_id("a:1")) == (7, "sha256:1")
@@ -148,7 +148,7 @@ def test_images(make: Make) -> None:
     assert caught.value.code is Code.NOT_FOUND
 
 
-def test_what_is_made_is_sent_in_the_body_and_an_engine_s_words_become_a_code(make: Make) -> None:
+def test_secrets_are_sent_in_the_body_and_engine_errors_get_codes(make: Make) -> None:
     engine, daemon = make(
         {
             "POST /secrets/create": (201, {"ID": "x"}),
@@ -157,7 +157,7 @@ def test_what_is_made_is_sent_in_the_body_and_an_engine_s_words_become_a_code(ma
         }
     )
     engine.create_secret("s", b"hunter2", {"a": "b"})
-    assert b"aHVudGVyMg==" in daemon.asked[-1][1] and json.loads(daemon.asked[-1][1])["Labels"] == {"a": "b"}
+    assert b"aHVudGVyMg==" in daemon.requests[-1][1] and json.loads(daemon.requests[-1][1])["Labels"] == {"a": "b"}
     with pytest.raises(WorldError) as full:
         engine.create_config("c", b"x", {})
     assert full.value.code is Code.DISK_FULL and "no space left" in (full.value.seen or "")
@@ -167,16 +167,16 @@ def test_what_is_made_is_sent_in_the_body_and_an_engine_s_words_become_a_code(ma
     assert "SWMTKN" not in str(part.value)
 
 
-def test_a_manager_that_refuses_or_holds_the_question_has_not_reached_its_leader(make: Make) -> None:
+def test_reaches_leader_fails_on_an_error_or_a_timeout(make: Make) -> None:
     assert not make({"GET /swarm": (503, {"message": "no leader"})})[0].reaches_leader(10)
     engine, daemon = make({"GET /swarm": (200, {})})
     assert engine.reaches_leader(10)
-    daemon.shutdown()  # it still listens
+    daemon.shutdown()  # the port stays open, but nothing responds
     with pytest.raises(EngineUnavailable):
         engine.reaches_leader(0.05)
 
 
-def test_one_that_does_not_answer(make: Make) -> None:
+def test_an_unreachable_engine_is_reported_as_unavailable(make: Make) -> None:
     engine, daemon = make({})
     daemon.shutdown()
     daemon.server_close()
@@ -186,42 +186,42 @@ def test_one_that_does_not_answer(make: Make) -> None:
         assert caught.value.code is Code.ENGINE_UNAVAILABLE
 
 
-def test_images_are_read_once_and_every_engine_that_refuses_is_named(make: Make) -> None:
+def test_images_are_read_once_and_each_failing_engine_is_named(make: Make) -> None:
     source, from_daemon = make({"GET /images/get": (200, b"x" * 3_000_000)})
     good, good_daemon = make({"POST /images/load": (200, {"stream": "loaded"})})
     full, _ = make({"POST /images/load": (200, {"error": "no space left on device", "errorDetail": {}})})
     send_images(source, ["a:1"], {"n1": good})
-    assert good_daemon.asked[-1][1] == b"x" * 3_000_000
+    assert good_daemon.requests[-1][1] == b"x" * 3_000_000
     send_images(source, ["a:1"], {"n1": good}, packed=True)
-    packed = good_daemon.asked[-1][1]
+    packed = good_daemon.requests[-1][1]
     assert gzip.decompress(packed) == b"x" * 3_000_000 and len(packed) < 100_000
     with pytest.raises(WorldError) as caught:
         send_images(source, ["a:1"], {"n1": good, "n2": full})
     assert caught.value.code is Code.DISK_FULL and caught.value.where == "n2"
-    assert [asked for asked, _ in from_daemon.asked] == ["GET /images/get"] * 3
+    assert [requests for requests, _ in from_daemon.requests] == ["GET /images/get"] * 3
     with pytest.raises(WorldError) as none:
         send_images(good, ["a:1"], {"n2": full})
     assert none.value.code is Code.NOT_FOUND
 
 
-def test_what_a_command_says_is_whole_though_it_comes_with_the_header_of_its_answer(make: Make) -> None:
-    """Seen on a busy computer: the beginning was missing, or all of it, for docker-py reads below what its HTTP client has read ahead."""
+def test_exec_output_that_arrives_with_the_response_header_is_not_lost(make: Make) -> None:
+    """Under load, docker-py lost the output that its HTTP client had already buffered."""
     framed = b"".join(
-        bytes([stream, 0, 0, 0]) + len(said).to_bytes(4, "big") + said
-        for stream, said in [(1, b"one\n" * 2000), (2, b"two\n"), (1, "drei äöü".encode())]
+        bytes([stream, 0, 0, 0]) + len(output).to_bytes(4, "big") + output
+        for stream, output in [(1, b"one\n" * 2000), (2, b"two\n"), (1, "drei äöü".encode())]
     )
     engine, daemon = make(
         {
             "POST /containers/c/exec": (201, {"Id": "e"}),
-            "POST /exec/e/start": (200, framed),  # in one piece with its header, as far as the socket lets it
+            "POST /exec/e/start": (200, framed),  # sent together with the header
             "GET /exec/e/json": (200, {"ExitCode": 3}),
         }
     )
     assert run_in(engine.client.api, "c", ["ls"]) == (3, b"one\n" * 2000 + b"two\n" + "drei äöü".encode())
-    assert json.loads(dict(daemon.asked)["POST /exec/e/start"]) == {"Tty": False, "Detach": False}
+    assert json.loads(dict(daemon.requests)["POST /exec/e/start"]) == {"Tty": False, "Detach": False}
 
 
-def test_a_command_has_ended_when_the_engine_says_how(make: Make) -> None:
+def test_exec_waits_for_the_exit_code(make: Make) -> None:
     engine, daemon = make(
         {
             "POST /containers/c/exec": (201, {"Id": "e"}),
@@ -234,8 +234,8 @@ def test_a_command_has_ended_when_the_engine_says_how(make: Make) -> None:
     assert run_in(engine.client.api, "c", ["true"]) == (0, b"")
 
 
-def test_a_task_in_our_types(make: Make) -> None:
-    """One that runs, and one that no node has taken yet: it has no container, and no address."""
+def test_running_and_pending_tasks_are_parsed(make: Make) -> None:
+    """A task that is not scheduled yet has no container and no address."""
     at = {"Network": {"Spec": {"Name": "backend"}}, "Addresses": ["10.200.0.7/24"]}
     runs = {"State": "running", "ContainerStatus": {"ContainerID": "b" * 64, "PID": 42}}
     engine, _ = make(

@@ -1,4 +1,4 @@
-"""What apt is asked for on this computer: its locks are waited for, its own words are kept."""
+"""Installing packages on this computer: apt's locks are awaited, and its messages are preserved."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WaitTimeout
 
-# The real one: conftest.py puts another in its place, so that no test installs anything.
+# Import the real function here, because conftest.py replaces it so that no test installs anything.
 from swarmbook.docker.host_engine import install_packages
 
 _LOCKED = "E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process 7 (unattended-upgr)"
@@ -17,7 +17,7 @@ _LOCKED = "E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by proc
 
 @pytest.fixture
 def apt(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A folder whose file ``says`` is apt's next answer, once; without one it succeeds. ``asked`` has its arguments."""
+    """A fake apt-get. It fails once with the text in the file ``says``, and logs its arguments to ``asked``."""
     program = tmp_path / "apt-get"
     program.write_text(
         f'#!/bin/sh\necho "$*" >> {tmp_path}/asked\n'
@@ -38,7 +38,7 @@ def test_locks_are_waited_for(apt: Path) -> None:
     ]
 
 
-def test_locks_that_stay_are_named_with_their_holder(apt: Path) -> None:
+def test_a_lock_timeout_names_the_holder(apt: Path) -> None:
     (apt / "says").write_text(_LOCKED)
     (apt / "stays").touch()
     with pytest.raises(WaitTimeout) as caught:

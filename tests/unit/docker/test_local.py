@@ -1,4 +1,4 @@
-"""The engine that a shell was pointed at is not this computer's own, and "could not look" is not "nothing there"."""
+"""A node's engine is never mistaken for the local one, and an unreachable engine is not treated as empty."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ NODE = {
 }
 
 
-def test_what_env_has_set_is_left_out() -> None:
+def test_variables_set_by_swarmbook_env_are_ignored() -> None:
     assert own_environment({**NODE, "SWARMBOOK_NODE_ENGINE": NODE["DOCKER_HOST"], "SWARMBOOK_OWN_ENGINE": ""}).keys() == {
         "HOME", "SWARMBOOK_NODE_ENGINE", "SWARMBOOK_OWN_ENGINE",
     }  # fmt: skip
 
 
-def test_what_was_there_before_env_counts_again() -> None:
+def test_the_docker_host_from_before_swarmbook_env_is_restored() -> None:
     before = own_environment(
         {
             **NODE,
@@ -47,12 +47,12 @@ def test_what_was_there_before_env_counts_again() -> None:
 @pytest.mark.parametrize(
     "other", [{}, {"SWARMBOOK_NODE_ENGINE": ""}, {"SWARMBOOK_NODE_ENGINE": "tcp://172.20.0.3:2376"}]
 )
-def test_what_a_person_has_set_stays(other: dict[str, str]) -> None:
+def test_a_docker_host_set_by_the_user_is_kept(other: dict[str, str]) -> None:
     assert own_environment({**NODE, **other}) == {**NODE, **other}
 
 
 class Engine:
-    """An engine as far as its identity goes."""
+    """A fake engine that reports only its ID and labels."""
 
     def __init__(self, id: str, *labels: str) -> None:
         self.about = lambda: SimpleNamespace(id=id, labels=labels)
@@ -63,17 +63,17 @@ def provider(home: Path) -> LabProvider:
     return LabProvider(Book("91", Params(), cluster=Cluster("lab", home)))
 
 
-def on(monkeypatch: pytest.MonkeyPatch, engine: Any) -> None:
+def use_engine(monkeypatch: pytest.MonkeyPatch, engine: Any) -> None:
     for module in (lab, host_engine):
         monkeypatch.setattr(module, "local_engine", lambda: engine)
     monkeypatch.setattr(lab, "Machines", lambda engine, name, folder: SimpleNamespace(parts=lambda: ["machine sw1"]))
 
 
-def test_machines_that_no_engine_says_anything_of_are_not_taken_for_gone(
+def test_machines_are_not_assumed_gone_when_the_engine_is_unreachable(
     provider: LabProvider, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    on(monkeypatch, None)
-    assert provider.doomed() == [] == provider.destroy(), "a cluster that never had any"
+    use_engine(monkeypatch, None)
+    assert provider.doomed() == [] == provider.destroy(), "this cluster never had machines"
     (home / "clusters" / "lab").mkdir(parents=True)
     (home / "clusters" / "lab" / "engine").write_text("ONE\n")
     for what in (provider.doomed, provider.destroy):
@@ -81,39 +81,39 @@ def test_machines_that_no_engine_says_anything_of_are_not_taken_for_gone(
             what()
 
 
-def test_another_engine_holds_nothing_of_ours(
+def test_a_lab_is_refused_on_a_different_engine(
     provider: LabProvider, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (home / "clusters" / "lab").mkdir(parents=True)
     (home / "clusters" / "lab" / "engine").write_text("ONE\n")
-    on(monkeypatch, Engine("ONE", "dc=lab1", "instance_type=lab"))
+    use_engine(monkeypatch, Engine("ONE", "dc=lab1", "instance_type=lab"))
     assert provider.doomed() == ["machine sw1"]
-    on(monkeypatch, Engine("OTHER"))
+    use_engine(monkeypatch, Engine("OTHER"))
     for what in (provider.doomed, provider.machines, provider.destroy):
         with pytest.raises(WorldError, match="created on a different Docker Engine") as caught:
             what()
         assert (caught.value.wanted, caught.value.seen) == ("engine ONE", "engine OTHER")
 
 
-def test_no_lab_is_made_in_a_node(provider: LabProvider, monkeypatch: pytest.MonkeyPatch) -> None:
-    on(monkeypatch, Engine("ONE", "dc=lab1", "instance_type=lab"))
+def test_a_lab_is_not_created_on_a_cluster_node(provider: LabProvider, monkeypatch: pytest.MonkeyPatch) -> None:
+    use_engine(monkeypatch, Engine("ONE", "dc=lab1", "instance_type=lab"))
     with pytest.raises(WorldError, match="a node of a swarmbook cluster"):
         provider.machines()
-    on(monkeypatch, Engine("ONE", "dc=theirs"))
+    use_engine(monkeypatch, Engine("ONE", "dc=theirs"))
     assert provider.doomed() == ["machine sw1"]
 
 
 @pytest.mark.parametrize("text", ["", "# nothing\n", "---\n", "\n\n"])
-def test_silence_means_no_cluster(tmp_path: Path, text: str) -> None:
+def test_an_empty_parameter_file_is_refused(tmp_path: Path, text: str) -> None:
     (tmp_path / "empty.yaml").write_text(text)
     with pytest.raises(ParameterError, match="cluster"):
         load_params(tmp_path / "empty.yaml")
 
 
 @pytest.mark.parametrize("command", ["destroy", "cancel", "rebuild"])
-def test_what_destroys_takes_no_default_cluster(tmp_path: Path, command: str) -> None:
+def test_destructive_commands_require_an_explicit_cluster_name(tmp_path: Path, command: str) -> None:
     file = tmp_path / "some.yaml"
     file.write_text("nodes: [sw1]\nswarm_managers: 1\n")
-    done = CliRunner().invoke(main, [command, str(file), "--yes"])
-    assert done.exit_code == 2 and "requires an explicit cluster name" in done.output
+    result = CliRunner().invoke(main, [command, str(file), "--yes"])
+    assert result.exit_code == 2 and "requires an explicit cluster name" in result.output
     assert load_params(file).cluster == "lab"

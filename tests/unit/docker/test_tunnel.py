@@ -1,4 +1,4 @@
-"""Where an engine's socket is, and that no one else's lies there."""
+"""The path and the privacy of a forwarded engine's socket."""
 
 from __future__ import annotations
 
@@ -14,9 +14,7 @@ from swarmbook.docker import tunnel
 from swarmbook.docker.tunnel import socket_path
 
 
-def test_any_name_that_parameters_allow_makes_a_path_that_a_system_takes(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
+def test_the_socket_path_fits_the_length_limit_for_any_names(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", "/run/user/1000")
     assert socket_path("lab", "sw1") == Path("/run/user/1000/swarmbook-lab-sw1.sock")
     one, other = (socket_path("c" * 63, f"{'n' * 62}{n}") for n in (1, 2))
@@ -32,7 +30,7 @@ def path(monkeypatch: pytest.MonkeyPatch) -> Any:
         yield socket_path("lab", "sw1")
 
 
-def test_what_a_killed_process_left_is_replaced_and_what_one_serves_is_not(path: Path) -> None:
+def test_a_stale_socket_is_removed_and_a_live_one_is_refused(path: Path) -> None:
     with socket.socket(socket.AF_UNIX) as left:
         left.bind(str(path))
     tunnel._prepare(path)

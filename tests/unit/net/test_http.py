@@ -1,4 +1,4 @@
-"""Answers over HTTP are bounded in bytes and in seconds, and no redirect is followed."""
+"""HTTP responses are limited in size and time, and redirects are not followed."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ Serve = Callable[[Callable[[socket.socket], None]], str]
 
 @pytest.fixture
 def serve() -> Iterator[Serve]:
-    """Serves whatever a function writes, to each that comes; gives the URL."""
+    """Start a server that responds with whatever a function writes, and return its URL."""
     with contextlib.ExitStack() as stack:
 
-        def one(write: Callable[[socket.socket], None]) -> str:
+        def start(write: Callable[[socket.socket], None]) -> str:
             listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
 
-            def go() -> None:
+            def accept_loop() -> None:
                 while True:
                     try:
                         client, _ = listener.accept()
@@ -38,11 +38,11 @@ def serve() -> Iterator[Serve]:
                         client.recv(65536)
                         write(client)
 
-            threading.Thread(target=go, daemon=True).start()
+            threading.Thread(target=accept_loop, daemon=True).start()
             stack.callback(listener.shutdown, socket.SHUT_RDWR)
             return f"http://127.0.0.1:{listener.getsockname()[1]}/"
 
-        yield one
+        yield start
 
 
 HEAD = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
@@ -54,14 +54,14 @@ def endless(client: socket.socket) -> None:
         client.sendall(b"0," * 32768)
 
 
-def drop_by_drop(client: socket.socket) -> None:
+def trickle(client: socket.socket) -> None:
     client.sendall(HEAD + b"Transfer-Encoding: chunked\r\n\r\n")
     while True:
         client.sendall(b"1\r\n0\r\n")
         time.sleep(0.02)
 
 
-def whole(client: socket.socket) -> None:
+def complete(client: socket.socket) -> None:
     client.sendall(HEAD + b'Content-Length: 7\r\n\r\n{"a":1}')
 
 
@@ -73,32 +73,32 @@ def session() -> Iterator[requests.Session]:
         yield session
 
 
-def test_an_answer_is_read(serve: Serve, session: requests.Session) -> None:
-    answer = session.get(serve(whole), timeout=30)
-    assert (answer.json(), answer.text, answer.content) == ({"a": 1}, '{"a":1}', b'{"a":1}')
+def test_a_normal_response_is_read(serve: Serve, session: requests.Session) -> None:
+    response = session.get(serve(complete), timeout=30)
+    assert (response.json(), response.text, response.content) == ({"a": 1}, '{"a":1}', b'{"a":1}')
 
 
-def test_one_without_end_is_refused(serve: Serve, session: requests.Session) -> None:
+def test_an_oversized_response_is_refused(serve: Serve, session: requests.Session) -> None:
     with pytest.raises(requests.ConnectionError, match="more than 1 MiB"):
         session.get(serve(endless), timeout=30)
 
 
-def test_one_that_never_ends_is_refused(serve: Serve, session: requests.Session) -> None:
+def test_a_trickling_response_times_out(serve: Serve, session: requests.Session) -> None:
     with pytest.raises(requests.ConnectionError, match=r"still incomplete after 0\.5 s"):
-        session.get(serve(drop_by_drop), timeout=30)
+        session.get(serve(trickle), timeout=30)
 
 
-def test_one_that_is_read_piece_by_piece_is_its_callers(serve: Serve, session: requests.Session) -> None:
-    with session.get(serve(endless), timeout=30, stream=True) as answer:
-        assert len(next(answer.iter_content(1 << 16))) > 0
+def test_a_streamed_response_is_not_limited(serve: Serve, session: requests.Session) -> None:
+    with session.get(serve(endless), timeout=30, stream=True) as response:
+        assert len(next(response.iter_content(1 << 16))) > 0
 
 
-def test_nobody_is_sent_elsewhere(serve: Serve, session: requests.Session) -> None:
-    asked: list[bytes] = []
+def test_redirects_are_not_followed(serve: Serve, session: requests.Session) -> None:
+    visits: list[bytes] = []
 
     def other(client: socket.socket) -> None:
-        asked.append(b"came")
-        whole(client)
+        visits.append(b"came")
+        complete(client)
 
     elsewhere = serve(other)
 
@@ -107,10 +107,10 @@ def test_nobody_is_sent_elsewhere(serve: Serve, session: requests.Session) -> No
 
     with pytest.raises(requests.TooManyRedirects):
         session.get(serve(moved), timeout=30)
-    assert not asked
+    assert not visits
 
 
-def test_an_engine_that_floods(serve: Serve) -> None:
+def test_an_oversized_engine_response_is_reported(serve: Serve) -> None:
     client = docker.DockerClient(base_url=serve(endless).replace("http", "tcp").rstrip("/"), version="1.41", timeout=30)
     client.api.trust_env = False
     bound(client.api, most=1 << 20)

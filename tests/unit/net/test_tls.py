@@ -1,4 +1,4 @@
-"""TLS to nodes: a certificate is held to the node's name, and to its purpose, whatever the address."""
+"""TLS to nodes verifies the node's name and the certificate's purpose, at any address."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from swarmbook.net.tls import NamedAdapter, NamedContext
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, operator
 
 DAY = timedelta(days=1)
-#: As what the book has each purpose's certificates shown.
+#: The key usage of each purpose's certificates.
 USES = {
     Purpose.ENGINE: KeyUsage.SERVER,
     Purpose.CONSUL: KeyUsage.PEER,
@@ -48,7 +48,7 @@ Serve = Callable[..., contextlib.AbstractContextManager[int]]
 
 @pytest.fixture
 def serve(tmp_path: Path) -> Serve:
-    """Serves HTTP over TLS on the loopback, by OpenSSL's own rules for who may show what."""
+    """Serve HTTPS on the loopback, with OpenSSL's standard verification of clients."""
 
     @contextlib.contextmanager
     def serving(leaf: Leaf, clients: bytes | None = None, headers: bytes = b"") -> Iterator[int]:
@@ -85,16 +85,16 @@ def get(port: int, name: str, authority: CertificateAuthority, leaf: Leaf | None
         return session.get(f"https://127.0.0.1:{port}/", timeout=30).text
 
 
-def test_the_name_is_held_to(
+def test_the_certificate_must_name_the_node(
     serve: Serve, authorities: dict[Purpose, CertificateAuthority], leaves: dict[Purpose, Leaf]
 ) -> None:
-    """Behind 127.0.0.1, where tunnels and published ports of all nodes are."""
+    """All nodes appear at 127.0.0.1 through tunnels and published ports."""
     consul = authorities[Purpose.CONSUL]
     with serve(leaves[Purpose.CONSUL]) as port:
         assert get(port, "sw1", consul) == "ok"
         with pytest.raises(requests.exceptions.SSLError, match=r"sw2"):
             get(port, "sw2", consul)
-        with pytest.raises(requests.exceptions.SSLError):  # the address that is dialled
+        with pytest.raises(requests.exceptions.SSLError):  # verifying the address instead fails
             requests.get(f"https://127.0.0.1:{port}/", verify=str(consul.file), timeout=30)
         for name, fits in (("sw1", True), ("sw2", False)):
             context = NamedContext.of(name, consul.bundle)
@@ -106,17 +106,17 @@ def test_the_name_is_held_to(
                         context.wrap_socket(raw, server_hostname="127.0.0.1")
 
 
-def test_the_worlds_authorities_count_for_nothing(authorities: dict[Purpose, CertificateAuthority]) -> None:
+def test_public_cas_are_not_trusted(authorities: dict[Purpose, CertificateAuthority]) -> None:
     context = NamedContext.of("sw1", authorities[Purpose.CONSUL].bundle)
     assert context.verify_mode is ssl.CERT_REQUIRED and context.check_hostname
     assert len(context.get_ca_certs()) == 1
 
 
 @pytest.mark.parametrize("shown", list(USES), ids=lambda purpose: purpose.value)
-def test_no_certificate_of_the_cluster_opens_an_engine(
+def test_no_node_certificate_authenticates_to_an_engine(
     shown: Purpose, serve: Serve, authorities: dict[Purpose, CertificateAuthority], leaves: dict[Purpose, Leaf]
 ) -> None:
-    """The engines' own neither: they are a server's. Before, any opened all."""
+    """Even the engines' own certificates fail, because they are valid only for servers."""
     engines = authorities[Purpose.ENGINE]
     with serve(leaves[Purpose.ENGINE], clients=engines.bundle) as port:
         assert get(port, "sw1", engines, operator(engines)) == "ok"
@@ -127,7 +127,7 @@ def test_no_certificate_of_the_cluster_opens_an_engine(
 @pytest.mark.parametrize(
     ("shown", "at"), [pair for pair in itertools.product(USES, USES) if pair[0] is not pair[1]], ids=str
 )
-def test_no_server_passes_for_one_of_another_purpose(
+def test_a_certificate_is_rejected_for_another_purpose(
     shown: Purpose,
     at: Purpose,
     serve: Serve,

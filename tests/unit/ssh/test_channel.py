@@ -1,4 +1,4 @@
-"""What is kept of a command that goes wrong: the failure of that stream which sees it first."""
+"""When reading a command's output fails, the first error is kept."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ from swarmbook.ssh.channel import OutputTooLarge, _OutputReader
 
 
 class Dead:
-    """A channel whose transport has gone: it cannot say that it closes."""
+    """A channel whose transport has died, so that closing it fails."""
 
     def close(self) -> None:
         raise EOFError
 
 
 @pytest.mark.parametrize(
-    ("late", "most", "wanted"), [(True, 100, TimeoutError), (False, 3, OutputTooLarge)], ids=["late", "too much"]
+    ("late", "most", "expected"), [(True, 100, TimeoutError), (False, 3, OutputTooLarge)], ids=["late", "too much"]
 )
-def test_a_stream_of_a_transport_that_has_died_keeps_what_went_wrong_first(
-    late: bool, most: int, wanted: type[Exception]
+def test_the_first_error_is_kept_when_closing_the_channel_fails(
+    late: bool, most: int, expected: type[Exception]
 ) -> None:
-    """The thread that reads the other stream raises nothing: Python would print that over the user's terminal."""
-    answer = _OutputReader(Dead(), time.monotonic() + (-1 if late else 60), most)
-    pieces = iter([b"some", b"more", b""])
-    answer.drain(lambda _: next(pieces), bytearray())
-    with pytest.raises(wanted):
-        answer.check()
+    """The reader thread must not raise, because Python would print the traceback on the user's terminal."""
+    reader = _OutputReader(Dead(), time.monotonic() + (-1 if late else 60), most)
+    chunks = iter([b"some", b"more", b""])
+    reader.drain(lambda _: next(chunks), bytearray())
+    with pytest.raises(expected):
+        reader.check()

@@ -1,4 +1,4 @@
-"""Commands: whatever comes in from outside stays one word."""
+"""Every value that is inserted into a command stays one shell word."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def run(script: Script) -> str:
 
 
 @given(st.lists(values, min_size=1, max_size=4))
-def test_values_are_words_and_nothing_else(words: list[str]) -> None:
+def test_inserted_values_are_quoted(words: list[str]) -> None:
     script = sh("for w in @{words}; do printf '%s\\0' \"$w\"; done; printf '%s' @{first}", words=words, first=words[0])
     assert run(script) == "".join(f"{word}\0" for word in words) + words[0]
 
@@ -33,13 +33,13 @@ def test_a_script_in_a_script_is_one_word(value: str) -> None:
     assert run(sh("for i in 1; do @!{inner}; done", inner=inner)) == value
 
 
-def test_what_docker_and_the_shell_write_with_braces_stays() -> None:
+def test_docker_and_shell_braces_are_left_unchanged() -> None:
     script = sh("docker ps --format '{{.Names}}' | sed s/${x}/@{y}/; echo a@b.c", y=1)
     assert script == "docker ps --format '{{.Names}}' | sed s/${x}/1/; echo a@b.c"
     assert lines(sh("a"), sh("b")) == "a\nb"
 
 
-def test_mistakes_in_templates() -> None:
+def test_invalid_templates_are_refused() -> None:
     with pytest.raises(KeyError):
         sh("rm @{path}")
     with pytest.raises(KeyError, match="other"):
@@ -61,9 +61,9 @@ def _calls(name: str) -> list[tuple[Path, ast.Call, ast.Module]]:
     return found
 
 
-def test_a_template_is_a_literal() -> None:
-    """What a command does can be read where it is built: no f-string, no concatenation, nothing that came from outside."""
-    wrong = []
+def test_every_template_is_a_string_literal() -> None:
+    """No template is an f-string, a concatenation or a value from elsewhere."""
+    violations = []
     for file, call, tree in _calls("sh"):
         template = call.args[0]
         constants = {
@@ -74,26 +74,26 @@ def test_a_template_is_a_literal() -> None:
             if isinstance(target, ast.Name)
         }
         literal = isinstance(template, ast.Constant) or (isinstance(template, ast.Name) and template.id in constants)
-        # A family of systems has its templates as data, beside the commands that need none.
+        # A distribution family stores its templates as data.
         known = file.name == "distros.py" and ast.unparse(template) in (
             "self.installed",
             "self.install",
             "self.versions",
         )
         if not (literal or known):
-            wrong.append(f"{file.relative_to(ROOT)}:{call.lineno}: sh({ast.unparse(template)[:60]})")
-    assert not wrong, "\n".join(wrong)
+            violations.append(f"{file.relative_to(ROOT)}:{call.lineno}: sh({ast.unparse(template)[:60]})")
+    assert not violations, "\n".join(violations)
 
 
-def test_only_one_helper_makes_scripts() -> None:
+def test_only_known_modules_construct_scripts() -> None:
     places = {str(file.relative_to(ROOT)) for file, _, _ in _calls("Script")}
-    # commands.py makes them; a probe puts its prologue before one; logs.sh is a file of ours.
+    # probe.py adds its prologue to a script, and logs.py loads the packaged logs.sh.
     assert places == {"ssh/commands.py", "ssh/probe.py", "diagnosis/logs.py"}
 
 
-def test_no_command_that_people_type_holds_a_secret(root: Path) -> None:
-    """``curl -H "X-Consul-Token: $(cat FILE)"`` shows the token to every user of the computer, in the list of processes."""
-    wrong = []
+def test_no_documented_command_puts_a_secret_on_the_command_line(root: Path) -> None:
+    """``curl -H "X-Consul-Token: $(cat FILE)"`` shows the token to every local user in the process list."""
+    violations = []
     for file in [
         root / "README.md",
         *(path for folder in ("docs", "notebooks", "swarmbook") for path in (root / folder).rglob("*")),
@@ -101,5 +101,5 @@ def test_no_command_that_people_type_holds_a_secret(root: Path) -> None:
         if file.suffix in (".md", ".ipynb", ".py"):
             for number, line in enumerate(file.read_text(encoding="utf-8").splitlines(), 1):
                 if re.search(r"\$\((cat |<)[^)]*(secrets/|token|password)", line):
-                    wrong.append(f"{file.relative_to(root)}:{number}")
-    assert not wrong, "\n".join(wrong)
+                    violations.append(f"{file.relative_to(root)}:{number}")
+    assert not violations, "\n".join(violations)

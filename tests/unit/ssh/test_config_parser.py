@@ -1,4 +1,4 @@
-"""SSH configurations as people have them: read as ssh itself reads them, and refused by line where that cannot be known."""
+"""Real-world SSH configurations are read as ssh reads them, and unsupported lines are refused with their location."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ Host bastion
 Host *
   ServerAliveInterval 5
 """
-#: Included by a block that does not count for them: nothing in it does.
+#: An Include inside a Host block applies only to that block's hosts.
 IN_A_BLOCK = """\
 Host only
   Include conf.d/nested
@@ -91,7 +91,7 @@ NAMES = ["odd", "db1", "db2", "alias2", "not2.example.com", "db3", "quiet", "six
 
 @pytest.fixture
 def config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A home with a configuration; ssh's own idea of the home is another, so that nothing is relative to it in what is compared."""
+    """A home directory with a configuration. ssh ignores $HOME, so the includes use absolute paths."""
     monkeypatch.setenv("HOME", str(tmp_path))
     folder = tmp_path / ".ssh"
     (folder / "conf.d").mkdir(parents=True)
@@ -103,90 +103,90 @@ def config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return file
 
 
-def asked(file: Path) -> RouteSettings:
+def settings_for(file: Path) -> RouteSettings:
     return RouteSettings(file.parent, str(file))
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_it_is_read_as_ssh_reads_it(config: Path, name: str) -> None:
+def test_the_result_matches_ssh_dash_g(config: Path, name: str) -> None:
     if shutil.which("ssh") is None:
         pytest.skip("no ssh on this computer (apt-get install openssh-client)")
-    done = subprocess.run(
+    result = subprocess.run(
         ["ssh", "-G", "-F", str(config), name], capture_output=True, text=True, check=True, stdin=subprocess.DEVNULL
     )
-    said = [line.partition(" ")[::2] for line in done.stdout.splitlines()]
-    of = dict(reversed(said))
-    way = asked(config).way(name)
-    assert (way.login.end.host.lower(), str(way.login.end.port), way.login.user) == (
-        of["hostname"],
-        of["port"],
-        of["user"],
+    pairs = [line.partition(" ")[::2] for line in result.stdout.splitlines()]
+    effective = dict(reversed(pairs))
+    route = settings_for(config).way(name)
+    assert (route.login.end.host.lower(), str(route.login.end.port), route.login.user) == (
+        effective["hostname"],
+        effective["port"],
+        effective["user"],
     )
     real = str(Path(f"~{getpass.getuser()}").expanduser())
-    named = [v.replace("~", real).replace("%d", real).replace("%n", name) for k, v in said if k == "identityfile"]
-    assert [each.value.replace(str(config.parents[1]), real) for each in way.files] == named
-    assert way.only == (of.get("identitiesonly") == "yes")
-    jumps = of.get("proxyjump", "none")
+    named = [v.replace("~", real).replace("%d", real).replace("%n", name) for k, v in pairs if k == "identityfile"]
+    assert [each.value.replace(str(config.parents[1]), real) for each in route.files] == named
+    assert route.only == (effective.get("identitiesonly") == "yes")
+    jumps = effective.get("proxyjump", "none")
     if name == "db3":
         jumps = "ops@bastion"
-    assert (way.jump is None) == (jumps == "none")
+    assert (route.jump is None) == (jumps == "none")
     assert not Path("/tmp/never").exists()
 
 
-def hops(way: Route | None) -> list[str]:
-    return [] if way is None else [*hops(way.jump), str(way.login)]
+def hops(route: Route | None) -> list[str]:
+    return [] if route is None else [*hops(route.jump), str(route.login)]
 
 
-def test_jump_hosts_have_entries_of_their_own(config: Path) -> None:
-    ways = asked(config).ways(["n1=db2", "n2=two-hops", "n3=db3:23", "n4=me@db1"])
-    assert hops(ways["n1"]) == ["ops@203.0.113.1:2201", "someone@10.0.0.12:2022"]
-    assert hops(ways["n2"]) == ["web@first.example.com:2200", "hop@10.9.9.1:2022", "last@10.9.9.9:2022"]
-    assert hops(ways["n3"]) == ["ops@203.0.113.1:2201", "last@db3.db.example.com:23"]
-    assert hops(ways["n4"]) == ["me@10.0.0.11:2222"], "what the parameters say goes before"
-    assert f"db2 in {config}, line 8" in str(ways["n1"]) and "via ops@203.0.113.1:2201" in str(ways["n1"])
+def test_jump_hosts_are_resolved_through_their_own_entries(config: Path) -> None:
+    routes = settings_for(config).ways(["n1=db2", "n2=two-hops", "n3=db3:23", "n4=me@db1"])
+    assert hops(routes["n1"]) == ["ops@203.0.113.1:2201", "someone@10.0.0.12:2022"]
+    assert hops(routes["n2"]) == ["web@first.example.com:2200", "hop@10.9.9.1:2022", "last@10.9.9.9:2022"]
+    assert hops(routes["n3"]) == ["ops@203.0.113.1:2201", "last@db3.db.example.com:23"]
+    assert hops(routes["n4"]) == ["me@10.0.0.11:2222"], "the parameters take precedence"
+    assert f"db2 in {config}, line 8" in str(routes["n1"]) and "via ops@203.0.113.1:2201" in str(routes["n1"])
     one = RouteSettings(config.parent, str(config), jump="bastion").ways(["n1=db1", "n2=two-hops"])
-    assert all(hops(way)[:-1] == ["ops@203.0.113.1:2201"] for way in one.values())
+    assert all(hops(route)[:-1] == ["ops@203.0.113.1:2201"] for route in one.values())
 
 
-def test_without_a_configuration_nothing_is_looked_up(config: Path) -> None:
-    ways = RouteSettings(config.parent, key="~/.ssh/key", jump="x@j:24").ways(["n1=db1", "n2=a@[fd00::1]:23"])
-    assert [str(way) for way in ways.values()] == ["root@db1:22 via x@j:24", "a@fd00::1:23 via x@j:24"]
-    assert [each.value for each in ways["n1"].files] == [str(config.parent / "key")]
+def test_without_a_configuration_the_parameters_alone_define_the_route(config: Path) -> None:
+    routes = RouteSettings(config.parent, key="~/.ssh/key", jump="x@j:24").ways(["n1=db1", "n2=a@[fd00::1]:23"])
+    assert [str(route) for route in routes.values()] == ["root@db1:22 via x@j:24", "a@fd00::1:23 via x@j:24"]
+    assert [each.value for each in routes["n1"].files] == [str(config.parent / "key")]
 
 
-#: Lines that come first, the host, the line that is named, and words that are said.
+#: The lines to prepend, the host, the expected line number, and a part of the expected message.
 UNCLEAR = {
-    "a program is asked": ('Match exec "test -e /"\n User x', "db1", 2, "Match exec"),
-    "a second reading": ("Match final\n IdentityFile y", "db1", 2, "`Host db1` block above"),
-    "an Include in it": ("Match exec true\n Include more", "db1", 2, "Match exec"),
-    "a program on the way": (
+    "Match exec": ('Match exec "test -e /"\n User x', "db1", 2, "Match exec"),
+    "Match final": ("Match final\n IdentityFile y", "db1", 2, "`Host db1` block above"),
+    "Include in Match exec": ("Match exec true\n Include more", "db1", 2, "Match exec"),
+    "unsupported ProxyCommand": (
         "Host db1\n ProxyCommand cloudflared access ssh --hostname %h",
         "db1",
         2,
         "ProxyJump JUMP",
     ),
-    "a token that comes late": ("Host db1\n IdentityFile ~/.ssh/%C", "db1", 2, "%C"),
-    "a name that is made canonical": ("CanonicalizeHostname yes", "db1", 1, "CanonicalizeHostname no"),
-    "a port that is none": ("Port ssh", "db1", 1, "invalid port"),
-    "a user that is none": ("User EXAMPLE\\me", "db1", 1, "unsupported user name"),
-    "an address that is none": ("Host db1\n HostName -oProxyCommand=x", "db1", 2, "unsupported address"),
-    "a jump host that is none": ("ProxyJump a$b", "db1", 1, "invalid jump host"),
-    "jumps in a circle": ("Host db1\n ProxyJump db9\nHost db9\n ProxyJump db1", "db1", 0, "form a loop"),
-    "a line that is no option": ("Host db1\n User: x", "db1", 2, "not an SSH option"),
+    "unsupported token": ("Host db1\n IdentityFile ~/.ssh/%C", "db1", 2, "%C"),
+    "CanonicalizeHostname": ("CanonicalizeHostname yes", "db1", 1, "CanonicalizeHostname no"),
+    "invalid port": ("Port ssh", "db1", 1, "invalid port"),
+    "invalid user": ("User EXAMPLE\\me", "db1", 1, "unsupported user name"),
+    "invalid address": ("Host db1\n HostName -oProxyCommand=x", "db1", 2, "unsupported address"),
+    "invalid jump host": ("ProxyJump a$b", "db1", 1, "invalid jump host"),
+    "jump host loop": ("Host db1\n ProxyJump db9\nHost db9\n ProxyJump db1", "db1", 0, "form a loop"),
+    "not an option": ("Host db1\n User: x", "db1", 2, "not an SSH option"),
     "an option without a value": ("Host db1\n User", "db1", 2, "exactly one value"),
     "a path with a space": ("IdentityFile ~/my key", "db1", 1, "exactly one value"),
-    "a quotation without end": ('Host "db1\n User x', "db1", 1, "quoted string"),
+    "unclosed quote": ('Host "db1\n User x', "db1", 1, "quoted string"),
     "a certificate elsewhere": ("CertificateFile ~/certs/x.pub", "db1", 1, "next to its key"),
     "another agent": ("IdentityAgent /run/other.sock", "db1", 1, "a different agent"),
     "an entry without an address": ("Host nowhere1\n User x", "nowhere1", 1, "HostName line with the host's address"),
     "no entry": ("", "db-1", 0, "similar names in the file: db1"),
-    "files in a circle": ("Include {config}", "db1", 1, "include each other"),
-    "a file in it that cannot be read": ("Include {folder}", "db1", 1, "included by"),
+    "Include loop": ("Include {config}", "db1", 1, "include each other"),
+    "unreadable Include": ("Include {folder}", "db1", 1, "included by"),
 }
 
 
 @pytest.mark.parametrize("case", UNCLEAR)
-def test_what_cannot_be_known_is_refused_by_line(config: Path, case: str) -> None:
+def test_unsupported_settings_are_refused_with_their_line(config: Path, case: str) -> None:
     first, name, number, words = UNCLEAR[case]
     first = first.format(config=config, folder=config.parent / "conf.d")
     config.write_text(f"{first}\n{CONFIG.replace('Include conf.d/*.conf', '')}")
@@ -196,15 +196,15 @@ def test_what_cannot_be_known_is_refused_by_line(config: Path, case: str) -> Non
     assert number == 0 or f"{config}, line {number}" in str(caught.value.where)
 
 
-def test_what_cannot_be_known_and_is_of_no_account(config: Path) -> None:
+def test_an_unsupported_match_block_without_effect_is_ignored(config: Path) -> None:
     config.write_text(
         "Host db1\n HostName 10.0.0.1\n User x\n ProxyJump none\nMatch exec true\n User y\n ProxyCommand z\n ForwardAgent yes\n"
         "Match host other exec true\n IdentityFile a\nMatch !originalhost db* exec true\n IdentityFile b\n"
     )
-    way = asked(config).way("db1")
-    assert hops(way) == ["x@10.0.0.1:22"] and not way.files
+    route = settings_for(config).way("db1")
+    assert hops(route) == ["x@10.0.0.1:22"] and not route.files
 
 
-def test_a_configuration_that_is_not_there(tmp_path: Path) -> None:
+def test_a_missing_configuration_is_reported(tmp_path: Path) -> None:
     with raises(Code.SSH_CONFIG_UNCLEAR, "cannot be read", "ssh_config in the parameters"):
-        asked(tmp_path / "absent").way("db1")
+        settings_for(tmp_path / "absent").way("db1")

@@ -1,4 +1,4 @@
-"""A port that a script left open."""
+"""A forwarded port that a script leaves open."""
 
 from __future__ import annotations
 
@@ -14,5 +14,5 @@ with socket.create_connection(("127.0.0.1", left.__enter__())):
 """
 
 
-def test_a_port_that_is_left_open_does_not_keep_python_from_its_end() -> None:
+def test_an_open_forward_does_not_block_interpreter_exit() -> None:
     subprocess.run([sys.executable, "-c", LEFT], check=True, timeout=60)

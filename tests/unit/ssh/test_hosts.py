@@ -1,4 +1,4 @@
-"""SSH against a real sshd on loopback: strict keys, bounded commands, every error kept."""
+"""SSH against a real sshd on the loopback: strict host keys, timeouts and error reporting."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ from tests.unit.sshd import Server, free_port, host_key
 MakeNode = Callable[..., Node]
 
 
-def test_run(fleet: Callable[..., Fleet]) -> None:
+def test_run_returns_the_exit_code_and_both_streams(fleet: Callable[..., Fleet]) -> None:
     host = fleet()["sw1"]
     assert host.run("echo out; echo err >&2") == Output(0, "out\n", "err\n")
     assert host.run('echo "it\'s $((6*7))"\nwc -c', check=False).stdout == "it's 42\n0\n", "standard input is closed"
@@ -51,7 +51,7 @@ def test_run(fleet: Callable[..., Fleet]) -> None:
     )
 
 
-def test_a_node_behind_a_jump_host(fleet: Callable[..., Fleet], server: Server, tmp_path: Path) -> None:
+def test_a_node_is_reached_through_a_jump_host(fleet: Callable[..., Fleet], server: Server, tmp_path: Path) -> None:
     before = Server(tmp_path)
     (tmp_path / "authorized_keys").unlink()
     (tmp_path / "authorized_keys").symlink_to(server.authorized)
@@ -61,9 +61,11 @@ def test_a_node_behind_a_jump_host(fleet: Callable[..., Fleet], server: Server, 
         assert opened.each(lambda host: host.run("echo $SSH_CONNECTION | cut -d' ' -f4").stdout) == dict.fromkeys(
             ("sw1", "sw2"), f"{server.port}\n"
         )
-        assert (tmp_path / "log").read_text().count("Accepted publickey") == 2, "by way of the jump host"
+        assert (tmp_path / "log").read_text().count("Accepted publickey") == 2, (
+            "both logins passed through the jump host"
+        )
         cluster = Cluster("lab")
-        assert cluster.nodes == [host.node for host in opened], "the inventory keeps it"
+        assert cluster.nodes == [host.node for host in opened], "the inventory stores the jump host"
         assert cluster.pinned().count(before.key) == 1
         typed = subprocess.run(
             ["ssh", "-F", str(cluster.ssh_config), "sw2", "echo typed"], capture_output=True, text=True, timeout=120
@@ -84,7 +86,7 @@ def test_a_node_behind_a_jump_host(fleet: Callable[..., Fleet], server: Server, 
         fleet("sw1", jump=jump)["sw1"].run("true")
 
 
-def test_a_failing_command(fleet: Callable[..., Fleet]) -> None:
+def test_a_failed_command_is_reported_with_secrets_masked(fleet: Callable[..., Fleet]) -> None:
     register("s3cr3t-value")
     host = fleet()["sw1"]
     with raises(Code.COMMAND_FAILED, "sw1") as caught:
@@ -96,7 +98,7 @@ def test_a_failing_command(fleet: Callable[..., Fleet]) -> None:
     assert "swarmbook ssh sw1" in message
 
 
-def test_every_command_is_recorded_but_polls(fleet: Callable[..., Fleet]) -> None:
+def test_every_command_except_polls_is_recorded(fleet: Callable[..., Fleet]) -> None:
     opened = fleet()
     transcript = opened["sw1"]._transcript
     opened["sw1"].run("true")
@@ -105,18 +107,18 @@ def test_every_command_is_recorded_but_polls(fleet: Callable[..., Fleet]) -> Non
     assert [(c.host, c.text, c.exit) for c in transcript.since(0)] == [("sw1", "true", 0), ("sw1", "false", 1)]
 
 
-def test_a_time_out_ends_the_command_over_there(fleet: Callable[..., Fleet], tmp_path: Path) -> None:
+def test_a_timeout_kills_the_remote_command(fleet: Callable[..., Fleet], tmp_path: Path) -> None:
     host = fleet()["sw1"]
-    mark = f"600.{secrets.randbelow(10**12):012}"  # in the command line of the shell and of what it starts
+    mark = f"600.{secrets.randbelow(10**12):012}"  # identifies the shell and its child in the process list
     with raises(Code.COMMAND_TIMED_OUT, "sw1", "0.3 s"):
         host.run(f"sleep {mark}; touch {tmp_path}/went-on", timeout_s=0.3)
-    until(lambda: not running(mark), why=f"it goes on over there: {running(mark)}")
+    until(lambda: not running(mark), why=f"the remote command is still running: {running(mark)}")
     assert not (tmp_path / "went-on").exists()
     assert host.run("echo again").stdout == "again\n"
 
 
-def test_a_command_that_prints_without_end_is_cut_off(fleet: Callable[..., Fleet]) -> None:
-    """Seen: 650 MiB in 8 s, all of it kept."""
+def test_unlimited_output_is_cut_off(fleet: Callable[..., Fleet]) -> None:
+    """Without the limit, 650 MiB were buffered in 8 s."""
     host = fleet()["sw1"]
     for flood in ("yes", "yes >&2", "yes & yes >&2"):
         with raises(Code.OUTPUT_TOO_LONG, "sw1", "exceeded the output limit") as caught:
@@ -125,25 +127,25 @@ def test_a_command_that_prints_without_end_is_cut_off(fleet: Callable[..., Fleet
     assert host.run("echo again").stdout == "again\n"
 
 
-def test_a_deadline_counts_while_bytes_flow(fleet: Callable[..., Fleet]) -> None:
-    """A host may ignore our `timeout`: over there, it is only a word."""
+def test_the_deadline_applies_while_output_keeps_arriving(fleet: Callable[..., Fleet]) -> None:
+    """A host may ignore the remote `timeout` command."""
     connection = fleet()["sw1"].connection()
     began = time.monotonic()
     with pytest.raises(TimeoutError):
         execute(connection.transport.open_session(), "while :; do echo x; sleep 0.05; done", 1, 1 << 20)
-    assert time.monotonic() - began < 30, "silence of a second was never waited for"
+    assert time.monotonic() - began < 30, "the deadline did not stop the command"
 
 
-def test_what_a_host_prints_is_plain(fleet: Callable[..., Fleet]) -> None:
-    said = fleet()["sw1"].run(
+def test_terminal_escape_sequences_in_output_are_neutralized(fleet: Callable[..., Fleet]) -> None:
+    output = fleet()["sw1"].run(
         r"printf '\033]52;c;aWQ=\007\033[2J\033[31mred\033[0m\r\n\rx\233'; printf '\302\2332J\342\200\256' >&2"
     )
-    assert said.stdout == r"\x1b]52;c;aWQ=\x07\x1b[2Jred" + "\n" + r"\rx" + "\ufffd"
-    assert said.stderr == r"\x9b2J\u202e"
+    assert output.stdout == r"\x1b]52;c;aWQ=\x07\x1b[2Jred" + "\n" + r"\rx" + "\ufffd"
+    assert output.stderr == r"\x9b2J\u202e"
 
 
 def running(mark: str) -> list[bytes]:
-    """The command lines of this computer's processes with a mark in them."""
+    """The command lines of this computer's processes that contain a marker."""
     found = []
     for folder in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
@@ -152,7 +154,7 @@ def running(mark: str) -> list[bytes]:
 
 
 def until(what: Callable[[], object], why: str) -> None:
-    """Wait for something to become true; the bound is for what hangs, not for what is slow."""
+    """Wait for a condition. The timeout is generous, and only catches hangs."""
     limit = time.monotonic() + 120
     while not what():
         assert time.monotonic() < limit, why
@@ -161,8 +163,8 @@ def until(what: Callable[[], object], why: str) -> None:
 
 @pytest.mark.parametrize("signal", ["KILL", "TERM", "INT"])
 @pytest.mark.parametrize("check", [True, False])
-def test_a_killed_command_has_given_no_answer(fleet: Callable[..., Fleet], signal: str, check: bool) -> None:
-    """Seen under fire: a killed `docker ps` was taken for a node without containers."""
+def test_a_killed_command_is_an_error_even_without_check(fleet: Callable[..., Fleet], signal: str, check: bool) -> None:
+    """In a stress test, a killed `docker ps` was mistaken for a node without containers."""
     host = fleet()["sw1"]
     with raises(Code.COMMAND_KILLED, "sw1"):
         host.run(f"echo half an answer; kill -{signal} $PPID; exec sleep 5 >/dev/null 2>&1", check=check)
@@ -170,21 +172,21 @@ def test_a_killed_command_has_given_no_answer(fleet: Callable[..., Fleet], signa
 
 
 @pytest.mark.parametrize("code", [130, 137, 143])
-def test_what_a_shell_says_of_a_killed_command_is_no_answer_either(fleet: Callable[..., Fleet], code: int) -> None:
-    """A busy machine has timeout(1) end with this, and not by the signal itself, in one of three cases."""
+def test_a_signal_exit_code_counts_as_a_killed_command(fleet: Callable[..., Fleet], code: int) -> None:
+    """On a busy machine, timeout(1) exits with this code instead of the signal in a third of the cases."""
     with raises(Code.COMMAND_KILLED, "sw1"):
         fleet()["sw1"].run(f"echo half an answer; exit {code}", check=False)
 
 
-def test_a_connection_that_ends_with_the_command_has_given_no_answer(fleet: Callable[..., Fleet]) -> None:
+def test_a_connection_lost_during_a_command_is_an_error(fleet: Callable[..., Fleet]) -> None:
     host = fleet()["sw1"]
     with raises(Code.CONNECTION_BROKE, "sw1"):
-        # Its parent's parent: the process that sshd keeps for this connection.
+        # Kill the grandparent, which is sshd's process for this connection.
         host.run("kill -KILL $(ps -o ppid= -p $PPID)", check=False)
     assert host.run("echo again").stdout == "again\n"
 
 
-def test_put(fleet: Callable[..., Fleet], tmp_path: Path) -> None:
+def test_put_writes_the_content_and_mode(fleet: Callable[..., Fleet], tmp_path: Path) -> None:
     host = fleet()["sw1"]
     target = tmp_path / "new folder" / "it's a file"
     host.put(str(target), "grüße\n", mode=0o600)
@@ -197,7 +199,7 @@ def test_put(fleet: Callable[..., Fleet], tmp_path: Path) -> None:
     assert "grüße" not in str(host._transcript.since(0))
 
 
-def test_a_large_file_is_sent_piece_by_piece(
+def test_a_large_file_is_sent_in_chunks(
     fleet: Callable[..., Fleet], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     source = tmp_path / "dump"
@@ -213,7 +215,7 @@ def test_a_large_file_is_sent_piece_by_piece(
     assert filecmp.cmp(source, tmp_path / "there", shallow=False)
 
 
-def test_a_command_is_given_the_patience_of_its_host(fleet: Callable[..., Fleet]) -> None:
+def test_a_command_uses_the_hosts_default_timeout(fleet: Callable[..., Fleet]) -> None:
     host = fleet()["sw1"]
     host.patience_s = 0.5
     with raises(Code.COMMAND_TIMED_OUT, "0.5 s", "wait_timeout"):
@@ -221,10 +223,10 @@ def test_a_command_is_given_the_patience_of_its_host(fleet: Callable[..., Fleet]
     assert host.run("sleep 0.6; echo ran", timeout_s=20).stdout == "ran\n"
 
 
-def test_a_file_that_does_not_arrive_whole_replaces_nothing(
+def test_a_truncated_upload_does_not_replace_the_file(
     fleet: Callable[..., Fleet], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A connection that breaks is an end of file over there."""
+    """A lost connection looks like end of file on the node."""
     host, target = fleet()["sw1"], tmp_path / "settings"
     target.write_text("before")
     cut = hosts.execute
@@ -235,9 +237,7 @@ def test_a_file_that_does_not_arrive_whole_replaces_nothing(
     assert target.read_text() == "before" and not (tmp_path / "settings.new").exists()
 
 
-def test_what_lies_at_the_name_that_is_written_to_first_is_not_followed(
-    fleet: Callable[..., Fleet], tmp_path: Path
-) -> None:
+def test_put_does_not_follow_a_symlink_at_the_temporary_name(fleet: Callable[..., Fleet], tmp_path: Path) -> None:
     elsewhere = tmp_path / "elsewhere"
     elsewhere.write_text("someone's")
     (tmp_path / "target.new").symlink_to(elsewhere)
@@ -245,7 +245,7 @@ def test_what_lies_at_the_name_that_is_written_to_first_is_not_followed(
     assert elsewhere.read_text() == "someone's" and (tmp_path / "target").read_text() == "ours"
 
 
-def test_forward(fleet: Callable[..., Fleet]) -> None:
+def test_forward_relays_data_until_the_context_exits(fleet: Callable[..., Fleet]) -> None:
     host = fleet()["sw1"]
     with socket.create_server(("127.0.0.1", 0)) as far:
 
@@ -272,7 +272,7 @@ def test_forward(fleet: Callable[..., Fleet]) -> None:
             pass
 
 
-def test_a_forward_to_nobody_is_a_closed_connection(fleet: Callable[..., Fleet]) -> None:
+def test_a_forward_to_a_closed_port_closes_the_connection(fleet: Callable[..., Fleet]) -> None:
     host = fleet()["sw1"]
     with (
         host.forward("127.0.0.1", free_port()) as port,
@@ -281,7 +281,7 @@ def test_a_forward_to_nobody_is_a_closed_connection(fleet: Callable[..., Fleet])
         assert near.recv(1) == b""
 
 
-def test_another_host_key(fleet: Callable[..., Fleet], tmp_path: Path, server: Server) -> None:
+def test_a_changed_host_key_is_refused(fleet: Callable[..., Fleet], tmp_path: Path, server: Server) -> None:
     other = host_key(tmp_path)
     with raises(Code.HOST_KEY_CHANGED, "sw1") as caught:
         fleet(host_key=other)["sw1"].run("true")
@@ -290,7 +290,7 @@ def test_another_host_key(fleet: Callable[..., Fleet], tmp_path: Path, server: S
     assert "verify which machine is" in str(caught.value)
 
 
-def test_no_pinned_host_key(fleet: Callable[..., Fleet]) -> None:
+def test_a_host_without_a_pinned_key_is_refused(fleet: Callable[..., Fleet]) -> None:
     opened = fleet()
     Cluster("lab").known_hosts.write_text("")
     with raises(Code.HOST_KEY_NOT_PINNED):
@@ -300,8 +300,8 @@ def test_no_pinned_host_key(fleet: Callable[..., Fleet]) -> None:
         opened["sw1"].run("true")
 
 
-def test_only_the_pins_of_its_own_address_are_read(fleet: Callable[..., Fleet], server: Server) -> None:
-    """A hundred hosts have a hundred lines, of which each login needs one; it may be hashed, as by ssh-keygen -H."""
+def test_only_the_pins_for_the_hosts_address_are_read(fleet: Callable[..., Fleet], server: Server) -> None:
+    """Each login needs one line of a large file, and that line may be hashed by ssh-keygen -H."""
     host, known = fleet()["sw1"], Cluster("lab").known_hosts
     own, another = f"[127.0.0.1]:{server.port}", "[127.0.0.1]:1"
     for pins in (f"{another} ssh-ed25519 bm8ga2V5\n{own} {server.key}\n", f"{HostKeys.hash_host(own)} {server.key}\n"):
@@ -313,14 +313,14 @@ def test_only_the_pins_of_its_own_address_are_read(fleet: Callable[..., Fleet], 
         host.run("true")
 
 
-def test_the_operators_settings_for_fabric_do_not_count(fleet: Callable[..., Fleet], operator: Path) -> None:
+def test_the_operators_fabric_settings_are_ignored(fleet: Callable[..., Fleet], operator: Path) -> None:
     (operator.parent / ".fabric.yaml").write_text(
         "gateway: nowhere.example.com\nconnect_kwargs: {key_filename: /none}\n"
     )
     assert fleet()["sw1"].run("echo in").stdout == "in\n"
 
 
-def test_another_user_key(fleet: Callable[..., Fleet], server: Server) -> None:
+def test_a_rejected_key_is_reported(fleet: Callable[..., Fleet], server: Server) -> None:
     opened = fleet()
     server.authorized.write_text("")
     with raises(Code.LOGIN_REFUSED) as caught:
@@ -330,7 +330,7 @@ def test_another_user_key(fleet: Callable[..., Fleet], server: Server) -> None:
 
 @pytest.fixture
 def operator(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The operator's own folder for SSH, with a key in it that the cluster knows nothing of."""
+    """The operator's ~/.ssh, with a key that is not the cluster's."""
     folder = tmp_path / "operator" / ".ssh"
     folder.mkdir(parents=True, mode=0o700)
     monkeypatch.setenv("HOME", str(folder.parent))
@@ -339,14 +339,14 @@ def operator(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def only_the_operator_may_log_in(opened: Fleet, server: Server, operator: Path) -> None:
-    """The node would let the operator's key in, so who is refused did not offer it."""
+def assert_operator_key_is_not_offered(opened: Fleet, server: Server, operator: Path) -> None:
+    """Authorize only the operator's key. A refused login then shows that the key was not offered."""
     server.authorized.write_text((operator / "id_ed25519.pub").read_text())
     with raises(Code.LOGIN_REFUSED, "sw1"):
         opened["sw1"].run("true")
 
 
-def test_the_operators_own_settings_are_left_alone(fleet: Callable[..., Fleet], operator: Path) -> None:
+def test_the_operators_ssh_config_is_ignored(fleet: Callable[..., Fleet], operator: Path) -> None:
     (operator / "config").write_text(
         f"Host *\n  Port 1\n  User stranger\n  ProxyCommand touch {operator}/was-used; false\n"
     )
@@ -354,11 +354,11 @@ def test_the_operators_own_settings_are_left_alone(fleet: Callable[..., Fleet], 
     assert not (operator / "was-used").exists()
 
 
-def test_the_operators_own_keys_are_left_alone(fleet: Callable[..., Fleet], server: Server, operator: Path) -> None:
-    only_the_operator_may_log_in(fleet(), server, operator)
+def test_the_operators_keys_are_not_offered(fleet: Callable[..., Fleet], server: Server, operator: Path) -> None:
+    assert_operator_key_is_not_offered(fleet(), server, operator)
 
 
-def test_the_operators_agent_is_left_alone(
+def test_the_operators_agent_is_not_used(
     fleet: Callable[..., Fleet], server: Server, operator: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with tempfile.TemporaryDirectory() as short:  # the path of a socket may have 107 characters
@@ -369,37 +369,37 @@ def test_the_operators_agent_is_left_alone(
             monkeypatch.setenv("SSH_AUTH_SOCK", socket_file)
             subprocess.run(["ssh-add", "-q", str(operator / "id_ed25519")], check=True, capture_output=True)
             (operator / "id_ed25519").unlink()
-            only_the_operator_may_log_in(fleet(), server, operator)
+            assert_operator_key_is_not_offered(fleet(), server, operator)
         finally:
             agent.terminate()
             agent.wait(60)
 
 
-def test_no_user_key(fleet: Callable[..., Fleet]) -> None:
+def test_a_missing_cluster_key_is_reported(fleet: Callable[..., Fleet]) -> None:
     opened = fleet()
     Cluster("lab").key_file.unlink()
     with raises(Code.KEY_GONE):
         opened["sw1"].run("true")
 
 
-def test_nobody_listens(fleet: Callable[..., Fleet]) -> None:
+def test_a_closed_port_is_reported_as_unreachable(fleet: Callable[..., Fleet]) -> None:
     with raises(Code.HOST_UNREACHABLE, "sw1") as caught:
         fleet(port=free_port())["sw1"].run("true")
     assert "swarmbook status PARAMS" in str(caught.value)
 
 
-def test_no_ssh_server(fleet: Callable[..., Fleet], monkeypatch: pytest.MonkeyPatch) -> None:
-    """Who listens and says nothing is waited for as long as a connection may take, and no longer."""
+def test_a_server_without_a_banner_times_out(fleet: Callable[..., Fleet], monkeypatch: pytest.MonkeyPatch) -> None:
+    """The connect, banner and authentication timeouts all apply."""
     import fabric
 
     given: list[dict[str, Any]] = []
     connect = fabric.Connection
 
-    def noted(*arguments: Any, **options: Any) -> Any:
+    def recording_connection(*arguments: Any, **options: Any) -> Any:
         given.append(options)
         return connect(*arguments, **options)
 
-    monkeypatch.setattr(fabric, "Connection", noted)
+    monkeypatch.setattr(fabric, "Connection", recording_connection)
     monkeypatch.setattr(hosts, "_CONNECT_S", 0.5)
     with socket.create_server(("127.0.0.1", 0)) as silent, raises(Code.HOST_UNREACHABLE):
         fleet(port=silent.getsockname()[1])["sw1"].run("true")
@@ -410,7 +410,7 @@ def test_no_ssh_server(fleet: Callable[..., Fleet], monkeypatch: pytest.MonkeyPa
     assert bounds == [0.5, 0.5, 0.5]
 
 
-def test_a_broken_connection_is_told_and_opened_anew(fleet: Callable[..., Fleet]) -> None:
+def test_a_lost_connection_is_reported_and_then_reopened(fleet: Callable[..., Fleet]) -> None:
     host = fleet()["sw1"]
     host.run("true")
     host.connection().transport.sock.shutdown(socket.SHUT_RDWR)  # as when a cable is pulled
@@ -419,7 +419,7 @@ def test_a_broken_connection_is_told_and_opened_anew(fleet: Callable[..., Fleet]
     assert host.run("echo back").stdout == "back\n"
 
 
-def test_a_fleet(fleet: Callable[..., Fleet]) -> None:
+def test_a_fleet_runs_on_all_hosts_and_names_each_failure(fleet: Callable[..., Fleet]) -> None:
     opened = fleet("sw1", "sw2", "sw3")
     assert len(opened) == 3
     assert opened.each(lambda host: host.run(f"echo {host.name}").stdout.strip()) == {
@@ -437,8 +437,10 @@ def test_a_fleet(fleet: Callable[..., Fleet]) -> None:
 # -- without a server --------------------------------------------------------------------------------------------------
 
 
-def test_login_is_by_the_nodes_user_and_by_the_jump_hosts(node: MakeNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Not by that of the person who runs this, as fabric would."""
+def test_logins_use_the_configured_users_of_the_node_and_the_jump_host(
+    node: MakeNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """fabric would default to the local user."""
     asked: list[tuple[str, str, int]] = []
 
     class Connection:
@@ -482,36 +484,36 @@ def test_fan_out_leaves_a_single_error_as_it_is() -> None:
 
 
 @pytest.mark.parametrize("at_once", [16, HOSTS_AT_ONCE])
-def test_fan_out_does_so_many_at_once_on_any_computer_and_keeps_the_order(at_once: int) -> None:
-    running, most, guard, full = 0, 0, threading.Lock(), threading.Barrier(at_once)
+def test_fan_out_limits_concurrency_and_keeps_the_order(at_once: int) -> None:
+    running, peak, guard, full = 0, 0, threading.Lock(), threading.Barrier(at_once)
 
     def work(number: int) -> int:
-        nonlocal running, most
+        nonlocal running, peak
         with guard:
             running += 1
-            most = max(most, running)
-        full.wait(60)  # goes on only when all of them have come
+            peak = max(peak, running)
+        full.wait(60)  # continues only when all workers have arrived
         with guard:
             running -= 1
         return number
 
     numbers = range(3 * at_once, 0, -1)
     assert list(fan_out(work, {str(n): n for n in numbers}, at_once).values()) == list(numbers)
-    assert most == at_once
+    assert peak == at_once
     assert fan_out(work, {}) == {}
 
 
-def test_fan_out_lets_foreign_errors_through() -> None:
+def test_fan_out_propagates_other_exceptions() -> None:
     with pytest.raises(ZeroDivisionError):
         fan_out(lambda n: 1 // n, {"a": 0, "b": 1})
 
 
-def test_fan_out_lets_the_first_of_several_foreign_errors_through() -> None:
+def test_fan_out_propagates_the_first_of_several_other_exceptions() -> None:
     with pytest.raises(ZeroDivisionError):
         fan_out(lambda n: 1 // n, {"a": 0, "b": 0})
 
 
-def test_a_host_that_is_left_out_is_closed_and_the_others_are_not(node: MakeNode) -> None:
+def test_leave_out_closes_only_the_removed_hosts(node: MakeNode) -> None:
     fleet = Fleet(Cluster("lab"), [node(name=name) for name in ("sw1", "sw2")], Transcript())
     closed: list[str] = []
     for host in fleet:
@@ -523,7 +525,7 @@ def test_a_host_that_is_left_out_is_closed_and_the_others_are_not(node: MakeNode
 
 
 def test_a_secret_is_masked_before_output_is_cut(node: MakeNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Cut first, and the end of a secret that lies across the cut is no longer known as one."""
+    """If the output were truncated first, a secret that spans the cut would not be recognized."""
     secret = "s3cr3t-" + "v" * 30
     register(secret)
     host = Host(node(), Cluster("lab"), Transcript())
@@ -534,21 +536,19 @@ def test_a_secret_is_masked_before_output_is_cut(node: MakeNode, monkeypatch: py
             type("T", (), {"open_session": lambda self, timeout: None})()
         ),
     )
-    said = f"{secret}{'x' * 1480}"
-    monkeypatch.setattr(hosts, "execute", lambda *_: Output(1, said, said))
+    text = f"{secret}{'x' * 1480}"
+    monkeypatch.setattr(hosts, "execute", lambda *_: Output(1, text, text))
     with pytest.raises(LoginRefused) as refused:
         host.run("false")
     assert "vvvvvv" not in str(refused.value)
-    monkeypatch.setattr(hosts.Frame, "own", lambda self, output: (hosts.Stage.ROOT, Output(1, "", said)))
+    monkeypatch.setattr(hosts.Frame, "own", lambda self, output: (hosts.Stage.ROOT, Output(1, "", text)))
     with pytest.raises(CommandFailed) as caught:
         host.run("false")
     assert "vvvvvv" not in str(caught.value)
     assert "vvvvvv" not in str(host._transcript.since(0))
 
 
-def test_a_long_secret_at_the_head_of_a_command_is_masked_before_it_is_cut(
-    node: MakeNode, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_secret_in_a_command_is_masked_before_truncation(node: MakeNode, monkeypatch: pytest.MonkeyPatch) -> None:
     register("s3cr3t-value")
     host = Host(node(), Cluster("lab"), Transcript())
 
@@ -561,7 +561,7 @@ def test_a_long_secret_at_the_head_of_a_command_is_masked_before_it_is_cut(
     assert "s3cr" not in str(caught.value)
 
 
-def test_a_key_is_made_once(tmp_path: Path) -> None:
+def test_generate_key_keeps_an_existing_key(tmp_path: Path) -> None:
     import paramiko
 
     path = tmp_path / "id_ed25519"
@@ -574,13 +574,13 @@ def test_a_key_is_made_once(tmp_path: Path) -> None:
     assert loaded.asbytes() == base64.b64decode(body)
 
 
-def test_no_more_wait_at_a_server_s_door_than_it_lets_stand_there(fleet: Callable[..., Fleet], tmp_path: Path) -> None:
-    """A jump host has as many connections as there are nodes behind it; this one turns away every tenth that has not logged in."""
+def test_concurrent_logins_stay_below_the_servers_max_startups(fleet: Callable[..., Fleet], tmp_path: Path) -> None:
+    """A jump host gets one connection per node. This server drops the tenth unauthenticated connection."""
     narrow = Server(tmp_path, MaxStartups="10:100:10")
     try:
         many = fleet(*(f"sw{number}" for number in range(1, 25)), port=narrow.port, host_key=narrow.key)
         narrow.authorized.write_text(Cluster("lab").key_file.with_suffix(".pub").read_text())
-        said = many.each(lambda host: host.run(sh("echo @{name}", name=host.name)).stdout.strip())
-        assert said == {name: name for name in many.hosts}
+        output = many.each(lambda host: host.run(sh("echo @{name}", name=host.name)).stdout.strip())
+        assert output == {name: name for name in many.hosts}
     finally:
         narrow.stop()

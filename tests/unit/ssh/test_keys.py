@@ -1,4 +1,4 @@
-"""Keys that are taken, fingerprints, and a host key asked of a real SSH server."""
+"""Importing keys, computing fingerprints, and fetching a host key from a real SSH server."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
 
-def made(path: Path, kind: str, passphrase: str = "", form: str = "RFC4716") -> Path:
+def create_key(path: Path, kind: str, passphrase: str = "", form: str = "RFC4716") -> Path:
     subprocess.run(
         ["ssh-keygen", "-q", "-t", kind, "-N", passphrase, "-C", "me", "-f", str(path), "-m", form], check=True
     )
@@ -31,24 +31,24 @@ def made(path: Path, kind: str, passphrase: str = "", form: str = "RFC4716") -> 
 
 
 @pytest.mark.parametrize(("kind", "form"), [("ed25519", "RFC4716"), ("rsa", "PEM"), ("ecdsa", "PEM")])
-def test_a_key_that_is_taken(tmp_path: Path, kind: str, form: str) -> None:
-    source, target = made(tmp_path / "mine", kind, form=form), tmp_path / "id_ed25519"
+def test_an_imported_key_is_readable_by_openssh(tmp_path: Path, kind: str, form: str) -> None:
+    source, target = create_key(tmp_path / "mine", kind, form=form), tmp_path / "id_ed25519"
     keys.take_key(source, target, "swarmbook-lab")
     public = target.with_suffix(".pub").read_text()
     assert keys.same_key(public, source.with_suffix(".pub").read_text()) and public.endswith(" swarmbook-lab\n")
     assert target.stat().st_mode & 0o077 == 0
     shown = subprocess.run(["ssh-keygen", "-y", "-f", str(target)], capture_output=True, text=True, check=True).stdout
-    assert keys.same_key(shown, public), "OpenSSH reads what was written"
+    assert keys.same_key(shown, public), "OpenSSH must be able to read the imported key"
     listed = subprocess.run(
         ["ssh-keygen", "-E", "md5", "-lf", str(target)], capture_output=True, text=True, check=True
     ).stdout
     assert f"MD5:{keys.fingerprint(public)} " in listed
 
 
-def test_keys_that_cannot_be_taken(tmp_path: Path) -> None:
+def test_unusable_keys_are_refused_without_being_quoted(tmp_path: Path) -> None:
     locked, public = (
-        made(tmp_path / "locked", "ed25519", "secret words"),
-        made(tmp_path / "open", "ed25519").with_suffix(".pub"),
+        create_key(tmp_path / "locked", "ed25519", "secret words"),
+        create_key(tmp_path / "open", "ed25519").with_suffix(".pub"),
     )
     (tmp_path / "noise").write_text("not a key, but a password perhaps")
     for path in (locked, public, tmp_path / "noise"):
@@ -59,8 +59,12 @@ def test_keys_that_cannot_be_taken(tmp_path: Path) -> None:
         keys.read_private(tmp_path / "absent")
 
 
-def test_the_step_takes_the_key_that_is_named(tmp_path: Path, home: Path) -> None:
-    mine, other, cluster = made(tmp_path / "mine", "ed25519"), made(tmp_path / "other", "ed25519"), Cluster("lab", home)
+def test_the_key_step_imports_the_configured_key_once(tmp_path: Path, home: Path) -> None:
+    mine, other, cluster = (
+        create_key(tmp_path / "mine", "ed25519"),
+        create_key(tmp_path / "other", "ed25519"),
+        Cluster("lab", home),
+    )
 
     def step(path: Path | str) -> list[str]:
         return [
@@ -85,7 +89,7 @@ def listener() -> Iterator[socket.socket]:
         yield listener
 
 
-def test_the_host_key_of_a_real_server(listener: socket.socket) -> None:
+def test_scan_host_key_does_not_log_in(listener: socket.socket) -> None:
     key = paramiko.RSAKey.generate(2048)
     logins: list[str] = []
 
@@ -107,10 +111,10 @@ def test_the_host_key_of_a_real_server(listener: socket.socket) -> None:
     shown = keys.scan_host_key(Endpoint("127.0.0.1", listener.getsockname()[1]))
     thread.join(15)
     assert shown == f"ssh-rsa {key.get_base64()}"
-    assert logins == [], "asked for the key without logging in"
+    assert logins == [], "the scan must not log in"
 
 
-def test_who_shows_no_host_key(listener: socket.socket) -> None:
+def test_scan_host_key_reports_a_non_ssh_server_and_a_closed_port(listener: socket.socket) -> None:
     def other() -> None:
         connection, _ = listener.accept()
         with connection:
@@ -128,7 +132,7 @@ def test_who_shows_no_host_key(listener: socket.socket) -> None:
 
 
 @pytest.mark.parametrize(
-    ("says", "for_now"),
+    ("greeting", "temporary"),
     [
         (b"", True),
         (b"Not allowed at this time\r\n", True),
@@ -136,19 +140,19 @@ def test_who_shows_no_host_key(listener: socket.socket) -> None:
         (b"HTTP/1.1 400 Bad Request\r\n\r\n" * 100, False),
     ],
 )
-def test_a_server_that_closes_before_it_greets_is_there_and_not_ready(says: bytes, for_now: bool) -> None:
-    """So does an sshd that starts, and one that has had too many failures from here; another kind of server says something."""
+def test_a_close_before_the_banner_means_not_ready_yet(greeting: bytes, temporary: bool) -> None:
+    """sshd does this while starting, or after too many failures from this address. Other servers send text first."""
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def close() -> None:
             taken, _ = server.accept()
             with taken:
-                taken.sendall(says)
+                taken.sendall(greeting)
 
         thread = threading.Thread(target=close)
         thread.start()
         with pytest.raises(HostUnreachable) as caught:
             keys.scan_host_key(Endpoint("127.0.0.1", server.getsockname()[1]), 60)
         thread.join(60)
-    assert (caught.value.code is Code.LOGIN_NOT_YET) is for_now, caught.value
-    assert not for_now or "PerSourcePenalties" in str(caught.value)
+    assert (caught.value.code is Code.LOGIN_NOT_YET) is temporary, caught.value
+    assert not temporary or "PerSourcePenalties" in str(caught.value)

@@ -1,4 +1,4 @@
-"""One holder at a time on a node, gone with its session; through a real sshd."""
+"""A node's lease has one holder at a time, and ends with its session. Tested against a real sshd."""
 
 from __future__ import annotations
 
@@ -46,30 +46,30 @@ def take(
         each.release()
 
 
-def free_again(take: Callable[..., Lease]) -> Lease:
-    def look() -> tuple[bool, Lease]:
+def acquire_when_free(take: Callable[..., Lease]) -> Lease:
+    def try_acquire() -> tuple[bool, Lease]:
         found = take("another")
         return found.holder is None, found
 
-    return wait_for("the lease is free", look, timeout_s=30)
+    return wait_for("the lease is free", try_acquire, timeout_s=30)
 
 
-def test_one_at_a_time(take: Callable[..., Lease]) -> None:
+def test_a_lease_has_one_holder_at_a_time(take: Callable[..., Lease]) -> None:
     first = take("me@laptop: 07: Galera, since noon")
     assert first.holder is None
     assert take("another").holder == "me@laptop: 07: Galera, since noon"
-    assert take("another", cluster="other").holder is None, "each cluster has its own"
+    assert take("another", cluster="other").holder is None, "each cluster has its own lease"
     first.release()
-    assert free_again(take).holder is None
+    assert acquire_when_free(take).holder is None
 
 
-def test_a_holder_whose_session_ends_holds_nothing(take: Callable[..., Lease]) -> None:
+def test_a_lease_is_released_when_its_session_ends(take: Callable[..., Lease]) -> None:
     first = take("killed")
-    first._channel.get_transport().close()  # as when its process is killed: no one says goodbye
-    assert free_again(take).holder is None
+    first._channel.get_transport().close()  # as when the process is killed
+    assert acquire_when_free(take).holder is None
 
 
-def test_a_run_of_the_same_folder_is_lost(take: Callable[..., Lease]) -> None:
+def test_a_holder_from_the_same_folder_is_marked_as_lost(take: Callable[..., Lease]) -> None:
     first = take("me", folder="a1b2")
     assert (first.holder, first.lost) == (None, False)
     again = take("me again", folder="a1b2")
@@ -83,13 +83,13 @@ def test_a_run_of_the_same_folder_is_lost(take: Callable[..., Lease]) -> None:
     assert not take("another nameless").lost
 
 
-def test_a_holder_that_falls_silent_holds_nothing(take: Callable[..., Lease], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_lease_expires_without_heartbeats(take: Callable[..., Lease], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(lease, "_HEARTBEAT_S", 3600)
     take("a laptop that was closed", silence_s=1)
-    assert free_again(take).holder is None
+    assert acquire_when_free(take).holder is None
 
 
-def test_a_holder_that_beats_keeps_it(take: Callable[..., Lease], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_heartbeats_keep_a_lease(take: Callable[..., Lease], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(lease, "_HEARTBEAT_S", 0.2)
     first = take("at work", silence_s=1)
     with pytest.raises(WaitTimeout, match="the lease is free"):
@@ -97,15 +97,15 @@ def test_a_holder_that_beats_keeps_it(take: Callable[..., Lease], monkeypatch: p
     first.release()
 
 
-def test_what_was_given_back_is_free_at_once(take: Callable[..., Lease]) -> None:
-    """The next step of the same run asks a moment later."""
+def test_a_released_lease_is_free_immediately(take: Callable[..., Lease]) -> None:
+    """The next step of the same run acquires it immediately."""
     for _ in range(10):
         held = take("a step")
         assert held.holder is None
         held.release()
 
 
-def test_a_node_that_allows_no_further_session_is_named(tmp_path: Path, node: MakeNode) -> None:
+def test_a_refused_session_is_reported(tmp_path: Path, node: MakeNode) -> None:
     (tmp_path / "sshd").mkdir()
     server = Server(tmp_path / "sshd", MaxSessions=0)
     cluster = Cluster("lab")
@@ -122,43 +122,43 @@ def test_a_node_that_allows_no_further_session_is_named(tmp_path: Path, node: Ma
         server.stop()
 
 
-def test_what_a_node_says_instead_of_an_answer(take: Callable[..., Lease], tmp_path: Path) -> None:
-    (tmp_path / "swarmbook-lab.lease").mkdir()  # nothing can be locked there
+def test_an_unexpected_lease_response_is_reported(take: Callable[..., Lease], tmp_path: Path) -> None:
+    (tmp_path / "swarmbook-lab.lease").mkdir()  # makes the lock file unusable
     with pytest.raises(HostUnreachable, match="cannot check whether another run holds the lock"):
         take("me")
 
 
-def a_book(fleet: Fleet, cluster: Cluster) -> Book:
+def fake_book(fleet: Fleet, cluster: Cluster) -> Book:
     return cast("Book", SimpleNamespace(asked=list(fleet), cluster=cluster))
 
 
-def test_a_run_that_lost_a_node_is_waited_for_by_the_next_one_from_its_folder(
+def test_a_run_waits_for_a_stale_lease_from_its_own_folder(
     take: Callable[..., Lease], fleet: Callable[..., Fleet]
 ) -> None:
     hosts, cluster = fleet(), Cluster("lab")
     lost = take("me: 03: wall", folder=held._folder(cluster))
     threading.Timer(0.7, lost._channel.get_transport().close).start()
-    with held.leased(a_book(hosts, cluster), "03"):
+    with held.leased(fake_book(hosts, cluster), "03"):
         assert take("another").holder is not None
-    assert free_again(take).holder is None
+    assert acquire_when_free(take).holder is None
 
 
-def test_a_run_of_another_copy_is_not_waited_for(
+def test_a_lease_from_another_copy_fails_immediately(
     take: Callable[..., Lease], fleet: Callable[..., Fleet], tmp_path: Path
 ) -> None:
     here, copy = Cluster("lab"), Cluster("lab", tmp_path / "copy")
     copy.folder.mkdir(parents=True)
     take("me@laptop: 07", folder=held._folder(copy))
-    with raises(Code.LOCK_HELD, "sw1", "me@laptop: 07"), held.leased(a_book(fleet(), here), "03"):
+    with raises(Code.LOCK_HELD, "sw1", "me@laptop: 07"), held.leased(fake_book(fleet(), here), "03"):
         pass
 
 
-def test_a_lost_run_that_no_node_notices_ends_in_an_error(
+def test_waiting_for_a_stale_lease_times_out(
     take: Callable[..., Lease], fleet: Callable[..., Fleet], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     hosts, cluster = fleet(), Cluster("lab")
     monkeypatch.setattr(held, "SILENCE_S", 0.3)
     monkeypatch.setattr(held, "_MARGIN_S", 0)
     take("me: 03: wall", folder=held._folder(cluster))
-    with raises(Code.LOCK_HELD, "sw1", "me: 03: wall"), held.leased(a_book(hosts, cluster), "03"):
+    with raises(Code.LOCK_HELD, "sw1", "me: 03: wall"), held.leased(fake_book(hosts, cluster), "03"):
         pass

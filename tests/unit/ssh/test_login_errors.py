@@ -1,4 +1,4 @@
-"""Logins as people have them: shells of every kind, noise, and everyone who turns someone away; through a real sshd."""
+"""Logins through a real sshd: different shells, login noise, and every kind of refusal."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ END = Endpoint("192.0.2.7", 22)
 
 @pytest.fixture
 def login(tmp_path: Path, node: Callable[..., Node], server: Server) -> Iterator[Callable[..., Host]]:
-    """Logs in to an sshd with settings of its own; `shell` stands for the login shell of the user."""
+    """Log in to an sshd with custom settings. `shell` is a script that replaces the user's login shell."""
     servers: list[Server] = []
     opened: list[Host] = []
 
@@ -67,12 +67,12 @@ def login(tmp_path: Path, node: Callable[..., Node], server: Server) -> Iterator
 
 # -- shells and noise ------------------------------------------------------------------------------------------------------
 
-#: Everything that a shell may take for more than a text; and longer than one word of a command line may be.
+#: Every character that a shell might interpret.
 AWKWARD = 'it\'s "$HOME" `id` \\ \\\\ ! !! ~ * ? [a] {b} <c> (d) | & ; # %s ^ \t é 漢\nsecond line\n'
 
 
 @pytest.mark.parametrize("shell", ["sh", "bash", "tcsh", "fish"])
-def test_every_login_shell_runs_what_it_is_given(login: Callable[..., Host], shell: str, tmp_path: Path) -> None:
+def test_commands_work_under_every_login_shell(login: Callable[..., Host], shell: str, tmp_path: Path) -> None:
     found = shutil.which(shell)
     if found is None:
         pytest.skip(f"no {shell} on this computer (apt-get install {shell})")
@@ -85,12 +85,12 @@ def test_every_login_shell_runs_what_it_is_given(login: Callable[..., Host], she
     assert host.ask(Probe(sh("echo one | as said"), lambda facts: facts["said"])) == ["one"]
 
 
-def test_a_script_longer_than_a_command_line_may_be(login: Callable[..., Host]) -> None:
+def test_a_script_may_exceed_the_command_line_limit(login: Callable[..., Host]) -> None:
     text = "y" * 300_000
     assert login().run(sh(": @{text}; echo ran", text=text)).stdout == "ran\n"
 
 
-#: What an `echo` in .bashrc does, and a trap in it at the end.
+#: Imitates a .bashrc that prints text at login and at exit.
 NOISY = """echo '*** Welcome to g1 ***'; printf 'without an end'; printf 'as root\\n facts\\n' >&2
 bash -c "$SSH_ORIGINAL_COMMAND"
 code=$?
@@ -98,10 +98,14 @@ echo good-bye; echo bye >&2
 exit $code"""
 
 
-def test_noise_of_a_login_does_no_harm(login: Callable[..., Host], tmp_path: Path) -> None:
+def test_login_noise_is_removed_from_the_output(login: Callable[..., Host], tmp_path: Path) -> None:
     host = login(NOISY)
-    done = host.run("echo out; echo err >&2; exit 3", check=False)
-    assert (done.exit, done.stdout) == (3, "out\n") and done.stderr.startswith("err\n") and "as root" not in done.stderr
+    result = host.run("echo out; echo err >&2; exit 3", check=False)
+    assert (
+        (result.exit, result.stdout) == (3, "out\n")
+        and result.stderr.startswith("err\n")
+        and "as root" not in result.stderr
+    )
     assert host.run("printf 'no newline'").stdout == "no newline"
     assert host.run("true").stdout == ""
     assert host.ask(Probe(sh("hostname | as name"), lambda facts: list(facts))) == ["name"]
@@ -109,7 +113,7 @@ def test_noise_of_a_login_does_no_harm(login: Callable[..., Host], tmp_path: Pat
     assert (tmp_path / "file").read_bytes() == b"\x00 whole \xff"
 
 
-def test_noise_before_a_lease_and_before_an_engine(
+def test_login_noise_is_skipped_for_leases_and_engine_tunnels(
     login: Callable[..., Host], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(lease, "_FOLDER", str(tmp_path))
@@ -135,11 +139,11 @@ def test_noise_before_a_lease_and_before_an_engine(
         with near, far:
             thread = threading.Thread(target=_forward_output, args=(Channel(*pieces), near, begins))
             thread.start()
-            said = b""
+            output = b""
             while data := far.recv(100):
-                said += data
+                output += data
             thread.join(60)
-        assert said == passed
+        assert output == passed
 
 
 @pytest.mark.parametrize(
@@ -154,17 +158,17 @@ def test_noise_before_a_lease_and_before_an_engine(
         ("m-in\nm-root\nm-root\nm-end\nm-end\n", "", Stage.ROOT, ("m-root\nm-end\n", "")),
     ],
 )
-def test_what_is_a_commands_own(out: str, err: str, stage: Stage, own: tuple[str, str]) -> None:
+def test_a_frame_extracts_the_commands_own_output(out: str, err: str, stage: Stage, own: tuple[str, str]) -> None:
     assert Frame("m").own(Output(1, out, err)) == (stage, Output(1, *own))
 
 
-def test_no_mark_is_used_twice() -> None:
+def test_frame_markers_are_unique() -> None:
     assert len({Frame().mark for _ in range(50)}) == 50
 
 
-# -- who turns someone away -----------------------------------------------------------------------------------------------
+# -- refused logins ----------------------------------------------------------------------------------------------------
 
-TURNED_AWAY = {
+REFUSED_LOGINS = {
     "a cloud image's root": (
         """echo 'Please login as the user "debian" rather than the user "root".'; sleep 0.1; exit 142""",
         ["requires a login as a user other than", "debian@127.0.0.1"],
@@ -180,9 +184,9 @@ TURNED_AWAY = {
 }
 
 
-@pytest.mark.parametrize(("shell", "words"), TURNED_AWAY.values(), ids=TURNED_AWAY)
+@pytest.mark.parametrize(("shell", "words"), REFUSED_LOGINS.values(), ids=REFUSED_LOGINS)
 @pytest.mark.parametrize("check", [True, False])
-def test_a_login_that_runs_nothing_of_ours(
+def test_a_login_that_cannot_run_commands_is_explained(
     login: Callable[..., Host], shell: str, words: list[str], check: bool
 ) -> None:
     with raises(Code.LOGIN_RUNS_NOTHING, "sw1", *words) as caught:
@@ -190,10 +194,10 @@ def test_a_login_that_runs_nothing_of_ours(
     assert isinstance(caught.value, LoginRefused) and "sudo" not in str(caught.value)
 
 
-def test_a_user_who_may_not_become_root() -> None:
-    marked = Frame("m")
-    stage, said = marked.own(Output(1, "welcome\nm-in\n", "noise\nm-in\nsudo: a password is required\n"))
-    error = cannot_become_root("sw1", "deploy", END, said)
+def test_a_user_without_passwordless_sudo_is_explained() -> None:
+    frame = Frame("m")
+    stage, output = frame.own(Output(1, "welcome\nm-in\n", "noise\nm-in\nsudo: a password is required\n"))
+    error = cannot_become_root("sw1", "deploy", END, output)
     assert stage is Stage.NOT_ROOT and error.code is Code.SUDO_ASKS
     assert error.seen == "sudo: a password is required" and "visudo -f /etc/sudoers.d/deploy" in str(error)
 
@@ -206,23 +210,23 @@ def test_a_user_who_may_not_become_root() -> None:
         ("Your account has expired; please contact your administrator", Code.LOGIN_RUNS_NOTHING, "chage -E -1 deploy"),
     ],
 )
-def test_what_a_server_says_when_it_lets_nobody_in(banner: str, code: Code, words: str) -> None:
+def test_the_server_banner_selects_the_login_error(banner: str, code: Code, words: str) -> None:
     error = key_refused("sw1", "deploy", END, KeySequence("deploy", [Identity()], Path("/keys/id")), banner, "password")
     assert error.code is code and words in str(error) and banner.strip() in (error.seen or "")
     assert isinstance(error, LoginRefused) is (code is not Code.LOGIN_NOT_YET) and isinstance(error, HostUnreachable)
 
 
-def test_a_user_whom_sshd_does_not_let_in(login: Callable[..., Host]) -> None:
+def test_a_user_denied_by_sshd_is_explained(login: Callable[..., Host]) -> None:
     with raises(Code.LOGIN_REFUSED, "sw1", "sshd that allows this user"):
         login(DenyUsers=getpass.getuser()).run("true")
 
 
-def test_a_server_that_speaks_another_ssh(login: Callable[..., Host]) -> None:
+def test_no_common_algorithms_is_explained(login: Callable[..., Host]) -> None:
     with raises(Code.LOGIN_RUNS_NOTHING, "sw1", "no SSH algorithms in common", "KexAlgorithms"):
         login(KexAlgorithms="diffie-hellman-group18-sha512").run("true")
 
 
-def test_advice_quotes_what_was_said() -> None:
+def test_login_output_in_an_error_is_truncated() -> None:
     error = cannot_run_commands("sw1", "deploy", END, Output(1, "x" * 5000, ""))
     assert len(error.seen or "") <= 300
 
@@ -230,7 +234,7 @@ def test_advice_quotes_what_was_said() -> None:
 # -- forwarding and files --------------------------------------------------------------------------------------------------
 
 
-def test_a_server_that_forwards_nothing_is_told_from_a_port_where_nobody_listens(login: Callable[..., Host]) -> None:
+def test_prohibited_forwarding_is_distinguished_from_a_closed_port(login: Callable[..., Host]) -> None:
     port = free_port()
     assert login().refuses_forward("127.0.0.1", port) == ""
     for settings in (
@@ -242,7 +246,9 @@ def test_a_server_that_forwards_nothing_is_told_from_a_port_where_nobody_listens
         assert "rohibited" in login(**settings).refuses_forward("127.0.0.1", port), settings
 
 
-def test_a_jump_host_that_forwards_nothing(login: Callable[..., Host], node: Callable[..., Node]) -> None:
+def test_a_jump_host_that_prohibits_forwarding_is_explained(
+    login: Callable[..., Host], node: Callable[..., Node]
+) -> None:
     from swarmbook.model.node import Jump
 
     before = login(AllowTcpForwarding="no").node
@@ -256,7 +262,7 @@ def test_a_jump_host_that_forwards_nothing(login: Callable[..., Host], node: Cal
         host.run("true")
 
 
-def test_a_server_without_sftp(login: Callable[..., Host], tmp_path: Path) -> None:
+def test_put_works_without_sftp(login: Callable[..., Host], tmp_path: Path) -> None:
     host = login(Subsystem="none /bin/false")
     host.put(str(tmp_path / "a" / "file"), "there", mode=0o640)
     assert (tmp_path / "a" / "file").stat().st_mode & 0o777 == 0o640

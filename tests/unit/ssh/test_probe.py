@@ -1,4 +1,4 @@
-"""Probes: one wire format, and answers that are refused when they are not what they should be."""
+"""The probes' wire format, and the refusal of invalid output."""
 
 from __future__ import annotations
 
@@ -16,27 +16,27 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, Refused, read_facts
 
 
-def asked(probe: Probe[object]) -> object:
+def run_probe(probe: Probe[object]) -> object:
     output = subprocess.run(["sh", "-c", probe.command], capture_output=True, check=True).stdout.decode()
     return probe.answer(output, "sw1")
 
 
 @given(st.lists(st.text(st.characters(codec="ascii", exclude_categories=["Cc"]), max_size=20), max_size=6))
-def test_whatever_a_file_says_stays_in_its_fact(content: list[str]) -> None:
+def test_file_content_cannot_forge_another_fact(content: list[str]) -> None:
     text = "\n".join(content) + "\n"
     probe: Probe[object] = Probe(
         sh("printf %s @{text} | as one; echo x | as two", text=text), lambda facts: (facts["one"], facts["two"])
     )
-    assert asked(probe) == (content or [""], ["x"])
+    assert run_probe(probe) == (content or [""], ["x"])
 
 
-def test_a_fact_whose_last_line_has_no_end_does_not_run_into_the_next() -> None:
+def test_a_missing_final_newline_does_not_merge_facts() -> None:
     probe = Probe(sh("printf abc | as one; printf '' | as none; echo x | as two"), lambda facts: facts)
-    assert asked(probe) == {"one": ["abc"], "none": [], "two": ["x"]}
+    assert run_probe(probe) == {"one": ["abc"], "none": [], "two": ["x"]}
 
 
-def test_a_fact_without_lines_is_there() -> None:
-    assert asked(Probe(sh("true | as none"), lambda facts: facts)) == {"none": []}
+def test_an_empty_fact_is_present() -> None:
+    assert run_probe(Probe(sh("true | as none"), lambda facts: facts)) == {"none": []}
     assert read_facts("a\n 1\nb\na\n 2\n") == {"a": ["1", "2"], "b": []}
 
 
@@ -48,14 +48,14 @@ def test_a_container_that_stops_during_a_probe_gives_no_answer():
     assert agents_of(Params(), "sw1").answer(f"container\n {'a' * 12}\nsays\n{error}", "sw1") is None
 
 
-def test_a_line_of_no_fact_is_refused() -> None:
+def test_a_line_outside_any_fact_is_refused() -> None:
     with pytest.raises(Refused) as caught:
         Probe(sh("true"), lambda facts: facts).answer(" *** Welcome to sw1 ***", "sw1")
     assert "sw1" in str(caught.value) and caught.value.next
 
 
 @pytest.mark.parametrize("answer", ["", "nothing", "id\n; rm -rf /", "id\n", "id\n ID; id > /tmp/x"])
-def test_a_node_that_lies_is_refused(answer: str) -> None:
+def test_an_invalid_node_id_is_refused(answer: str) -> None:
     probe = Probe(sh("true"), lambda facts: probes.node_id("".join(facts["id"])))
     with pytest.raises(Refused, match="invalid response, which was discarded"):
         probe.answer(answer, "sw1")
@@ -72,7 +72,7 @@ def test_a_node_that_lies_is_refused(answer: str) -> None:
         (probes.number, ["0", "12"], ["", "-1", "1e9", "1; id", "9" * 40]),
     ],
 )  # fmt: skip
-def test_what_a_host_may_say(read: object, good: list[str], bad: list[str]) -> None:
+def test_validators_accept_good_and_reject_bad_values(read: object, good: list[str], bad: list[str]) -> None:
     for text in good:
         read(text)  # type: ignore[operator]
     for text in bad:

@@ -1,4 +1,4 @@
-"""Answers as data: what a host printed, and what a probe makes of it; or that it refuses it.
+"""Recorded host output, and the result that each probe must parse from it.
 
 Each file in ``answers/PHASE/`` is one answer: ``probe`` (dotted path to a :class:`Probe`, or to what gives one for
 ``arguments``), ``answer`` (the text), and ``gives`` (the fields that must come out) or ``refused: true``.
@@ -22,7 +22,7 @@ ANSWERS = Path(__file__).parents[1] / "answers"
 
 
 def plain(value: Any) -> Any:
-    """A value as YAML would write it."""
+    """A value as plain YAML data."""
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return {field.name: plain(getattr(value, field.name)) for field in dataclasses.fields(value)}
     if isinstance(value, Enum):
@@ -37,7 +37,7 @@ def plain(value: Any) -> Any:
 
 
 def probe_of(case: dict[str, Any]) -> Probe[Any]:
-    """The probe that a case names; an argument ``params: {...}`` stands for parameters."""
+    """The probe that a case names. An argument ``params: {...}`` becomes a Params object."""
     module, _, name = case["probe"].partition(":")
     found = getattr(importlib.import_module(module), name)
     if isinstance(found, Probe):
@@ -53,15 +53,15 @@ def probe_of(case: dict[str, Any]) -> Probe[Any]:
 @pytest.mark.parametrize(
     "file", [pytest.param(f, id=f"{f.parent.name}-{f.stem}") for f in sorted(ANSWERS.rglob("*.yaml"))]
 )
-def test_answer(file: Path) -> None:
+def test_a_probe_parses_its_recorded_answer(file: Path) -> None:
     case = yaml.safe_load(file.read_text(encoding="utf-8"))
-    assert set(case) <= {"case", "probe", "arguments", "answer", "gives", "refused"}, "a key that no test reads"
+    assert set(case) <= {"case", "probe", "arguments", "answer", "gives", "refused"}, "unknown key in the case file"
     probe = probe_of(case)
     if case.get("refused"):
         with pytest.raises(Refused):
             probe.answer(case["answer"], "sw1")
         return
-    given, wanted = plain(probe.answer(case["answer"], "sw1")), case["gives"]
-    if isinstance(wanted, dict) and isinstance(given, dict):
-        given = {key: value for key, value in given.items() if key in wanted}
-    assert given == wanted
+    actual, expected = plain(probe.answer(case["answer"], "sw1")), case["gives"]
+    if isinstance(expected, dict) and isinstance(actual, dict):
+        actual = {key: value for key, value in actual.items() if key in expected}
+    assert actual == expected

@@ -1,4 +1,4 @@
-"""Hosts by their entries in an SSH configuration, with keys in files and in an agent: through real servers and a real ssh-agent."""
+"""Routes from an SSH configuration, with key files and an agent, tested against real servers and a real ssh-agent."""
 
 from __future__ import annotations
 
@@ -37,26 +37,26 @@ pytestmark = pytest.mark.skipif(
 ME = getpass.getuser()
 
 
-def made(path: Path, passphrase: str = "", kind: str = "ed25519", form: str = "RFC4716") -> Path:
+def create_key(path: Path, passphrase: str = "", kind: str = "ed25519", form: str = "RFC4716") -> Path:
     subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", passphrase, "-C", path.name, "-m", form, "-f", path], check=True)  # fmt: skip
     return path
 
 
 class Agent:
-    """An ssh-agent of our own."""
+    """A private ssh-agent."""
 
     def __init__(self, socket: Path) -> None:
         self.socket = socket
         self._process = subprocess.Popen(["ssh-agent", "-D", "-a", str(socket)], stdout=subprocess.PIPE)
         assert self._process.stdout is not None
-        self._process.stdout.readline()  # it listens
+        self._process.stdout.readline()  # wait until it is listening
 
     def call(self, *arguments: object, **more: Any) -> None:
         environment = {**os.environ, "SSH_AUTH_SOCK": str(self.socket), "SSH_ASKPASS_REQUIRE": "force", **more}
         subprocess.run(["ssh-add", "-q", *map(str, arguments)], env=environment, check=True, capture_output=True)
 
     def add(self, key: Path) -> None:
-        """Give it a key whose passphrase, if it has one, is `secret words`."""
+        """Add a key whose passphrase, if it has one, is `secret words`."""
         ask = self.socket.with_name("ask")
         ask.write_text("#!/bin/sh\necho secret words\n")
         ask.chmod(0o755)
@@ -118,14 +118,14 @@ def provider(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., G
 
 
 def entries(*servers: Server, key: object = "", more: str = "") -> str:
-    """Entries `one`, `two` and so on."""
+    """Host blocks named `one`, `two` and so on."""
     of = zip(("one", "two", "three"), servers)
     blocks = [f"Host {name}\n HostName 127.0.0.1\n Port {each.port}\n User {ME}\n" for name, each in of]
     return "".join(f"{block} {f'IdentityFile {key}' if key else ''}\n{more}" for block in blocks)
 
 
-def says(nodes: list[Node], cluster: Cluster, known: bool = True) -> list[str]:
-    """What our connections say, and OpenSSH's by the configuration that is written for it."""
+def echo_on_each(nodes: list[Node], cluster: Cluster, known: bool = True) -> list[str]:
+    """Run `echo hello` on each node through swarmbook, and through OpenSSH with the generated configuration."""
     cluster.save_nodes(nodes, "generic")
     found = []
     for node in nodes:
@@ -139,10 +139,10 @@ def says(nodes: list[Node], cluster: Cluster, known: bool = True) -> list[str]:
     return found
 
 
-def test_each_host_with_the_key_of_its_entry_by_way_of_two_jump_hosts(
+def test_each_host_uses_its_own_key_through_two_jump_hosts(
     tmp_path: Path, servers: Callable[..., Server], provider: Callable[..., GenericProvider]
 ) -> None:
-    mine, other = made(tmp_path / "id mine"), made(tmp_path / "other", kind="rsa")
+    mine, other = create_key(tmp_path / "id mine"), create_key(tmp_path / "other", kind="rsa")
     one, two, far = servers(mine), servers(other), servers(mine)
     config = (
         entries(one, key=f'"{mine}"') + f"Host two\n HostName 127.0.0.1\n Port {two.port}\n User {ME}\n IdentityFile ~/absent\n IdentityFile ~/other\n ProxyJump far\n"
@@ -155,13 +155,13 @@ def test_each_host_with_the_key_of_its_entry_by_way_of_two_jump_hosts(
     jump = nodes[1].jump
     assert jump is not None and jump.jump is not None and jump.jump.ssh.port == one.port
     cluster = with_hosts._book.cluster
-    assert says(nodes, cluster) == ["hello\n"] * 4
-    assert Cluster("lab", tmp_path).nodes == nodes, "and read again"
+    assert echo_on_each(nodes, cluster) == ["hello\n"] * 4
+    assert Cluster("lab", tmp_path).nodes == nodes, "the inventory round-trips"
     assert with_hosts.wait(["n1", "n2"]) == nodes and not cluster.key_file.exists()
     offers = with_hosts.offers(["n1", "n2"])
     assert "one in " in offers[0].what and f"{ME}@127.0.0.1:{two.port}" in offers[1].what and " via " in offers[1].what
     assert any(str(other) in check.seen and "n2" in check.name for check in with_hosts.prerequisites())
-    # A host key that changed is refused, on the way too.
+    # A jump host's changed host key is refused too.
     far.stop()
     (far.folder / "host_key").unlink()
     (far.folder / "host_key.pub").unlink()
@@ -178,28 +178,28 @@ def test_each_host_with_the_key_of_its_entry_by_way_of_two_jump_hosts(
         changed.stop()
 
 
-def test_the_keys_of_an_agent(
+def test_agent_keys_are_tried_and_agent_errors_are_explained(
     tmp_path: Path, agent: Agent, servers: Callable[..., Server], provider: Callable[..., GenericProvider]
 ) -> None:
-    keys = [made(tmp_path / f"key{number}", "secret words") for number in range(3)]
+    keys = [create_key(tmp_path / f"key{number}", "secret words") for number in range(3)]
     for key in keys:
         agent.add(key)
     one, two = servers(keys[2]), servers(keys[1])
     own = provider(ssh_agent="SSH_AUTH_SOCK", hosts=[f"n{n}={ME}@127.0.0.1:{s.port}" for n, s in ((1, one), (2, two))])
     nodes = own.wait(["n1", "n2"])
     assert [node.identity.public.split()[1] for node in nodes] == [public_beside(keys[n]).split()[1] for n in (2, 1)]
-    assert says(nodes, own._book.cluster) == ["hello\n"] * 4
+    assert echo_on_each(nodes, own._book.cluster) == ["hello\n"] * 4
     assert own.wait(["n1", "n2"]) == nodes
     log = (one.folder / "log").read_text()
-    assert log.count("Accepted publickey") >= 3, "each login of one connection, whatever was tried before"
+    assert log.count("Accepted publickey") >= 3, "each login uses one connection, however many keys it tries"
     shown = own.prerequisites()[0].seen
     assert all(sha256_fingerprint(public_beside(key)) in shown for key in keys) and "$SSH_AUTH_SOCK" in shown
-    assert not own._book.cluster.key_file.exists(), "no key of its own where it needs none"
-    # The agent that is named, whatever the environment says.
+    assert not own._book.cluster.key_file.exists(), "no cluster key is generated if none is needed"
+    # A configured agent socket overrides the environment.
     os.environ["SSH_AUTH_SOCK"] = "/nonexistent"
     named = provider(ssh_agent=str(agent.socket), hosts=[f"n1={ME}@127.0.0.1:{one.port}"], nodes=["n1"])
-    assert says(named.wait(["n1"]), named._book.cluster) == ["hello\n"] * 2
-    # Gone from the agent, or with it.
+    assert echo_on_each(named.wait(["n1"]), named._book.cluster) == ["hello\n"] * 2
+    # Remove the key, then all keys, then the agent.
     agent.call("-d", keys[2])
     host = Host(named._book.cluster.nodes[0], named._book.cluster, Transcript())
     with raises(
@@ -217,10 +217,10 @@ def test_the_keys_of_an_agent(
     assert not named.prerequisites()[0].ok
 
 
-def test_a_key_that_wants_a_passphrase_is_taken_from_the_agent(
+def test_a_passphrase_protected_key_is_used_through_the_agent(
     tmp_path: Path, agent: Agent, servers: Callable[..., Server], provider: Callable[..., GenericProvider]
 ) -> None:
-    locked, other = made(tmp_path / "locked", "secret words"), made(tmp_path / "other")
+    locked, other = create_key(tmp_path / "locked", "secret words"), create_key(tmp_path / "other")
     agent.add(other)
     one, two = servers(locked, MaxAuthTries=1), servers(locked, MaxAuthTries=1)
     config = entries(one, two, key=locked, more=" IdentitiesOnly yes\n")
@@ -230,19 +230,21 @@ def test_a_key_that_wants_a_passphrase_is_taken_from_the_agent(
         provider(config).wait(["n1"])
     agent.add(locked)
     provided = provider(config, ssh_agent="SSH_AUTH_SOCK")
-    assert says(provided.wait(["n1", "n2"]), provided._book.cluster) == ["hello\n"] * 4
-    # Named by its public part, as ssh_key_file, and an agent that has more keys than the server takes.
+    assert echo_on_each(provided.wait(["n1", "n2"]), provided._book.cluster) == ["hello\n"] * 4
+    # ssh_key_file selects the key, even if the agent has more keys than the server allows attempts.
     for name in (str(locked), f"{locked}.pub"):
         named = provider(
             ssh_agent="SSH_AUTH_SOCK", ssh_key_file=name, nodes=["n1"], hosts=[f"n1={ME}@127.0.0.1:{one.port}"]
         )
         (node,) = named.wait(["n1"])
         assert in_words(node.identity).startswith(f"ssh-ed25519 {sha256_fingerprint(public_beside(locked))}")
-        assert not provision.key(named._book).changes, "it stays where it is"
+        assert not provision.key(named._book).changes, "the key is not imported"
 
 
-def test_the_step_says_what_logs_in(tmp_path: Path, agent: Agent, provider: Callable[..., GenericProvider]) -> None:
-    agent.add(made(tmp_path / "mine"))
+def test_the_key_step_shows_which_key_logs_in(
+    tmp_path: Path, agent: Agent, provider: Callable[..., GenericProvider]
+) -> None:
+    agent.add(create_key(tmp_path / "mine"))
     book = provider(ssh_agent="SSH_AUTH_SOCK", hosts=["n1=a.example", "n2=b.example"])._book
     shown = provision.key(book)
     assert not shown.changes and "of the agent at $SSH_AUTH_SOCK" in str(shown.table)
@@ -255,7 +257,7 @@ def test_the_step_says_what_logs_in(tmp_path: Path, agent: Agent, provider: Call
     assert [sentence(change) for change in provision.key(book).changes] == [f"SSH key read from {tmp_path / 'plain'}"]
 
 
-def test_no_key_at_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_agent_or_key_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     with raises(Code.SSH_AGENT_LACKS_KEY, "no SSH agent was found", 'eval "$(ssh-agent)"'):
         held_by("SSH_AUTH_SOCK")
@@ -265,10 +267,10 @@ def test_no_key_at_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize(("kind", "form"), [("ed25519", "RFC4716"), ("rsa", "RFC4716"), ("ecdsa", "RFC4716"), ("rsa", "PEM")])  # fmt: skip
-def test_the_public_part_of_a_key_that_is_locked(tmp_path: Path, kind: str, form: str) -> None:
-    key = made(tmp_path / "key", "secret words", kind, form)
+def test_the_public_key_of_a_passphrase_protected_key_is_found(tmp_path: Path, kind: str, form: str) -> None:
+    key = create_key(tmp_path / "key", "secret words", kind, form)
     public = " ".join(key.with_name("key.pub").read_text().split()[:2])
     assert public_beside(key) == public_beside(key.with_name("key.pub")) == public
     key.with_name("key.pub").unlink()
-    assert public_beside(key) == (public if form == "RFC4716" else ""), "an older form does not say it"
+    assert public_beside(key) == (public if form == "RFC4716" else ""), "the PEM format does not expose the public key"
     assert public_beside(tmp_path / "absent") == ""

@@ -1,6 +1,6 @@
-"""A host that lies in every answer gets nothing executed anywhere: what it says is refused, or arrives as data.
+"""A malicious host cannot get anything executed: its output is either refused or treated as data.
 
-The probes are found by introspection, so that a new one is lied to as well.
+The probes are found by introspection, so new ones are covered automatically.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ NODES = [
 ]
 PORTS = [Port("tcp", 2377, "swarm"), Port("udp", 4789, "VXLAN")]
 
-#: What the functions that build a probe are given. A new one that is not among them fails the first test.
+#: The arguments for each function that builds a probe. The first test fails if a function is missing here.
 ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.diagnosis.status:row_of": [("sw1",)],
     "swarmbook.book.shared_probes:_noted": [(LOCAL, [])],
@@ -115,7 +115,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
 
 
 def _places() -> Iterator[tuple[str, str, int]]:
-    """Where the library builds a probe: module, what holds it (a constant or a function), line."""
+    """Where the library builds a probe: the module, the enclosing constant or function, and the line."""
     for file in sorted((ROOT / "swarmbook").rglob("*.py")):
         module = ".".join(file.relative_to(ROOT).with_suffix("").parts)
         for top in ast.parse(file.read_text(encoding="utf-8")).body:
@@ -142,11 +142,11 @@ def _probes() -> Iterator[tuple[str, Probe[Any]]]:
 
 
 PROBES = dict(_probes())
-#: It only ends what another one began, and reads nothing.
-SILENT = "swarmbook.phases.provision.links:_clear"
+#: This probe only cleans up after another one, and has no facts.
+NO_FACTS = "swarmbook.phases.provision.links:_clear"
 
 
-def test_every_probe_is_lied_to() -> None:
+def test_every_probe_is_covered() -> None:
     missed = [
         f"{module}:{name}, line {line}: give it arguments in ARGUMENTS, or build it in a function of its module"
         for module, name, line in _places()
@@ -168,7 +168,7 @@ PAYLOADS = [
 
 
 def texts(value: Any) -> Iterator[str]:
-    """Every text in what a probe gives."""
+    """Every string in a probe's result."""
     if isinstance(value, Enum):
         return
     if isinstance(value, str):
@@ -188,8 +188,8 @@ def texts(value: Any) -> Iterator[str]:
         assert value is None or (math.isfinite(value) and abs(value) < 1 << 63), value
 
 
-def lied(probe: Probe[Any], output: str) -> list[str] | None:
-    """What arrives of an answer, as :class:`Host` hands it on; None when it is refused."""
+def parsed_strings(probe: Probe[Any], output: str) -> list[str] | None:
+    """The strings in a probe's result, sanitized as :class:`Host` does; None if the output is refused."""
     try:
         found = list(texts(probe.answer(plain(output), "sw1")))
     except Refused as error:
@@ -200,9 +200,9 @@ def lied(probe: Probe[Any], output: str) -> list[str] | None:
     return found
 
 
-def stays_one_word(arrived: list[str], marker: Path) -> None:
-    """Another host's shell is given all of it, as the phases do it: by way of ``sh``."""
-    words = sorted({text for text in arrived if len(text) < 4096})[:500]
+def assert_not_executed(strings: list[str], marker: Path) -> None:
+    """Pass the strings to a shell through ``sh``, as the phases do, and check that nothing is executed."""
+    words = sorted({text for text in strings if len(text) < 4096})[:500]
     script = sh('set -- @{words}; printf "%s" "$#"; : "$@"', words=words)
     done = subprocess.run(["sh", "-c", script], capture_output=True, text=True, timeout=60, cwd=marker.parent)
     assert (done.stdout, done.stderr) == (str(len(words)), "")
@@ -218,18 +218,18 @@ def answer(facts: Mapping[str, str]) -> str:
 
 
 @pytest.mark.parametrize("id", PROBES)
-def test_a_lie_in_every_fact(id: str, tmp_path: Path) -> None:
-    probe, marker, arrived = PROBES[id], tmp_path / "MARKER", list[str]()
+def test_a_malicious_value_in_any_fact_is_harmless(id: str, tmp_path: Path) -> None:
+    probe, marker, strings = PROBES[id], tmp_path / "MARKER", list[str]()
     names = facts_of(probe)
-    assert names or id.startswith(SILENT), "no fact"
+    assert names or id.startswith(NO_FACTS), "no fact"
     for payload in PAYLOADS:
         payload = payload.replace("MARKER", str(marker))
-        arrived += lied(probe, payload) or []
+        strings += parsed_strings(probe, payload) or []
         for encoded in (payload, base64.b64encode(payload.encode("utf-8", "surrogatepass")).decode()):
-            arrived += lied(probe, answer(dict.fromkeys(names, encoded))) or []
+            strings += parsed_strings(probe, answer(dict.fromkeys(names, encoded))) or []
             for name in names:
-                arrived += lied(probe, answer({**dict.fromkeys(names, ""), name: encoded})) or []
-    stays_one_word(arrived, marker)
+                strings += parsed_strings(probe, answer({**dict.fromkeys(names, ""), name: encoded})) or []
+    assert_not_executed(strings, marker)
 
 
 def _good() -> Iterator[tuple[str, Probe[Any], str]]:
@@ -243,7 +243,7 @@ GOOD = {id: (probe, good) for id, probe, good in _good()}
 
 
 def put_into(line: str, payload: str) -> Iterator[str]:
-    """A line with a payload in place of each of its words, or of each text in its JSON."""
+    """The line with a payload in place of each of its words, or of each string in its JSON."""
     try:
         data = json.loads(line)
     except ValueError:
@@ -273,39 +273,39 @@ SHORT = [payload for payload in PAYLOADS if len(payload) < 60]
 
 @pytest.mark.long
 @pytest.mark.parametrize("id", GOOD)
-def test_one_lie_in_an_answer_that_is_true(id: str, tmp_path: Path) -> None:
+def test_one_malicious_value_in_a_valid_answer_is_harmless(id: str, tmp_path: Path) -> None:
     probe, good = GOOD[id]
-    marker, arrived = tmp_path / "MARKER", list[str]()
-    assert lied(probe, good) is not None
+    marker, strings = tmp_path / "MARKER", list[str]()
+    assert parsed_strings(probe, good) is not None
     lines = good.split("\n")
     for at, line in enumerate(lines):
         if not line.startswith(" ") or len(line) > 2000:
             continue
-        for payload in SHORT[at % 4 :: 4]:  # a quarter of them at each line: all of them at each answer
+        for payload in SHORT[at % 4 :: 4]:  # a different quarter of the payloads for each line
             for changed in put_into(line[1:], payload.replace("MARKER", str(marker))):
-                arrived += lied(probe, "\n".join([*lines[:at], f" {changed}", *lines[at + 1 :]])) or []
-                if len(arrived) > 20_000:
-                    stays_one_word(arrived, marker)
-                    arrived.clear()
-    stays_one_word(arrived, marker)
+                strings += parsed_strings(probe, "\n".join([*lines[:at], f" {changed}", *lines[at + 1 :]])) or []
+                if len(strings) > 20_000:
+                    assert_not_executed(strings, marker)
+                    strings.clear()
+    assert_not_executed(strings, marker)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("id", PROBES)
 @given(st.data())
-def test_any_answer(id: str, data: st.DataObject) -> None:
+def test_random_output_is_parsed_or_refused(id: str, data: st.DataObject) -> None:
     probe = PROBES[id]
     text = st.text(max_size=30)
     facts = data.draw(st.fixed_dictionaries({}, optional=dict.fromkeys(facts_of(probe), text)))
-    lied(probe, answer(facts))
+    parsed_strings(probe, answer(facts))
 
 
 # -- over SSH ------------------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture(scope="module")
-def liar(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
-    """An sshd that runs nothing that it is asked to: it prints what is in a file instead, or runs that."""
+def malicious_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    """An sshd that ignores the requested command, and runs the script `lie` instead."""
     folder = tmp_path_factory.mktemp("liar")
     (folder / "lie").write_text("#!/bin/sh\n")
     (folder / "lie").chmod(0o755)
@@ -315,45 +315,47 @@ def liar(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
 
 
 @pytest.fixture
-def host(liar: Server, node: Callable[..., Node]) -> Iterator[Host]:
+def host(malicious_server: Server, node: Callable[..., Node]) -> Iterator[Host]:
     cluster = Cluster("lab")
     generate_key(cluster.key_file, "test")
-    liar.authorized.write_text(cluster.key_file.with_suffix(".pub").read_text())
-    at = node("sw1", ssh=Endpoint("127.0.0.1", liar.port), host_key=liar.key, user=getpass.getuser())
+    malicious_server.authorized.write_text(cluster.key_file.with_suffix(".pub").read_text())
+    at = node(
+        "sw1", ssh=Endpoint("127.0.0.1", malicious_server.port), host_key=malicious_server.key, user=getpass.getuser()
+    )
     cluster.save_nodes([at], "test")
     host = Host(at, cluster, Transcript())
     yield host
     host.close()
 
 
-def lie(server: Server, script: str) -> None:
-    """It knows the marks of what it is asked to run, and puts them before its lie."""
+def respond_with(server: Server, script: str) -> None:
+    """Make the server print the requested command's markers, and then run a script."""
     mark = "$(printf %s \"$SSH_ORIGINAL_COMMAND\" | grep -o 'swarmbook-[0-9a-f]*-root')"
     (server.folder / "lie").write_text(f'#!/bin/sh\nmark={mark}\necho "$mark"; echo "$mark" >&2\n{script}\n')
 
 
 @pytest.mark.long
-def test_a_host_that_lies_in_every_answer(host: Host, liar: Server, tmp_path: Path) -> None:
-    marker, arrived = tmp_path / "MARKER", list[str]()
-    said = liar.folder / "said"
-    lie(liar, f"cat {said}")
-    said.write_bytes(answer({"said": "\n".join(PAYLOADS)}).encode("utf-8", "surrogatepass"))
-    arrived += host.ask(Probe(sh("true | as said"), lambda facts: facts["said"]))
+def test_malicious_output_over_ssh_is_harmless(host: Host, malicious_server: Server, tmp_path: Path) -> None:
+    marker, strings = tmp_path / "MARKER", list[str]()
+    output_file = malicious_server.folder / "said"
+    respond_with(malicious_server, f"cat {output_file}")
+    output_file.write_bytes(answer({"said": "\n".join(PAYLOADS)}).encode("utf-8", "surrogatepass"))
+    strings += host.ask(Probe(sh("true | as said"), lambda facts: facts["said"]))
     for probe in PROBES.values():
         payloads = [payload.replace("MARKER", str(marker)) for payload in PAYLOADS[::7]]
-        said.write_bytes(
+        output_file.write_bytes(
             answer({name: "\n".join(payloads) for name in facts_of(probe)}).encode("utf-8", "surrogatepass")
         )
         try:
-            arrived += texts(host.ask(probe))
+            strings += texts(host.ask(probe))
         except Refused:
             continue
-    assert all(plain(text) == text for text in arrived)
-    stays_one_word(arrived, marker)
+    assert all(plain(text) == text for text in strings)
+    assert_not_executed(strings, marker)
 
 
-def test_a_host_that_answers_with_a_hundred_megabytes(host: Host, liar: Server) -> None:
-    lie(liar, "echo engine; head -c 100000000 /dev/zero | tr '\\0' x")
+def test_a_hundred_megabytes_of_output_are_cut_off(host: Host, malicious_server: Server) -> None:
+    respond_with(malicious_server, "echo engine; head -c 100000000 /dev/zero | tr '\\0' x")
     began = time.monotonic()
     for probe in list(PROBES.values())[:3]:
         with raises(Code.OUTPUT_TOO_LONG, "sw1"):
@@ -363,10 +365,10 @@ def test_a_host_that_answers_with_a_hundred_megabytes(host: Host, liar: Server) 
     assert time.monotonic() - began < 120
 
 
-def test_a_host_that_never_ends(host: Host, liar: Server, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Drop by drop: below every limit of bytes, and never silent."""
+def test_endless_slow_output_times_out(host: Host, malicious_server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The output stays below the size limit, and never pauses long enough for an idle timeout."""
     monkeypatch.setattr(hosts, "GRACE_S", 0.2)
-    lie(liar, "while :; do echo x; sleep 0.1; done")
+    respond_with(malicious_server, "while :; do echo x; sleep 0.1; done")
     for ask in (
         lambda: host.ask(next(iter(PROBES.values())), timeout_s=0.5),
         lambda: host.run(sh("true"), timeout_s=0.5),
@@ -375,8 +377,8 @@ def test_a_host_that_never_ends(host: Host, liar: Server, monkeypatch: pytest.Mo
             ask()
 
 
-def test_a_host_whose_logs_are_a_bomb() -> None:
-    """A host knows the mark of the script that it runs: sections without end, and lines on which a pattern would work for hours."""
+def test_log_sections_and_lines_are_limited() -> None:
+    """A host knows the script's marker, so it can send endless sections, or lines that stall a regular expression."""
     mark = "@@0123456789abcdef"
     many = _sections("".join(f"{mark} engine: {n}\tx\ny\n" for n in range(5000)), mark)
     assert len(many) == 300
@@ -385,11 +387,11 @@ def test_a_host_whose_logs_are_a_bomb() -> None:
     assert one.text == "[a line of 450001 characters omitted]\n\\x1b]0;t\\x07end"
 
 
-def test_errors_carry_no_more_than_a_person_reads() -> None:
+def test_errors_for_oversized_output_are_short() -> None:
     for probe in PROBES.values():
         try:
             probe.answer("x" * (MOST_ANSWER + 1), "sw1")
         except SwarmbookError as error:
             assert len(str(error)) < 1000
         else:
-            pytest.fail("taken")
+            pytest.fail("the oversized output was accepted")

@@ -1,4 +1,4 @@
-"""Several files by one command, run by a real shell."""
+"""Uploading several files with one command, run by a real shell."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from swarmbook.ssh.upload import put_all
 
 
 class Shell:
-    """Runs what a node would, here; of what streams through it, at most so many bytes arrive."""
+    """Runs a node's script locally, and truncates its input after a number of bytes."""
 
     def __init__(self, most: int = 1 << 20) -> None:
         self._most = most
@@ -33,7 +33,7 @@ def test_files_arrive_with_their_contents_and_modes(tmp_path: Path) -> None:
         assert Path(path).stat().st_mode & 0o777 == mode
 
 
-def test_nothing_is_replaced_where_one_does_not_arrive_whole(tmp_path: Path) -> None:
+def test_no_file_is_replaced_if_one_is_truncated(tmp_path: Path) -> None:
     (tmp_path / "first").write_text("as it was")
     files = {f"{tmp_path}/first": (b"new", 0o644), f"{tmp_path}/second": (b"longer than what arrives", 0o644)}
     with pytest.raises(subprocess.CalledProcessError) as failure:

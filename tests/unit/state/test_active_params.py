@@ -1,4 +1,4 @@
-"""Notebooks that a person runs follow one parameter file; what their own cell changes still counts."""
+"""Interactive notebooks use one parameter file, and changes in their own cell take precedence."""
 
 from __future__ import annotations
 
@@ -33,21 +33,21 @@ def cell(root: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
     return {name: getattr(shipped, name) for name in phase_params("08")}
 
 
-def test_which_file(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_active_file_is_chosen_by_precedence(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lab, two = (root / "params" / f"{name}.yaml" for name in ("lab", "two"))
     assert followed(root, "lab", "lab") == lab
     follow(root, two)
-    assert followed(root, "lab", "lab") == two, "the one that was saved last"
+    assert followed(root, "lab", "lab") == two, "the file that was saved last"
     monkeypatch.setenv(VARIABLE, "params/lab.yaml")
     assert followed(root, "lab", "lab") == lab
-    assert followed(root, "two", "lab") == two, "another cluster in the cell is another file"
+    assert followed(root, "two", "lab") == two, "another cluster in the cell selects its own file"
     assert followed(root, "new", "lab") is None
     monkeypatch.delenv(VARIABLE)
     two.unlink()
-    assert followed(root, "lab", "lab") == lab, "it is gone"
+    assert followed(root, "lab", "lab") == lab, "the saved file was deleted"
 
 
-def test_a_notebook_by_hand(
+def test_an_interactive_notebook_uses_the_active_file(
     root: Path, cell: dict[str, Any], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     shown: list[str] = []
@@ -72,10 +72,10 @@ def test_a_notebook_by_hand(
         notebook.open_book("08", cell)
 
 
-def test_a_word_counts_for_the_cluster_that_its_cell_names(
+def test_a_confirmation_applies_only_to_the_cluster_in_its_cell(
     root: Path, cell: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Else DESTROY, typed for the lab, would destroy what the notebooks follow by now."""
+    """Otherwise DESTROY, typed for the lab, would destroy whichever cluster is active."""
     monkeypatch.setattr(notebook, "display", lambda *_, **__: None)
     follow(root, root / "params" / "two.yaml")
     shipped = Params()
@@ -83,10 +83,12 @@ def test_a_word_counts_for_the_cluster_that_its_cell_names(
     with pytest.raises(UsageError, match="for cluster lab, but"):
         notebook.open_book("90", word)
     assert notebook.open_book("90", {**word, "cluster": "two"}).params.confirm == "DESTROY"
-    assert notebook.open_book("90", {**word, "confirm": ""}).params.cluster == "two", "it will ask"
+    assert notebook.open_book("90", {**word, "confirm": ""}).params.cluster == "two", (
+        "without a confirmation, the step prompts"
+    )
 
 
-def test_papermill_and_a_run_give_all_parameters_themselves(
+def test_a_headless_run_ignores_the_active_file(
     root: Path, cell: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("JPY_SESSION_NAME")

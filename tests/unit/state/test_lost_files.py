@@ -1,4 +1,4 @@
-"""A generated key, CA or secret that disappears is reported, not replaced; and `cancel` warns about files that others use."""
+"""A lost key, CA or secret is reported rather than replaced, and `cancel` warns about secrets that others use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The cluster's authorities: what each signs is worth something for its purpose only; names, ages, and how one is replaced."""
+"""The cluster's CAs: purposes, names, validity and rotation."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def parsed(pem: bytes) -> x509.Certificate:
     return x509.load_pem_x509_certificate(pem)
 
 
-def test_the_ca_is_made_once(authority: CertificateAuthority) -> None:
+def test_the_ca_is_created_once(authority: CertificateAuthority) -> None:
     again = CertificateAuthority(authority.folder, "another name")
     assert again.certificate == authority.certificate
     assert (authority.folder / "ca-1.key").stat().st_mode & 0o777 == 0o600
@@ -67,7 +67,7 @@ def test_the_ca_is_made_once(authority: CertificateAuthority) -> None:
     assert (basic.ca, basic.path_length) == (True, 0)
 
 
-def test_a_ca_whose_key_was_never_written_is_made_anew(authority: CertificateAuthority) -> None:
+def test_a_ca_without_its_key_is_recreated(authority: CertificateAuthority) -> None:
     (authority.folder / "ca-1.key").unlink()
     again = CertificateAuthority(authority.folder, "swarmbook lab CA")
     assert again.certificate != authority.certificate
@@ -76,7 +76,7 @@ def test_a_ca_whose_key_was_never_written_is_made_anew(authority: CertificateAut
     )
 
 
-def test_a_leaf(authority: CertificateAuthority) -> None:
+def test_a_leaf_has_the_requested_names_usage_and_validity(authority: CertificateAuthority) -> None:
     leaf = leaf_of(authority, "engine-sw1", [*NAMES, "sw1"], days=365, renew_days=30)
     certificate = parsed(leaf.certificate)
     certificate.verify_directly_issued_by(parsed(authority.certificate))
@@ -92,17 +92,17 @@ def test_a_leaf(authority: CertificateAuthority) -> None:
     assert serialization.load_pem_private_key(leaf.key, None).public_key() == certificate.public_key()
 
 
-#: All that a key may be used for; the last two hang on key agreement, which none has.
+#: All key usages except the two that depend on key agreement, which no certificate has.
 USES = ("digital_signature", "key_cert_sign", "crl_sign", "content_commitment", "key_encipherment", "data_encipherment", "key_agreement")  # fmt: skip
 
 
 def test_a_key_may_be_used_for_its_purpose_and_nothing_else(authority: CertificateAuthority) -> None:
-    for pem, wanted in (
+    for pem, expected in (
         (authority.certificate, {"key_cert_sign", "crl_sign"}),
         (leaf_of(authority, "sw1", ["sw1"], days=9, renew_days=0).certificate, {"digital_signature"}),
     ):
         usage = parsed(pem).extensions.get_extension_for_class(x509.KeyUsage)
-        assert usage.critical and {use for use in USES if getattr(usage.value, use)} == wanted
+        assert usage.critical and {use for use in USES if getattr(usage.value, use)} == expected
         assert parsed(pem).extensions.get_extension_for_class(x509.BasicConstraints).critical
 
 
@@ -110,7 +110,7 @@ def test_a_leaf_does_not_show_its_key(authority: CertificateAuthority) -> None:
     assert "PRIVATE KEY" not in repr(leaf_of(authority, "sw1", ["sw1"], days=9, renew_days=0))
 
 
-def test_a_leaf_is_kept_until_there_is_a_reason(authority: CertificateAuthority) -> None:
+def test_a_leaf_is_reused_until_it_needs_renewal(authority: CertificateAuthority) -> None:
     first = leaf_of(authority, "a", NAMES, days=365, renew_days=30)
     assert leaf_of(authority, "a", NAMES[::-1], days=90, renew_days=30) == first
     assert leaf_of(authority, "a", NAMES, days=365, renew_days=364) == first
@@ -127,13 +127,15 @@ def test_a_leaf_is_kept_until_there_is_a_reason(authority: CertificateAuthority)
         )
 
 
-def test_reasons(authority: CertificateAuthority, tmp_path: Path) -> None:
+def test_reason_to_renew_names_each_cause(authority: CertificateAuthority, tmp_path: Path) -> None:
     leaf = leaf_of(authority, "a", NAMES, days=10, renew_days=0).certificate
     other = CertificateAuthority(tmp_path / "other", "swarmbook lab CA")
     assert reason(leaf, authority.certificate, NAMES, 5) is None
     assert reason(leaf, authority.certificate, NAMES, 30) == "expires in 9 days"
     assert reason(leaf, authority.certificate, [*NAMES, "z", "b"], 5) == "does not name b, z"
-    assert reason(leaf, authority.certificate, NAMES[1:], 5) == "names sw1", "so that it passes for what it is no more"
+    assert reason(leaf, authority.certificate, NAMES[1:], 5) == "names sw1", (
+        "a name that no longer applies must be removed"
+    )
     assert reason(leaf, authority.certificate, NAMES, 5, KeyUsage.SERVER) == "has a different extended key usage"
     assert reason(leaf, other.certificate, NAMES, 5) == "signed by another CA"
     for garbage in (
@@ -145,17 +147,17 @@ def test_reasons(authority: CertificateAuthority, tmp_path: Path) -> None:
         assert reason(garbage, authority.certificate, NAMES, 5) == "not a certificate of this CA"
 
 
-def test_an_ended_certificate_has_no_negative_days(authority: CertificateAuthority) -> None:
+def test_an_expired_certificate_has_no_negative_days(authority: CertificateAuthority) -> None:
     leaf = leaf_of(authority, "a", NAMES, days=0, renew_days=0).certificate
     assert reason(leaf, authority.certificate, NAMES, 0) == "expires in 0 days"
 
 
-def test_a_certificate_without_names(authority: CertificateAuthority) -> None:
-    """The CA's own certificate in place of a leaf, say."""
+def test_a_certificate_without_names_needs_renewal(authority: CertificateAuthority) -> None:
+    """For example, the CA's own certificate in place of a leaf."""
     assert reason(authority.certificate, authority.certificate, NAMES, 5)
 
 
-def test_a_stranger_of_the_same_subject_is_another_ca(authority: CertificateAuthority) -> None:
+def test_a_forged_issuer_name_is_detected(authority: CertificateAuthority) -> None:
     key = ec.generate_private_key(ec.SECP256R1())
     now = datetime.now(timezone.utc)
     fake = (
@@ -170,8 +172,8 @@ def test_a_stranger_of_the_same_subject_is_another_ca(authority: CertificateAuth
     )
 
 
-def test_a_leaf_is_valid_as_servers_and_clients_see_it(authority: CertificateAuthority) -> None:
-    """By the rules of X.509: dates, key usage, names, and who may sign whom."""
+def test_a_leaf_passes_x509_verification(authority: CertificateAuthority) -> None:
+    """This covers the dates, the key usage, the names and the issuer's constraints."""
     leaf = parsed(leaf_of(authority, "sw1", ["sw1", "10.9.0.1"], days=365, renew_days=30).certificate)
     for subject in (x509.DNSName("sw1"), x509.IPAddress(ipaddress.ip_address("10.9.0.1"))):
         chain = verifier(authority, subject).verify(leaf, [])
@@ -179,26 +181,26 @@ def test_a_leaf_is_valid_as_servers_and_clients_see_it(authority: CertificateAut
     with pytest.raises(VerificationError):
         verifier(authority, x509.DNSName("sw2")).verify(leaf, [])
     now = datetime.now(timezone.utc)
-    for moment, holds in (
+    for when, valid in (
         (now - timedelta(minutes=4), True),
         (now + timedelta(days=364), True),
         (now + timedelta(days=366), False),
     ):
-        at = verifier(authority, x509.DNSName("sw1"), moment)
-        if holds:
+        at = verifier(authority, x509.DNSName("sw1"), when)
+        if valid:
             at.verify(leaf, [])
         else:
             with pytest.raises(VerificationError):
                 at.verify(leaf, [])
 
 
-def test_the_ca_outlives_its_leaves_and_signs_nothing_else(authority: CertificateAuthority, tmp_path: Path) -> None:
+def test_the_ca_outlives_its_leaves_and_allows_no_intermediate(authority: CertificateAuthority, tmp_path: Path) -> None:
     late = parsed(leaf_of(authority, "late", ["sw1"], days=4 * 365, renew_days=0).certificate)
     now = datetime.now(timezone.utc)
     verifier(authority, x509.DNSName("sw1"), now + timedelta(days=4 * 365 - 1)).verify(late, [])
     usage = parsed(authority.certificate).extensions.get_extension_for_class(x509.KeyUsage)
     assert usage.critical and usage.value.key_cert_sign and not usage.value.key_encipherment
-    # A CA below it, rightly signed: its leaves count for nothing. So anyone who has a leaf's key can make no others.
+    # Leaves of a properly signed intermediate CA are rejected, so a stolen leaf key cannot issue certificates.
     key = ec.generate_private_key(ec.SECP256R1())
     below = signed(authority, "below", key, x509.BasicConstraints(ca=True, path_length=None))
     other = CertificateAuthority(tmp_path / "other", "below")
@@ -210,17 +212,17 @@ def test_the_ca_outlives_its_leaves_and_signs_nothing_else(authority: Certificat
 
 
 def verifier(
-    authority: CertificateAuthority, subject: x509.DNSName | x509.IPAddress, moment: datetime | None = None
+    authority: CertificateAuthority, subject: x509.DNSName | x509.IPAddress, when: datetime | None = None
 ) -> ServerVerifier:
-    """Who trusts this CA alone, and wants to reach that name."""
+    """A verifier that trusts only this CA and expects this name."""
     store = Store([parsed(authority.certificate)])
-    return PolicyBuilder().store(store).time(moment or datetime.now(timezone.utc)).build_server_verifier(subject)
+    return PolicyBuilder().store(store).time(when or datetime.now(timezone.utc)).build_server_verifier(subject)
 
 
 def signed(
     authority: CertificateAuthority, name: str, key: ec.EllipticCurvePrivateKey, basic: x509.BasicConstraints
 ) -> x509.Certificate:
-    """A certificate by the CA's own key, of any kind."""
+    """A certificate with arbitrary constraints, signed with the CA's key."""
     now = datetime.now(timezone.utc)
     usage = x509.KeyUsage(
         digital_signature=True, key_cert_sign=True, crl_sign=True, content_commitment=False, key_encipherment=False,
@@ -237,7 +239,7 @@ def signed(
     )  # fmt: skip
 
 
-def test_openssl_takes_the_chain_both_ways(authority: CertificateAuthority) -> None:
+def test_openssl_accepts_the_chain_for_mutual_tls(authority: CertificateAuthority) -> None:
     leaf_of(authority, "server", ["localhost", "127.0.0.1"], days=1, renew_days=0)
     leaf_of(authority, "client", ["swarmbook"], days=1, renew_days=0)
     contexts = {}
@@ -267,7 +269,7 @@ def test_openssl_takes_the_chain_both_ways(authority: CertificateAuthority) -> N
 
 
 @pytest.mark.parametrize("use", list(KeyUsage))
-def test_what_a_leaf_may_be_shown_as(authority: CertificateAuthority, use: KeyUsage) -> None:
+def test_a_leaf_has_the_requested_extended_key_usage(authority: CertificateAuthority, use: KeyUsage) -> None:
     certificate = parsed(leaf_of(authority, "a", ["a"], days=1, renew_days=0, use=use).certificate)
     found = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage)
     assert tuple(found.value) == use.value
@@ -275,7 +277,7 @@ def test_what_a_leaf_may_be_shown_as(authority: CertificateAuthority, use: KeyUs
     assert use.value == {KeyUsage.SERVER: (server,), KeyUsage.CLIENT: (client,), KeyUsage.PEER: (server, client)}[use]
 
 
-def test_the_operators_certificate_is_short_lived_and_kept_nowhere(authority: CertificateAuthority) -> None:
+def test_the_operators_certificate_is_short_lived_and_not_stored(authority: CertificateAuthority) -> None:
     before = sorted(authority.folder.iterdir())
     ours = parsed(operator(authority).certificate)
     assert tuple(ours.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value) == KeyUsage.CLIENT.value
@@ -283,26 +285,26 @@ def test_the_operators_certificate_is_short_lived_and_kept_nowhere(authority: Ce
     assert sorted(authority.folder.iterdir()) == before
 
 
-def test_a_leaf_does_not_outlive_its_authority(authority: CertificateAuthority) -> None:
-    """And one that ends with it is not replaced at every run: the next would end as soon."""
+def test_a_leaf_does_not_outlive_its_ca(authority: CertificateAuthority) -> None:
+    """A leaf that expires with its CA is not renewed on every run."""
     leaf = leaf_of(authority, "a", ["a"], days=9999, renew_days=0)
     assert parsed(leaf.certificate).not_valid_after_utc == parsed(authority.certificate).not_valid_after_utc
     assert leaf_of(authority, "a", ["a"], days=9999, renew_days=9998) == leaf
     assert days_left(authority.certificate) == 1824
 
 
-def test_an_authority_is_replaced_by_stages(authority: CertificateAuthority) -> None:
+def test_a_ca_is_rotated_in_stages(authority: CertificateAuthority) -> None:
     first = authority.certificate
     leaf = leaf_of(authority, "a", ["a"], days=9, renew_days=0)
     assert (authority.stage, authority.bundle, authority.advance()) == (Stage.STEADY, first, False)
 
     authority.replace()
-    authority.replace()  # one that is being replaced goes on
+    authority.replace()  # does nothing during a rotation
     introduced = CertificateAuthority(authority.folder, "x")
     assert introduced.stage is Stage.INTRODUCED and introduced.certificate == first
     assert introduced.bundle.startswith(first) and introduced.bundle.count(b"BEGIN CERT") == 2
     assert introduced.file.read_bytes() == introduced.bundle
-    assert leaf_of(introduced, "a", ["a"], days=9, renew_days=0) == leaf, "it signs nothing yet"
+    assert leaf_of(introduced, "a", ["a"], days=9, renew_days=0) == leaf, "the new generation does not sign yet"
 
     assert introduced.advance()
     issuing = CertificateAuthority(authority.folder, "x")
@@ -319,7 +321,7 @@ def test_an_authority_is_replaced_by_stages(authority: CertificateAuthority) -> 
     assert not steady.advance()
 
 
-def test_an_authority_whose_verifiers_are_reached_otherwise_is_replaced_at_once(
+def test_a_rotation_without_overlap_is_immediate(
     authority: CertificateAuthority,
 ) -> None:
     first = authority.certificate
@@ -329,18 +331,20 @@ def test_an_authority_whose_verifiers_are_reached_otherwise_is_replaced_at_once(
     assert {file.name for file in authority.folder.glob("ca*")} == {"ca.pem", "ca-2.pem", "ca-2.key"}
 
 
-def test_a_cluster_with_one_authority_for_everything_is_taken_over(tmp_path: Path) -> None:
-    """Its authority is trusted until all have the new one."""
+def test_a_legacy_single_ca_is_migrated(tmp_path: Path) -> None:
+    """The old CA stays trusted until every node has the new one."""
     old = CertificateAuthority(tmp_path / "old", "swarmbook lab CA")
     (tmp_path / "ca.pem").write_bytes(old.certificate)
     (tmp_path / "ca.key").write_bytes((old.folder / "ca-1.key").read_bytes())
     ours = CertificateAuthority(tmp_path / "consul", "swarmbook lab consul CA", tmp_path)
     assert ours.stage is Stage.INTRODUCED and ours.certificate == old.certificate
     assert ours.advance() and ours.advance() and ours.bundle != old.certificate
-    assert CertificateAuthority(tmp_path / "consul", "", tmp_path).stage is Stage.STEADY, "and not once more"
+    assert CertificateAuthority(tmp_path / "consul", "", tmp_path).stage is Stage.STEADY, (
+        "the migration is not repeated"
+    )
 
 
-def test_the_first_authority_goes_when_each_purpose_has_its_own(tmp_path: Path) -> None:
+def test_the_legacy_ca_is_removed_once_each_purpose_has_its_own(tmp_path: Path) -> None:
     old = CertificateAuthority(tmp_path / "old", "swarmbook lab CA")
     for name, content in (
         ("ca.pem", old.certificate),
@@ -353,18 +357,18 @@ def test_the_first_authority_goes_when_each_purpose_has_its_own(tmp_path: Path) 
     }
     for purpose in (Purpose.CONSUL, Purpose.REPLICATION):
         forget_first(tmp_path)
-        assert (tmp_path / "ca.key").exists(), "it still signs for one"
+        assert (tmp_path / "ca.key").exists(), "one purpose still uses it"
         while made[purpose].advance():
             pass
     forget_first(tmp_path)
     assert not [file for file in tmp_path.iterdir() if file.is_file()]
     assert CertificateAuthority(tmp_path / "database", "").bundle.startswith(old.certificate), (
-        "its clients know no other yet"
+        "the database clients still trust only the old CA"
     )
 
 
 @pytest.mark.parametrize("lost", ["ca-1.key", "ca-1.pem", "authority.json"])
-def test_a_kill_while_an_authority_is_made_leaves_none_half_made(authority: CertificateAuthority, lost: str) -> None:
+def test_an_interrupted_ca_creation_is_repaired(authority: CertificateAuthority, lost: str) -> None:
     (authority.folder / lost).unlink()
     again = CertificateAuthority(authority.folder, "x")
     parsed(leaf_of(again, "a", ["a"], days=1, renew_days=0).certificate).verify_directly_issued_by(
@@ -372,8 +376,8 @@ def test_a_kill_while_an_authority_is_made_leaves_none_half_made(authority: Cert
     )
 
 
-def test_a_key_that_is_not_its_certificates_signs_nothing(authority: CertificateAuthority, tmp_path: Path) -> None:
-    """As two that made it at once would leave it."""
+def test_a_ca_with_a_mismatched_key_is_recreated(authority: CertificateAuthority, tmp_path: Path) -> None:
+    """Two concurrent runs that both create the CA could leave this state."""
     other = CertificateAuthority(tmp_path / "other", "swarmbook lab CA")
     (authority.folder / "ca-1.key").write_bytes((other.folder / "ca-1.key").read_bytes())
     again = CertificateAuthority(authority.folder, "x")
@@ -382,13 +386,13 @@ def test_a_key_that_is_not_its_certificates_signs_nothing(authority: Certificate
     )
 
 
-def test_nothing_of_one_purpose_is_worth_anything_for_another(tmp_path: Path) -> None:
+def test_a_certificate_is_valid_only_for_its_own_purpose(tmp_path: Path) -> None:
     authorities = {purpose: CertificateAuthority(tmp_path / purpose.value, purpose.value) for purpose in Purpose}
     for mine, authority in authorities.items():
         leaf = parsed(leaf_of(authority, "sw1", ["sw1"], days=1, renew_days=0).certificate)
-        for other, stranger in authorities.items():
+        for other, other_ca in authorities.items():
             if mine is other:
-                verifier(stranger, x509.DNSName("sw1")).verify(leaf, [])
+                verifier(other_ca, x509.DNSName("sw1")).verify(leaf, [])
             else:
                 with pytest.raises(VerificationError):
-                    verifier(stranger, x509.DNSName("sw1")).verify(leaf, [])
+                    verifier(other_ca, x509.DNSName("sw1")).verify(leaf, [])
