@@ -1,4 +1,4 @@
-"""Where a run's time goes: what `make bench` reads of the kernel, and puts beside the record."""
+"""The profile of `make bench`: kernel counters are matched to the steps of a run."""
 
 from __future__ import annotations
 
@@ -21,23 +21,23 @@ docker0:      1       1    0    0    0     0          0         0       20      
 """
 
 
-def test_the_kernel_s_counts_are_read() -> None:
-    assert read_cpu(STAT, 100) == 1.6, "neither idle, nor waiting for a disk, nor what gives way"
-    assert read_sent(DEV) == 520, "what went out to machines, by whatever bridge"
+def test_kernel_counters_are_parsed() -> None:
+    assert read_cpu(STAT, 100) == 1.6, "idle, iowait and nice time are excluded"
+    assert read_sent(DEV) == 520, "the bytes sent to machines are summed over all bridges"
 
 
-def a_run() -> Record:
-    """Ten seconds: a step of four, and one of two."""
+def sample_run() -> Record:
+    """Return a run of 10 s with one step of 4 s and one of 2 s."""
     send = StepRecord("03", "build_swarm", "Send", "completed", seconds=4.0, began=101.0)
-    look = StepRecord("05", "verify_swarm", "Look from outside", "completed", seconds=2.0, began=106.0)
+    check = StepRecord("05", "verify_swarm", "Look from outside", "completed", seconds=2.0, began=106.0)
     chapters = tuple(
         ChapterRecord(step.number, step.chapter, "completed", seconds=step.seconds, steps=(step,))
-        for step in (send, look)
+        for step in (send, check)
     )
     return Record(Path("run"), began=100.0, seconds=10.0, chapters=chapters)
 
 
-#: Both cores busy for the first five seconds, one of them later; 8 MB at 104.
+#: Both cores are busy for the first 5 s and one core afterwards. 8 MB have been sent at time 104.
 SAMPLES = [
     Sample(100.0, 0.0, 0),
     Sample(104.0, 8.0, 8e6),
@@ -54,27 +54,27 @@ CALLS = [
 COUNTED = Counted(SAMPLES, {"sw1": [Sample(100.0, 50.0, 0), Sample(110.0, 55.0, 1000)]}, CALLS)
 
 
-def test_each_step_and_each_host_gets_what_was_counted_meanwhile() -> None:
-    found = profile(a_run(), COUNTED, 2)
-    send, look = found.steps
+def test_counters_are_attributed_to_each_step_and_host() -> None:
+    found = profile(sample_run(), COUNTED, 2)
+    send, check = found.steps
     assert send.work == Work(4.0, 8.0, 6_000_000, logins=1, ssh=2)
     assert send.hosts == {"sw1": Work(1.0, 2.0, 400, logins=1, ssh=1), "sw2": Work(3.0, ssh=1)}
-    assert look.work == Work(2.0, 2.0, docker=1)
+    assert check.work == Work(2.0, 2.0, docker=1)
     assert found.around.work == Work(4.0, 5.0, 2_000_000)
     assert (found.bound_s, found.late_s) == (7.5, (0.2,))
     assert "all 10.0 15.0 s 8.0 1 2 1 25% sw2 3.0 s" in " ".join(text(found).split())
 
 
-def test_the_critical_path_names_whom_each_step_waited_for() -> None:
-    assert critical_path(profile(a_run(), COUNTED, 2)) == [
+def test_the_critical_path_names_the_slowest_host_of_each_step() -> None:
+    assert critical_path(profile(sample_run(), COUNTED, 2)) == [
         "03 Send: 4.0 s, including 0.0 s idle; slowest host: sw2 3.0 s",
         "notebook overhead: 4.0 s, including 1.5 s idle",
         "05 Check the firewall: 2.0 s, including 1.0 s idle; slowest host: sw1 0.5 s",
     ]
 
 
-def test_the_picture_says_it_in_words() -> None:
-    drawn = svg(a_run(), COUNTED, profile(a_run(), COUNTED, 2), "Where the time went")
+def test_the_chart_has_text_labels() -> None:
+    drawn = svg(sample_run(), COUNTED, profile(sample_run(), COUNTED, 2), "Where the time went")
     assert "per core: 7.5 s busy, 2.5 s idle" in drawn and "slowest host: sw2" in drawn
     assert "Look from outside" not in drawn, "steps are shown by title, not by ID"
 
@@ -86,5 +86,5 @@ def test_the_picture_says_it_in_words() -> None:
         ("0::/a.slice/docker-abc.scope/init.scope\n", "a.slice/docker-abc.scope/cpu.stat", "usage_usec 1500000\n"),
     ],
 )
-def test_a_machine_s_cpu_is_found_with_both_versions_of_cgroups(cgroups: str, file: str, content: str) -> None:
+def test_the_cpu_usage_of_a_machine_is_found_with_cgroups_v1_and_v2(cgroups: str, file: str, content: str) -> None:
     assert (cpu_file(cgroups, "abc"), read_usage(content)) == (Path("/sys/fs/cgroup", file), 1.5)

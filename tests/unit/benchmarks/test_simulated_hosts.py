@@ -1,4 +1,4 @@
-"""Hosts that a process plays, and a runner that logs in to them and asks."""
+"""The benchmark with simulated SSH hosts."""
 
 from __future__ import annotations
 
@@ -15,24 +15,26 @@ from swarmbook.ssh.keys import generate_key
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.cluster import Cluster
 
-WHO = Probe(sh("hostname | as name"), lambda facts: "".join(facts["name"]))
+HOSTNAME_PROBE = Probe(sh("hostname | as name"), lambda facts: "".join(facts["name"]))
 
 
-def test_a_runner_meets_more_hosts_than_it_logs_in_to_at_once(tmp_path: Path) -> None:
+def test_a_fleet_probes_more_hosts_than_its_limit_of_concurrent_logins(tmp_path: Path) -> None:
     cluster = Cluster("many", tmp_path)
     cluster.folder.mkdir(parents=True)
     generate_key(cluster.key_file, "operator")
-    with simulated(40, functools.partial(Recorded, {str(WHO.command): "name\n one of many\n"}), 0) as ends:
-        nodes = [Node(f"h{port}", "", "", "127.0.0.1", Endpoint("127.0.0.1", port), key) for port, key in ends]
+    with simulated(
+        40, functools.partial(Recorded, {str(HOSTNAME_PROBE.command): "name\n one of many\n"}), 0
+    ) as servers:
+        nodes = [Node(f"h{port}", "", "", "127.0.0.1", Endpoint("127.0.0.1", port), key) for port, key in servers]
         cluster.save_nodes(nodes, "generic")
         fleet = Fleet(cluster, nodes, Transcript())
         try:
-            assert fleet.each(lambda host: host.ask(WHO)) == {node.name: "one of many" for node in nodes}
+            assert fleet.each(lambda host: host.ask(HOSTNAME_PROBE)) == {node.name: "one of many" for node in nodes}
         finally:
             fleet.close()
 
 
-def test_growth_is_held_against_the_target() -> None:
+def test_growth_is_compared_with_the_target() -> None:
     few = {"hosts": 10, "plan_s": 2.0, "first_s": 10.0, "again_s": 8.0, "login_s": 0.2, "ask_s": 2.8, "work_s": 1.0}
     many = {"hosts": 100, "plan_s": 2.0, "first_s": 47.0, "again_s": 8.0, "login_s": 1.3, "ask_s": 6.3, "work_s": 6.5}
     few["bare_s"] = 3.0

@@ -1,4 +1,4 @@
-"""What `make bench` says of the book's speed."""
+"""The speed targets that `make bench` reports."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ def size(nodes: int, fresh_s: float, least_s: float, again_s: float, floor_s: fl
     ("wall_s", "least_s", "words"),
     [(9.0, 5.0, ""), (15.0, 12.0, "CPU: 12.0 s"), (15.0, 4.0, "waiting: 11.0 s")],
 )
-def test_what_stands_in_the_way(wall_s: float, least_s: float, words: str) -> None:
+def test_the_bottleneck_of_a_missed_target_is_named(wall_s: float, least_s: float, words: str) -> None:
     assert obstacle(wall_s, least_s, 10.0).startswith(words) and bool(words) == bool(obstacle(wall_s, least_s, 10.0))
 
 
-def test_each_target_has_its_verdict_and_a_missed_one_its_reason() -> None:
+def test_each_target_has_a_verdict() -> None:
     found = {target.what: target for target in targets([size(3, 29.0, 19.0, 11.0, 60.0), size(7, 70.0, 60.0, 7.0)])}
     assert {what: target.verdict for what, target in found.items()} == {
         "build and verify, 3 nodes": "met",
@@ -42,7 +42,7 @@ def test_each_target_has_its_verdict_and_a_missed_one_its_reason() -> None:
     assert found["second run, 3 nodes"].why.endswith("the notebooks without any step take 4.5 s")
 
 
-def test_no_target_is_missed_without_a_reason() -> None:
+def test_every_missed_target_has_a_reason() -> None:
     slow = Measured(120.0, 0, 0.4, 0.6, 100.0, 70.0, {"01 provision": 80.0}, {"01 provision": 0.9}, late_seconds=0.7)
     found = targets([Size(3, 3, slow, slow, floor_walls=(60.0,))], cold=slow)
     assert [bool(target.why) for target in found if target.met is not None] == [True] * 6

@@ -1,4 +1,4 @@
-"""Saying yes: by a typed word, by a digest, or without being asked; and what the ledger keeps of it."""
+"""Approving a plan with a typed word, a digest or --yes, and how the ledger records the approval."""
 
 from __future__ import annotations
 
@@ -34,22 +34,22 @@ PLAN = Plan("lab", {}, {"01": "", "02": ""}, (ORDER, WIPE), (Cost("sw1", "a box"
 
 @pytest.fixture
 def terminal(monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
-    """Someone sits there and types."""
+    """Return a function that simulates a user who types the given words at a terminal."""
 
     def types(*words: str) -> None:
-        said = iter(words)
+        answers = iter(words)
         monkeypatch.setattr(sys.stdin, "isatty", lambda: True, raising=False)
-        monkeypatch.setattr("click.prompt", lambda *_, **__: next(said))
+        monkeypatch.setattr("click.prompt", lambda *_, **__: next(answers))
 
     return types
 
 
-def test_typed(terminal: Callable[..., None], capsys: pytest.CaptureFixture[str]) -> None:
+def test_typed_words_approve_a_plan(terminal: Callable[..., None], capsys: pytest.CaptureFixture[str]) -> None:
     terminal("ORDER", " DESTROY ")
     order, wipe = approve(PLAN, yes=False, digest=None)
     assert (order.word, order.how, order.what) == ("ORDER", "typed", ("sw1: machine created",)) and "@" in order.by
     assert (wipe.word, wipe.what) == ("DESTROY", ("sw2: /dev/x wiped (ext4)",))
-    said = capsys.readouterr().out
+    output = capsys.readouterr().out
     for words in (
         "will be ordered and charged",
         "sw1: machine created",
@@ -57,36 +57,36 @@ def test_typed(terminal: Callable[..., None], capsys: pytest.CaptureFixture[str]
         "will be permanently removed:",
         "sw2: /dev/x wiped (ext4)",
     ):
-        assert words in said
+        assert words in output
 
 
 @pytest.mark.parametrize("word", ["", "order", "ORDER it", "CANCEL", "yes"])
-def test_another_word_is_no_yes(terminal: Callable[..., None], word: str) -> None:
+def test_any_other_word_is_not_an_approval(terminal: Callable[..., None], word: str) -> None:
     terminal(word)
     with raises(Code.NOT_CONFIRMED):
         approve(PLAN, yes=False, digest=None)
 
 
-def test_nobody_there_to_type() -> None:
+def test_approval_fails_without_a_terminal() -> None:
     with pytest.raises(ConfirmationMissing) as caught:
         approve(PLAN, yes=False, digest=None)
     assert "--approve" in str(caught.value) and caught.value.exit_code == 2
 
 
-def test_by_digest() -> None:
+def test_only_the_matching_digest_approves_a_plan() -> None:
     approvals = approve(PLAN, yes=False, digest=PLAN.digest)
     assert [a.how for a in approvals] == [f"--approve {PLAN.digest}"] * 2
     for digest in (replace(PLAN, cluster="other").digest, "0" * 64, PLAN.digest[:20], ""):
         with raises(Code.APPROVED_ANOTHER_PLAN) as caught:
-            approve(PLAN, yes=True, digest=digest)  # an approval that does not fit is not cured by --yes
+            approve(PLAN, yes=True, digest=digest)  # --yes does not override a wrong digest
         assert PLAN.digest in str(caught.value)
 
 
-def test_nothing_to_say_yes_to() -> None:
+def test_an_empty_plan_needs_no_approval() -> None:
     assert approve(replace(PLAN, steps=()), yes=False, digest=None) == []
 
 
-def test_what_the_ledger_keeps(cluster: Cluster, home: Path) -> None:
+def test_the_ledger_records_the_plan_and_its_approvals(cluster: Cluster, home: Path) -> None:
     folder = home / "run"
     folder.mkdir()
     evidence = Evidence(folder, cluster)
@@ -106,7 +106,7 @@ def test_what_the_ledger_keeps(cluster: Cluster, home: Path) -> None:
 
 @pytest.fixture
 def book(home: Path, root: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A home with the notebooks, where no engine runs, and a parameter file."""
+    """Create a project with the notebooks and no Docker engine, and return its parameter file."""
     (home / "notebooks").mkdir()
     for notebook in (root / "notebooks").glob("*.ipynb"):
         (home / "notebooks" / notebook.name).write_bytes(notebook.read_bytes())
@@ -124,30 +124,30 @@ def cli(*arguments: str) -> tuple[int, str]:
 
 def test_plan_shows_checks_and_writes(book: Path, home: Path) -> None:
     file = home / "plan.json"
-    code, said = cli("plan", str(book), "--out", str(file))
-    assert code == 0 and "requires ORDER" in said and "digest sha256:" in said
+    code, output = cli("plan", str(book), "--out", str(file))
+    assert code == 0 and "requires ORDER" in output and "digest sha256:" in output
     assert cli("plan", str(book), "--json") == (0, file.read_text())
     assert cli("plan", str(book), "--check")[0] == 1
     assert cli("plan", str(book), "--for", "cancel", "--check")[0] == 0
     assert not (home / "clusters").exists() and not (home / "runs").exists()
 
 
-def test_run_without_a_yes_touches_nothing(book: Path, home: Path) -> None:
-    code, said = cli("run", str(book))
-    assert code == 2 and "sw1: machine created, 0.500 an hour" in said and "swarmbook explain not-confirmed" in said
-    code, said = cli("run", str(book), "--approve", "0" * 64)
-    assert code == 2 and "swarmbook explain approved-another-plan" in said
+def test_a_run_without_approval_changes_nothing(book: Path, home: Path) -> None:
+    code, output = cli("run", str(book))
+    assert code == 2 and "sw1: machine created, 0.500 an hour" in output and "swarmbook explain not-confirmed" in output
+    code, output = cli("run", str(book), "--approve", "0" * 64)
+    assert code == 2 and "swarmbook explain approved-another-plan" in output
     assert not (home / "clusters").exists() and not (home / "runs").exists()
 
 
-def test_a_plan_that_does_not_fit_what_is_there(book: Path, home: Path) -> None:
+def test_a_saved_plan_that_does_not_match_the_project_is_refused(book: Path, home: Path) -> None:
     file = home / "plan.json"
     cli("plan", str(book), "--out", str(file))
 
-    def refused(*words: str, arguments: tuple[str, ...] = (), believed: bool = False) -> None:
+    def refused(*words: str, arguments: tuple[str, ...] = (), approved: bool = False) -> None:
         digest = "sha256:" + hashlib.sha256(file.read_bytes()).hexdigest()
-        code, said = cli("run", *arguments, "--plan", str(file), *(("--approve", digest) if believed else ()))
-        assert code == 2 and all(word in said for word in words), said
+        code, output = cli("run", *arguments, "--plan", str(file), *(("--approve", digest) if approved else ()))
+        assert code == 2 and all(word in output for word in words), output
 
     refused("swarmbook explain record-not-believed", "unsigned", "--approve sha256:")
     refused("not confirmed", arguments=(str(book),))
@@ -159,16 +159,16 @@ def test_a_plan_that_does_not_fit_what_is_there(book: Path, home: Path) -> None:
     refused("cannot be combined", arguments=("--only", "03"))
     params = Params(cluster="lab", nodes=["sw1"], swarm_managers=1).model_dump(exclude={"confirm"})
     Plan("lab", params, {"02": notebook_hash(home, "02")}, (), (), "0.0.1").save(file)
-    refused("a different version of swarmbook", "0.0.1", __version__, believed=True)
+    refused("a different version of swarmbook", "0.0.1", __version__, approved=True)
     Plan("lab", params, {"02": "another"}, (), (), __version__).save(file)
-    refused("02 was changed since the plan was made", believed=True)
+    refused("02 was changed since the plan was made", approved=True)
     Plan("lab", {**params, "swarm_managers": 2}, {}, (), (), __version__).save(file)
     refused("2 managers", "the plan")
     file.write_text("{}")
     refused("the file is not a plan")
 
 
-def test_ctrl_c_at_the_question(book: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ctrl_c_at_the_prompt_exits_with_130(book: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupted(*_: object, **__: object) -> str:
         raise click.Abort
 

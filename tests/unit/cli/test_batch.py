@@ -1,4 +1,4 @@
-"""What a batch refuses before anything runs, and how its plans are approved: all together, or each."""
+"""What a batch refuses before it starts, and how its plans are approved together or individually."""
 
 from __future__ import annotations
 
@@ -21,26 +21,28 @@ ONE = "nodes: [sw1]\nswarm_managers: 1\nlab_hourly_cost: 0.5\n"
 
 @pytest.fixture
 def started(home: Path, root: Path, monkeypatch: pytest.MonkeyPatch) -> list[dict[str, Any]]:
-    """The jobs that would run, with the plan that each is held to."""
+    """Record the jobs that would run, each with its approved plan."""
     (home / "notebooks").symlink_to(root / "notebooks")
     monkeypatch.setattr(provider, "local_engine", lambda: None)
     monkeypatch.chdir(home)
     for name in ("shop", "blog"):
         (home / f"{name}.yaml").write_text(f"cluster: {name}\n{ONE}")
     (home / "free.yaml").write_text("cluster: free\n")
-    seen: list[dict[str, Any]] = []
+    recorded: list[dict[str, Any]] = []
 
     def run(jobs: Sequence[Job], at_once: int, tell: Any) -> list[Outcome]:
         for job in jobs:
             options = dict(zip(job.words, job.words[1:]))
             plan = read_plan(Path(options["--plan"])) if "--plan" in options else None
-            seen.append({"cluster": job.cluster, "words": job.words, "plan": plan, "approve": options.get("--approve")})
+            recorded.append(
+                {"cluster": job.cluster, "words": job.words, "plan": plan, "approve": options.get("--approve")}
+            )
         return [
             Outcome(job.cluster, 0, 1.0, json.dumps({"changes": 7, "folder": f"runs/{job.cluster}/x"})) for job in jobs
         ]
 
     monkeypatch.setattr(runner, "run_jobs", run)
-    return seen
+    return recorded
 
 
 def cli(*arguments: str) -> tuple[int, str]:
@@ -49,49 +51,59 @@ def cli(*arguments: str) -> tuple[int, str]:
     return done.exit_code, done.output
 
 
-def test_nothing_runs_where_a_file_is_wrong(home: Path, started: list[dict[str, Any]]) -> None:
+def test_nothing_runs_if_a_parameter_file_is_invalid(home: Path, started: list[dict[str, Any]]) -> None:
     (home / "twin.yaml").write_text("cluster: shop\n")
-    code, said = cli("shop.yaml", "free.yaml", "twin.yaml")
-    assert code == 2 and "two files name the cluster shop" in said and "shop.yaml, twin.yaml" in said
+    code, output = cli("shop.yaml", "free.yaml", "twin.yaml")
+    assert code == 2 and "two files name the cluster shop" in output and "shop.yaml, twin.yaml" in output
     (home / "odd.yaml").write_text("cluster: odd\nclutser: x\n")
-    code, said = cli("shop.yaml", "odd.yaml", "none.yaml")
+    code, output = cli("shop.yaml", "odd.yaml", "none.yaml")
     assert (
-        code == 2 and "2 parameter files cannot be used" in said and "line 2: clutser" in said and "none.yaml" in said
+        code == 2
+        and "2 parameter files cannot be used" in output
+        and "line 2: clutser" in output
+        and "none.yaml" in output
     )
     assert started == []
 
 
-def test_one_approval_for_all(started: list[dict[str, Any]]) -> None:
-    code, said = cli("shop.yaml", "blog.yaml", "free.yaml")
-    assert code == 2 and "2 machines, 1.000 an hour" in said and "shop sw1: machine created" in said and started == []
-    digest = said.partition("digest ")[2].split()[0]
-    assert cli("shop.yaml", "free.yaml", "--approve", digest)[0] == 2 and started == []  # that was for two
-    code, said = cli("shop.yaml", "blog.yaml", "free.yaml", "--approve", digest)
+def test_one_digest_approves_all_plans(started: list[dict[str, Any]]) -> None:
+    code, output = cli("shop.yaml", "blog.yaml", "free.yaml")
+    assert (
+        code == 2 and "2 machines, 1.000 an hour" in output and "shop sw1: machine created" in output and started == []
+    )
+    digest = output.partition("digest ")[2].split()[0]
+    # The digest covers shop and blog.
+    assert cli("shop.yaml", "free.yaml", "--approve", digest)[0] == 2 and started == []
+    code, output = cli("shop.yaml", "blog.yaml", "free.yaml", "--approve", digest)
     assert code == 0 and [job["cluster"] for job in started] == ["shop", "blog", "free"]
-    for job in started[:2]:  # held to what was shown, and asks no more
+    for job in started[:2]:  # each job is bound to the displayed plan and does not prompt again
         assert job["plan"].partial and job["plan"].cluster == job["cluster"] and job["approve"] == job["plan"].digest
     assert started[2]["plan"] is None
-    assert "shop" in said and "runs/blog/x" in said and "completed" in said
+    assert "shop" in output and "runs/blog/x" in output and "completed" in output
 
 
-def test_one_approval_each(started: list[dict[str, Any]]) -> None:
+def test_the_digest_of_one_plan_approves_only_that_cluster(started: list[dict[str, Any]]) -> None:
     plan = json.loads(CliRunner().invoke(main, ["plan", "shop.yaml", "--json"]).output)
     assert plan["cluster"] == "shop"
-    said = CliRunner().invoke(main, ["plan", "shop.yaml"]).output
-    digest = said.partition("digest ")[2].split()[0]
-    code, said = cli("shop.yaml", "blog.yaml", "--approve", digest)
+    output = CliRunner().invoke(main, ["plan", "shop.yaml"]).output
+    digest = output.partition("digest ")[2].split()[0]
+    code, output = cli("shop.yaml", "blog.yaml", "--approve", digest)
     assert code == 2 and [job["cluster"] for job in started] == ["shop"]
-    assert "blog" in said and "NOT" not in said.partition("blog")[0] and "an approval of this cluster's plan" in said
+    assert (
+        "blog" in output and "NOT" not in output.partition("blog")[0] and "an approval of this cluster's plan" in output
+    )
 
 
-def test_values_and_yes_go_to_all(started: list[dict[str, Any]]) -> None:
+def test_overrides_and_yes_apply_to_all_clusters(started: list[dict[str, Any]]) -> None:
     assert cli("shop.yaml", "free.yaml", "-p", "wait_timeout=90", "--yes")[0] == 0
     assert started[0]["plan"].parameters["wait_timeout"] == 90
     assert all(job["words"][2:4] == ("-p", "wait_timeout=90") for job in started)
 
 
-def test_the_runs_options_are_understood_by_run(started: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch) -> None:
-    """What a job is called with is held against the real command, up to the point where the notebooks would begin."""
+def test_the_run_command_accepts_the_arguments_of_a_job(
+    started: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Pass each job's arguments to the real command, and stop just before the notebooks start."""
     from swarmbook.api.session import Session
 
     reached: list[Any] = []
@@ -109,6 +121,6 @@ def test_the_runs_options_are_understood_by_run(started: list[dict[str, Any]], m
 
     monkeypatch.setattr(runner, "run_jobs", run)
     assert cli("shop.yaml", "free.yaml", "--yes")[0] == 0
-    (shop, (_, _, plan, approvals, _)), (free, (_, _, none, no_one, _)) = reached
+    (shop, (_, _, plan, approvals, _)), (free, (_, _, no_plan, no_approvals, _)) = reached
     assert shop.params.cluster == "shop" and plan.partial and approvals[0].how.startswith("--approve sha256:")
-    assert free.params.cluster == "free" and none is None and no_one == []
+    assert free.params.cluster == "free" and no_plan is None and no_approvals == []

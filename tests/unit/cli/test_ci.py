@@ -1,4 +1,4 @@
-"""The templates for pipelines: as their services want them, with commands that exist, and an approval that counts."""
+"""The CI templates match their schemas, use existing commands and approve the right plan."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def check(schema: str, file: Path) -> dict[str, Any]:
 
 @pytest.mark.long
 @pytest.mark.parametrize(("name", "schema"), TEMPLATES.items())
-def test_it_is_as_the_service_wants_it(root: Path, tmp_path: Path, name: str, schema: str) -> None:
+def test_a_template_matches_the_schema_of_its_service(root: Path, tmp_path: Path, name: str, schema: str) -> None:
     file = root / "docs" / "ci" / name
     found = check(schema, file)
     assert found["status"] == "ok", found["errors"]
@@ -42,7 +42,7 @@ def test_it_is_as_the_service_wants_it(root: Path, tmp_path: Path, name: str, sc
 
 
 def commands(folder: Path) -> list[tuple[str, list[str]]]:
-    """Read every command of swarmbook's that the templates hold, as a shell splits it."""
+    """Return every swarmbook command in the templates, split into words."""
     return [
         (file.name, shlex.split(re.split(r" \| |'", line)[0]))
         for file in sorted(folder.iterdir())
@@ -50,7 +50,7 @@ def commands(folder: Path) -> list[tuple[str, list[str]]]:
     ]
 
 
-def test_their_commands_are_read_by_the_command_line(root: Path) -> None:
+def test_the_commands_in_the_templates_are_valid(root: Path) -> None:
     found = commands(root / "docs" / "ci")
     assert sorted((name, words[0]) for name, words in found) == [
         *(("airflow_dag.py", name) for name in ("backup", "plan", "verify")),
@@ -59,34 +59,32 @@ def test_their_commands_are_read_by_the_command_line(root: Path) -> None:
     for _, words in found:
         name, command, rest = main.resolve_command(click.Context(main), words)
         assert command is not None
-        command.make_context(name, rest)  # refuses an option or an argument that it does not know
+        command.make_context(name, rest)  # raises on an unknown option or argument
     with pytest.raises(click.UsageError):
         main.commands["verify"].make_context("verify", ["$PARAMS", "--quit"])
 
 
-def test_the_dag_is_python(root: Path) -> None:
+def test_the_airflow_dag_compiles(root: Path) -> None:
     file = root / "docs" / "ci" / "airflow_dag.py"
     compile(file.read_text(), str(file), "exec")
 
 
-def test_the_digest_that_a_plan_ends_with_approves_the_run(
-    home: Path, root: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_digest_of_a_plan_approves_the_run(home: Path, root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (home / "notebooks").symlink_to(root / "notebooks")
     (home / "shop.yaml").write_text("cluster: shop\nnodes: [sw1]\nswarm_managers: 1\nlab_hourly_cost: 0.5\n")
     monkeypatch.setattr(provider, "local_engine", lambda: None)
     monkeypatch.chdir(home)
-    held: list[Any] = []
+    executions: list[Any] = []
 
     def execute(self: Session, *rest: Any) -> None:
-        held.append(rest)
+        executions.append(rest)
         raise SystemExit(0)
 
     monkeypatch.setattr(Session, "_execute", execute)
     run = CliRunner().invoke
     digest = run(main, ["plan", "shop.yaml"]).output.partition("digest ")[2].split()[0]
     assert run(main, ["run", "shop.yaml", "--approve", digest]).exit_code == 0
-    ((_, _, plan, approvals, _),) = held
+    ((_, _, plan, approvals, _),) = executions
     assert plan.digest == digest and approvals[0].how == f"--approve {digest}"
     (home / "shop.yaml").write_text("cluster: shop\nnodes: [sw1, sw2]\nswarm_managers: 1\nlab_hourly_cost: 0.5\n")
-    assert run(main, ["run", "shop.yaml", "--approve", digest]).exit_code == 2 and len(held) == 1
+    assert run(main, ["run", "shop.yaml", "--approve", digest]).exit_code == 2 and len(executions) == 1

@@ -1,4 +1,4 @@
-"""What holds for every command."""
+"""Properties that all commands share."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from swarmbook.cli import _MODULES, main
 from swarmbook.model.results import StepRecord
 from swarmbook.runner.console import Console
 
-#: Commands whose output is for a program as it is, or that hand the terminal over.
-FOR_PROGRAMS = {"dashboard", "export", "schedule", "completion"}
-HAND_OVER = {"lab-hosts", "prometheus", "rehearse", "scp", "ssh", "tunnel"}
+#: Commands without --json: their output is already machine-readable, or they are interactive.
+MACHINE_READABLE = {"dashboard", "export", "schedule", "completion"}
+INTERACTIVE = {"lab-hosts", "prometheus", "rehearse", "scp", "ssh", "tunnel"}
 
 
-@pytest.mark.parametrize("name", sorted(main.commands.keys() - FOR_PROGRAMS - HAND_OVER))
-def test_a_program_can_read_what_it_prints(name: str) -> None:
+@pytest.mark.parametrize("name", sorted(main.commands.keys() - MACHINE_READABLE - INTERACTIVE))
+def test_every_command_has_a_json_option(name: str) -> None:
     assert "--json" in {option for each in main.commands[name].params for option in each.opts}
 
 
@@ -35,20 +35,20 @@ def test_a_step_fits_a_narrow_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("name", sorted(main.commands))
-def test_its_help_has_a_summary_and_an_example_and_fits_a_narrow_terminal(name: str) -> None:
+def test_help_has_a_summary_and_an_example_and_fits_a_narrow_terminal(name: str) -> None:
     command = main.commands[name]
     context = click.Context(command, info_name=f"swarmbook {name}", terminal_width=60)
     text = command.get_help(context)
     assert command.help and "Example:" in text
-    before, _, _ = text.partition("Example:")  # which is typed, and so never wrapped
+    before, _, _ = text.partition("Example:")  # examples are not wrapped, so that they can be copied
     assert max(map(len, before.splitlines())) <= 60, text
 
 
-def test_each_command_stands_where_its_module_is_looked_for_and_no_other_is_imported() -> None:
-    for room, names in _MODULES.items():
-        found = vars(import_module(f"swarmbook.cli.{room}")).values()
+def test_commands_are_loaded_lazily_from_their_declared_modules() -> None:
+    for module, names in _MODULES.items():
+        found = vars(import_module(f"swarmbook.cli.{module}")).values()
         own = {each.name for each in found if isinstance(each, click.Command)}
-        assert own == set(names), room
-    asked = "import sys, swarmbook.cli as c; c.main.commands['ssh']; print([m for m in sys.modules if m.startswith('swarmbook.phases')])"
-    done = subprocess.run([sys.executable, "-c", asked], capture_output=True, text=True, check=True)
+        assert own == set(names), module
+    script = "import sys, swarmbook.cli as c; c.main.commands['ssh']; print([m for m in sys.modules if m.startswith('swarmbook.phases')])"
+    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert done.stdout.strip() == "[]"

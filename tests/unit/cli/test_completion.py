@@ -1,4 +1,4 @@
-"""Tab in the three shells, typed into each; what is offered comes from files of this computer."""
+"""Tab completion in real bash, zsh and fish shells. The suggestions come from local files."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from swarmbook.model.node import Node
 from swarmbook.state.cluster import Cluster
 
 BIN = Path(sys.executable).parent
-#: How each is started without anyone's settings, and what makes it complete at all.
+#: For each shell: the command that starts it without user settings, and the line that enables completion.
 SHELLS = {
     "bash": (["bash", "--norc", "-i"], ""),
     "zsh": (["zsh", "-f", "-i"], "autoload -U compinit; compinit -D -u; "),
@@ -34,28 +34,28 @@ def environment(home: Path, node: Callable[..., Node]) -> dict[str, str]:
 
 @pytest.mark.parametrize("shell", SHELLS)
 @pytest.mark.parametrize(
-    ("begun", "whole"),
+    ("prefix", "completed"),
     [("swarmbook switch-w", "switch-writer"), ("swarmbook ssh s", "sw7"), ("swarmbook explain disk-not-e", "disk-not-empty")],
 )  # fmt: skip
-def test_tab_completes(shell: str, begun: str, whole: str, environment: dict[str, str]) -> None:
+def test_tab_completes(shell: str, prefix: str, completed: str, environment: dict[str, str]) -> None:
     if not shutil.which(shell):
         pytest.skip(f"no {shell} on this computer")
-    command, first = SHELLS[shell]
+    command, setup = SHELLS[shell]
     process, terminal = pty.fork()
     if not process:
         os.execvpe(command[0], command, environment)
-    said = b""
+    output = b""
     try:
-        os.write(terminal, f'{first}eval "$(swarmbook completion {shell})"; echo rea""dy\n'.encode())
-        limit = time.monotonic() + 60
+        os.write(terminal, f'{setup}eval "$(swarmbook completion {shell})"; echo rea""dy\n'.encode())
+        deadline = time.monotonic() + 60
         typed = False
-        while whole.encode() not in said and time.monotonic() < limit:
+        while completed.encode() not in output and time.monotonic() < deadline:
             if select.select([terminal], [], [], 0.5)[0]:
-                said += os.read(terminal, 4096)
-            if not typed and b"ready" in said:
+                output += os.read(terminal, 4096)
+            if not typed and b"ready" in output:
                 typed = True
-                os.write(terminal, f"{begun}\t".encode())
-        assert whole.encode() in said, said.decode(errors="replace")
+                os.write(terminal, f"{prefix}\t".encode())
+        assert completed.encode() in output, output.decode(errors="replace")
     finally:
         os.close(terminal)
         os.waitpid(process, 0)

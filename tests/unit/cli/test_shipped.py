@@ -1,4 +1,4 @@
-"""A reader's copy of the book: completed, never overwritten, and compared with what a newer version ships."""
+"""A user's copy of the book is completed, compared and upgraded without losing their changes."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from swarmbook.testing.errors import raises
 
 @pytest.fixture
 def newer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Where a newer version's files lie, which is the book that ships from then on."""
+    """Return a folder whose files replace the shipped book, to simulate a newer version."""
     folder = tmp_path / "newer"
     for path, source in shipped.shipped().items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
@@ -44,7 +44,7 @@ def change(path: Path, old: str, new: str) -> None:
     path.write_text(text.replace(old, new, 1))
 
 
-def test_a_copy_is_the_book(tmp_path: Path) -> None:
+def test_a_new_copy_equals_the_shipped_files(tmp_path: Path) -> None:
     written = copy_to(tmp_path / "mine")
     assert "params/lab.yaml" in written and "notebooks/08_verify_galera.ipynb" in written
     assert all(
@@ -53,7 +53,7 @@ def test_a_copy_is_the_book(tmp_path: Path) -> None:
     assert differences(tmp_path / "mine") == [] and copy_to(tmp_path / "mine") == []
 
 
-def test_no_link_leads_out_of_a_copy(tmp_path: Path) -> None:
+def test_every_link_in_a_copy_resolves(tmp_path: Path) -> None:
     copy_to(tmp_path)
     links = []
     for page in [*tmp_path.glob("docs/**/*.md"), *tmp_path.glob("notebooks/*.ipynb")]:
@@ -62,11 +62,11 @@ def test_no_link_leads_out_of_a_copy(tmp_path: Path) -> None:
             text = "\n".join("".join(cell["source"]) for cell in json.loads(text)["cells"])
         found = re.findall(r"\]\(([^)#\s]+)(?:#[^)]*)?\)|(?:src|href)=\"([^\"#]+)", text)
         links += [(page, link) for link in map("".join, found) if "://" not in link]
-    assert len(links) > 50, "they are found"
+    assert len(links) > 50, "the pattern should find the links"
     assert [f"{page.relative_to(tmp_path)}: {link}" for page, link in links if not (page.parent / link).exists()] == []
 
 
-def test_a_copy_that_was_broken_off_is_completed_and_nothing_is_overwritten(tmp_path: Path) -> None:
+def test_an_interrupted_copy_is_completed_and_nothing_is_overwritten(tmp_path: Path) -> None:
     mine = tmp_path / "mine"
     copy_to(mine)
     change(mine / "params" / "lab.yaml", "cluster: lab", "cluster: shop")
@@ -81,7 +81,7 @@ def test_a_copy_that_was_broken_off_is_completed_and_nothing_is_overwritten(tmp_
     assert copy_to(mine) == [] and "cluster: shop" in (mine / "params" / "lab.yaml").read_text()
 
 
-def test_whose_change_it_is(tmp_path: Path, newer: Path) -> None:
+def test_a_difference_names_who_made_the_change(tmp_path: Path, newer: Path) -> None:
     mine = tmp_path / "mine"
     copy_to(mine)
     change(mine / "params" / "lab.yaml", "cluster: lab", "cluster: shop")
@@ -105,7 +105,7 @@ def test_whose_change_it_is(tmp_path: Path, newer: Path) -> None:
     assert copy_to(mine) == ["params/own.yaml", "params/rehearsal.yaml"]
 
 
-def test_an_executed_notebook_is_not_a_changed_one(tmp_path: Path) -> None:
+def test_an_executed_notebook_does_not_count_as_changed(tmp_path: Path) -> None:
     copy_to(tmp_path)
     path = tmp_path / "notebooks" / "05_verify_swarm.ipynb"
     data = json.loads(path.read_text())
@@ -115,7 +115,7 @@ def test_an_executed_notebook_is_not_a_changed_one(tmp_path: Path) -> None:
     assert differences(tmp_path) == []
 
 
-def test_no_copy_and_a_broken_one_are_told(tmp_path: Path) -> None:
+def test_a_missing_or_damaged_copy_is_reported(tmp_path: Path) -> None:
     with raises(Code.NO_COPY_OF_THE_BOOK):
         differences(tmp_path)
     (tmp_path / MARK).write_text("{")
@@ -123,7 +123,7 @@ def test_no_copy_and_a_broken_one_are_told(tmp_path: Path) -> None:
         differences(tmp_path)
 
 
-def test_the_command(tmp_path: Path) -> None:
+def test_init_creates_a_copy_and_shows_differences(tmp_path: Path) -> None:
     run = CliRunner().invoke
     assert run(main, ["init"]).exit_code == 2
     assert "next: cd" in run(main, ["init", str(tmp_path / "b")]).output
@@ -217,8 +217,8 @@ def test_a_refused_upgrade_changes_nothing(
     assert done.exit_code == exit_code and message in done.output and contents(project) == before
 
 
-def test_the_wheel_carries_the_book(root: Path, tmp_path: Path) -> None:
-    """Built from a copy of the sources and installed beside no checkout; the packages that it needs are lent to it."""
+def test_the_wheel_contains_the_book(root: Path, tmp_path: Path) -> None:
+    """Build the wheel from a copy of the sources and install it alone. Dependencies come from this environment."""
     source = tmp_path / "source"
     shutil.copytree(
         root,
@@ -233,8 +233,8 @@ def test_the_wheel_carries_the_book(root: Path, tmp_path: Path) -> None:
     shutil.rmtree(source)
     venv.create(tmp_path / "env", with_pip=False, symlinks=True)
     python = tmp_path / "env" / "bin" / "python"
-    asked = [python, "-c", "import sysconfig; print(sysconfig.get_path('purelib'))"]
-    site = Path(subprocess.run(asked, check=True, capture_output=True, text=True).stdout.strip())
+    query = [python, "-c", "import sysconfig; print(sysconfig.get_path('purelib'))"]
+    site = Path(subprocess.run(query, check=True, capture_output=True, text=True).stdout.strip())
     subprocess.run(
         [*pip, "--python", str(python), "install", "--no-deps", "--no-index", str(wheel)],
         check=True,

@@ -1,4 +1,4 @@
-"""Collecting, without machines: times, the files' size and shape, masks, nodes that do not answer, the script on this computer."""
+"""Log collection without machines: times, size limits, masking, unreachable nodes, and the script run locally."""
 
 from __future__ import annotations
 
@@ -35,17 +35,17 @@ NOW = datetime(2026, 11, 25, 3, 0, tzinfo=timezone.utc)
         ("2026-11-25 02:57", "2026-11-25T02:57:00"),
     ],
 )
-def test_since(text: str, moment: str) -> None:
+def test_since_is_parsed(text: str, moment: str) -> None:
     assert logs.since_text(logs.parse_since(text, NOW)) == moment
 
 
 @pytest.mark.parametrize("text", ["", "soon", "2", "2 weeks", "-5m", "$(id)"])
-def test_since_that_is_no_time(text: str) -> None:
+def test_an_invalid_since_is_refused(text: str) -> None:
     with pytest.raises(UsageError, match="is not a valid time"):
         logs.parse_since(text, NOW)
 
 
-def test_page_is_bounded_and_keeps_ends() -> None:
+def test_a_page_is_truncated_in_the_middle() -> None:
     big = "\n".join(f"line {number} of many" for number in range(200_000))
     page = logs._page(
         "sw1", [Section("system: load", "uptime", "up"), Section("galera: g", "docker logs g", big)], "now"
@@ -63,7 +63,7 @@ def book(node: Callable[..., Any], home: Path) -> Book:
     return book
 
 
-def answering(monkeypatch: pytest.MonkeyPatch, run: Callable[[Host, str], Output]) -> None:
+def mock_hosts(monkeypatch: pytest.MonkeyPatch, run: Callable[[Host, str], Output]) -> None:
     monkeypatch.setattr(Host, "run", lambda host, command, **_: run(host, command))
     monkeypatch.setattr(logs, "_machine_states", lambda book: {"sw2": "container 1a2b is exited"})
 
@@ -72,7 +72,9 @@ def _mark(script: str) -> str:
     return next(line.partition("=")[2] for line in script.splitlines() if line.startswith("MARK="))
 
 
-def test_one_answers_one_does_not_one_is_not_made(book: Book, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_reachable_unreachable_and_missing_nodes_each_get_a_file(
+    book: Book, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     secrets.register("hunter2-hunter2")
 
     def run(host: Host, script: str) -> Output:
@@ -80,7 +82,7 @@ def test_one_answers_one_does_not_one_is_not_made(book: Book, tmp_path: Path, mo
             raise HostUnreachable("sw2 does not answer over SSH", seen="timed out")
         return Output(0, f"{_mark(script)} galera: g, exited 1\tdocker logs g\n[ERROR] it was hunter2-hunter2\n", "")
 
-    answering(monkeypatch, run)
+    mock_hosts(monkeypatch, run)
     found = logs.collect(book, tmp_path / "logs", phase="07")
     assert [(n.node, n.answered, n.trouble) for n in found.nodes] == [
         ("sw1", True, ""),
@@ -95,15 +97,15 @@ def test_one_answers_one_does_not_one_is_not_made(book: Book, tmp_path: Path, mo
     assert "hunter2" not in str(found.to_json())
 
 
-def test_a_node_that_never_ends_is_left(book: Book, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    leave = threading.Event()
+def test_a_node_that_hangs_is_abandoned(book: Book, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    release = threading.Event()
 
     def run(host: Host, script: str) -> Output:
         if host.name == "sw2":
-            leave.wait(60)
+            release.wait(60)
         return Output(124 if host.name == "sw1" else 0, f"{_mark(script)} system: load\tuptime\nup\n", "")
 
-    answering(monkeypatch, run)
+    mock_hosts(monkeypatch, run)
     monkeypatch.setattr(logs, "_TOTAL_TIMEOUT_S", 0.3)
     try:
         found = logs.collect(book, tmp_path, names=["sw1", "sw2"])
@@ -114,16 +116,16 @@ def test_a_node_that_never_ends_is_left(book: Book, tmp_path: Path, monkeypatch:
         stopped = logs.collect(book, tmp_path, names=["sw2"], stopped=lambda: True)
         assert stopped.nodes[0].trouble == "stopped by a signal"
     finally:
-        leave.set()
+        release.set()
 
 
-def test_no_such_node(book: Book, tmp_path: Path) -> None:
+def test_an_unknown_node_is_refused(book: Book, tmp_path: Path) -> None:
     with raises(Code.NODE_UNKNOWN, "sw9", "lab"):
         logs.collect(book, tmp_path, names=["sw9"])
 
 
 def sections(book: Book, tools: Path) -> Sequence[Section]:
-    """Run the very script, with a PATH on which there are just these tools, and those that every system has."""
+    """Run the real script with a PATH that has only the programs in `tools` and some standard utilities."""
     for name in ("sh", "awk", "timeout", "cat", "head", "tail", "grep", "df", "env", "tr", "cut"):
         found = subprocess.run(
             ["sh", "-c", f"command -v {name}"], capture_output=True, text=True, check=True
@@ -137,8 +139,8 @@ def sections(book: Book, tools: Path) -> Sequence[Section]:
     return logs._sections(done.stdout, "@@mark")
 
 
-def test_only_members_are_asked_for_their_state(book: Book, tmp_path: Path) -> None:
-    """The endpoint's containers have no server to ask: an error of that would stand among the lines that matter."""
+def test_only_galera_members_are_queried_for_their_status(book: Book, tmp_path: Path) -> None:
+    """Endpoint containers have no database server, and the error would appear among the relevant lines."""
     docker = tmp_path / "docker"
     docker.write_text(
         """#!/bin/sh
@@ -157,20 +159,19 @@ esac
     assert any("docker logs -t" in command and command.endswith(" bb") for command in commands)
 
 
-def test_the_script_where_there_is_no_engine(book: Book, tmp_path: Path) -> None:
-    """It ends well, and says what is not there."""
+def test_the_script_succeeds_without_docker(book: Book, tmp_path: Path) -> None:
     found = sections(book, tmp_path)
     assert [section.source for section in found] == ["system", "disk", "network", "kernel", "engine"]
     assert "Docker is not installed" in found[-1].text
     assert "Filesystem" in found[1].text and found[1].command.startswith("df -h / /var/lib/docker")
 
 
-def test_the_script_bounds_lines_and_sections() -> None:
+def test_the_script_limits_lines_and_sections() -> None:
     script = (Path(logs.__file__).parent / "logs.sh").read_text()
     bound = script[script.index("bound()") : script.index("# section NAME")]
-    said = "i=0; while [ $i -lt 3000 ]; do echo line $i; i=$((i+1)); done; head -c 9000 /dev/zero | tr '\\0' x; echo; echo last"
+    producer = "i=0; while [ $i -lt 3000 ]; do echo line $i; i=$((i+1)); done; head -c 9000 /dev/zero | tr '\\0' x; echo; echo last"
     done = subprocess.run(
-        ["sh", "-c", f"{bound}\n{{ {said}; }} | bound"], capture_output=True, text=True, timeout=60, check=True
+        ["sh", "-c", f"{bound}\n{{ {producer}; }} | bound"], capture_output=True, text=True, timeout=60, check=True
     )
     lines = done.stdout.splitlines()
     assert lines[0] == "[1502 earlier lines omitted]" and len(lines) == 1501

@@ -1,4 +1,4 @@
-"""The lines that matter, picked from logs as the lab's machines wrote them."""
+"""Selecting the relevant lines from logs that were recorded on lab machines."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ MEMBER = """exit 1, oom=false, began 2026-11-25T03:05:27.369950093Z, ended 2026-
 2026-11-25T03:05:31.635110000Z 2026-11-25  3:05:31 0 [Note] WSREP: Failed to be anything but a note
 2026-11-25T03:05:32.096000000Z 2026-11-25T03:05:32Z galera: ERROR: init.d/10-leak.sh ended with exit code 1; its last lines stand above.
 2026-11-25T03:05:32.100000000Z 2026-11-25  3:05:32 0 [ERROR] Aborting"""
-#: After each container that ended.
+#: containerd logs this after every container exit.
 SHIM = """2026-11-25T03:05:27+00:00 l1 containerd[395]: time="2026-11-25T03:05:27.1Z" level=warning msg="cleaning up after shim disconnected" id=195816b75e2d8e91 namespace=moby"""
 DISK = """Filesystem      Size  Used Avail Use% Mounted on
 overlay         200G   60G  140G  31% /
@@ -24,7 +24,7 @@ overlay         200G   60G  140G  31% /
 RUNNING = "exit 0, oom=false, began 2026-11-25T03:00:07.010043385Z, ended 0001-01-01T00:00:00Z"
 
 
-def said(*sections: tuple[str, str]) -> list[Section]:
+def as_sections(*sections: tuple[str, str]) -> list[Section]:
     return [Section(name, "", text) for name, text in sections]
 
 
@@ -32,8 +32,8 @@ def texts(collected: dict[str, list[Section]], *more: str) -> list[str]:
     return [str(line) for line in pick(collected, *more)]
 
 
-def test_a_member_that_does_not_bootstrap() -> None:
-    found = texts({"l1": said(("engine: journal", ENGINE), ("galera: shop_l1, exited 1a2b3c", MEMBER))}, "07")
+def test_errors_of_a_failed_bootstrap_are_selected() -> None:
+    found = texts({"l1": as_sections(("engine: journal", ENGINE), ("galera: shop_l1, exited 1a2b3c", MEMBER))}, "07")
     assert found == [
         "l1  galera: shop_l1: exit 1, oom=false, began 2026-11-25T03:05:27.369950093Z, ended 2026-11-25T03:05:32.221657666Z",
         "l1  galera: shop_l1: galera: ERROR: init.d/10-leak.sh ended with exit code 1; its last lines stand above.",
@@ -42,33 +42,33 @@ def test_a_member_that_does_not_bootstrap() -> None:
     ]
 
 
-def test_a_member_that_waits_for_the_others() -> None:
-    """A run may give up before the member does."""
+def test_a_member_that_waits_for_the_others_is_reported() -> None:
+    """A run may time out before the member does."""
     waits = "still no member to join behind galera-w1,galera-w2 after 30 s of 120 s; 0 wait as well, the last view had 3 members"
     log = f"2026-11-25T03:05:27.660965711Z 2026-11-25T03:05:27Z galera: {waits}"
-    assert texts({"l1": said(("galera: galera_l1, running 1a2b", log))}, "07") == [
+    assert texts({"l1": as_sections(("galera: galera_l1, running 1a2b", log))}, "07") == [
         f"l1  galera: galera_l1: galera: {waits}"
     ]
 
 
-def test_only_sources_of_the_phase() -> None:
-    collected = {"l1": said(("galera: galera_l1, running 1a2b", MEMBER), ("engine: journal", ENGINE))}
+def test_only_sources_relevant_to_the_phase_are_used() -> None:
+    collected = {"l1": as_sections(("galera: galera_l1, running 1a2b", MEMBER), ("engine: journal", ENGINE))}
     assert all("engine: journal" in line for line in texts(collected, "03"))
     assert {line.split(": ")[0] for line in texts(collected)} == {"l1  galera", "l1  engine"}
 
 
-def test_what_was_before_the_run_does_not_matter() -> None:
-    found = texts({"l1": said(("engine: journal", ENGINE))}, "03", "2026-11-25T03:05:35")
+def test_lines_from_before_the_run_are_ignored() -> None:
+    found = texts({"l1": as_sections(("engine: journal", ENGINE))}, "03", "2026-11-25T03:05:35")
     assert found == ['l1  engine: journal: level=error msg="fatal task error" error="task: non-zero exit (1)"']
-    assert texts({"l1": said(("engine: journal", ENGINE))}, "03", "2026-11-26T00:00:00") == []
+    assert texts({"l1": as_sections(("engine: journal", ENGINE))}, "03", "2026-11-26T00:00:00") == []
 
 
-def test_the_end_of_a_container_is_no_symptom() -> None:
-    assert texts({"l1": said(("engine: journal", SHIM))}, "03") == []
+def test_a_container_exit_is_not_a_symptom() -> None:
+    assert texts({"l1": as_sections(("engine: journal", SHIM))}, "03") == []
 
 
-def test_a_healthy_cluster_has_no_grave_line() -> None:
-    healthy = said(
+def test_a_healthy_cluster_has_no_symptoms() -> None:
+    healthy = as_sections(
         ("galera: galera_l1, running ec80", RUNNING),
         ("disk: free space", DISK.replace("100%", "40%")),
         ("engine: journal", ENGINE.splitlines()[2]),
@@ -76,9 +76,9 @@ def test_a_healthy_cluster_has_no_grave_line() -> None:
     assert texts({"l1": healthy}) == []
 
 
-def test_full_disk_memory_and_silence_come_first() -> None:
+def test_unreachable_nodes_come_first_and_disk_and_memory_problems_are_included() -> None:
     killed = "2026-11-25T03:05:28,997519+00:00 Out of memory: Killed process 4242 (mariadbd) total-vm:1634kB"
-    silent = said(
+    silent = as_sections(
         (
             "node: does not answer",
             "HostUnreachable: n2 does not answer over SSH\nthe provider says: container 1a2b is exited",
@@ -86,7 +86,9 @@ def test_full_disk_memory_and_silence_come_first() -> None:
     )
     found = texts(
         {
-            "l1": said(("engine: journal", ENGINE), ("disk: free space", DISK), ("kernel: last messages", killed)),
+            "l1": as_sections(
+                ("engine: journal", ENGINE), ("disk: free space", DISK), ("kernel: last messages", killed)
+            ),
             "n2": silent,
         },
         "07",
@@ -99,10 +101,10 @@ def test_full_disk_memory_and_silence_come_first() -> None:
     assert any("Out of memory: Killed process 4242" in line for line in found)
 
 
-def test_bounded_and_no_source_hides_the_others() -> None:
+def test_the_selection_is_limited_per_source_and_in_total() -> None:
     many = "\n".join(f"[ERROR] trouble {'abcdefghij'[n % 10]}{'klmnopqrst'[n // 10]}" for n in range(100))
     nodes = {
-        f"n{number}": said(("galera: g, running 1", many), ("swarm: tasks", many.replace("trouble", "worry")))
+        f"n{number}": as_sections(("galera: g, running 1", many), ("swarm: tasks", many.replace("trouble", "worry")))
         for number in range(9)
     }
     found = pick(nodes, "07")
@@ -111,7 +113,7 @@ def test_bounded_and_no_source_hides_the_others() -> None:
         f"[ERROR] trouble {'abcdefghij'[n % 10]}{'klmnopqrst'[n // 10]}" for n in range(96, 100)
     ]
     assert len({line.node for line in found}) == 3
-    long = pick({"n": said(("galera: g", "[ERROR] " + "x" * 5000))}, "07")
+    long = pick({"n": as_sections(("galera: g", "[ERROR] " + "x" * 5000))}, "07")
     assert len(long[0].text) == 400
 
 
@@ -122,41 +124,41 @@ BROKEN = """2026-11-25T03:13:01+00:00 n2 dockerd[900]: unable to configure the D
 2026-11-25T03:13:03+00:00 n2 systemd[1]: docker.service: Start request repeated too quickly."""
 
 
-def test_the_cause_not_systemd_s_word_for_it() -> None:
+def test_the_cause_is_selected_instead_of_the_systemd_messages() -> None:
     silent = (
         "engine: does not answer",
         "docker version: Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?",
     )
-    assert texts({"n2": said(("engine: journal", BROKEN), silent)}, "03") == [
+    assert texts({"n2": as_sections(("engine: journal", BROKEN), silent)}, "03") == [
         f"n2  engine: journal: {BROKEN.splitlines()[0].partition('[900]: ')[2]}",
         f"n2  engine: does not answer: {silent[1]}",
     ]
 
 
-def test_a_log_and_its_copy_are_told_once() -> None:
+def test_a_line_in_a_log_and_its_copy_is_reported_once() -> None:
     line = "2026-11-25T03:05:32Z [ERROR] Aborting"
-    assert texts({"l1": said(("galera: g, exited 1a", line), ("galera: founding that failed, /data", line))}, "07") == [
-        "l1  galera: g: [ERROR] Aborting"
-    ]
+    assert texts(
+        {"l1": as_sections(("galera: g, exited 1a", line), ("galera: founding that failed, /data", line))}, "07"
+    ) == ["l1  galera: g: [ERROR] Aborting"]
 
 
-def test_managers_say_the_same_of_the_swarm() -> None:
+def test_the_same_swarm_line_from_several_managers_is_reported_once() -> None:
     task = 'shop_l1.1 on l1: Shutdown, Failed 5 seconds ago "task: non-zero exit (1)"'
-    assert texts({node: said(("swarm: nodes, services, tasks", task)) for node in ("l1", "l2")}, "07") == [
+    assert texts({node: as_sections(("swarm: nodes, services, tasks", task)) for node in ("l1", "l2")}, "07") == [
         f"l1  swarm: nodes: {task}"
     ]
 
 
-def test_warnings_where_there_is_nothing_worse() -> None:
+def test_warnings_are_selected_only_if_there_are_no_errors() -> None:
     warning = "2026-11-25T03:05:31Z 2026-11-25  3:05:31 0 [Warning] WSREP: Failed to resolve ssl://galera:4567"
-    assert texts({"l1": said(("galera: g", warning))}) == [
+    assert texts({"l1": as_sections(("galera: g", warning))}) == [
         "l1  galera: g: [Warning] WSREP: Failed to resolve ssl://galera:4567"
     ]
-    assert texts({"l1": said(("galera: g", f"{warning}\n[ERROR] x"))}) == ["l1  galera: g: [ERROR] x"]
+    assert texts({"l1": as_sections(("galera: g", f"{warning}\n[ERROR] x"))}) == ["l1  galera: g: [ERROR] x"]
 
 
-def test_what_every_engine_says_as_it_starts_is_no_symptom() -> None:
+def test_normal_engine_startup_messages_are_not_symptoms() -> None:
     log = """2026-12-24T09:00:25.1Z l1 containerd[9]: level=error msg="failed to load cni during init" error="cni config load failed: no network config found"
 2026-12-24T09:00:26.1Z l1 dockerd[9]: level=warning msg="Neighbor entry already present for IP 10.201.0.8"
 """
-    assert not texts({"l1": said(("engine: journal", log))}, "04")
+    assert not texts({"l1": as_sections(("engine: journal", log))}, "04")

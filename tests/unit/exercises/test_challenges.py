@@ -70,7 +70,7 @@ def test_every_text_and_script_is_well_formed(name: str) -> None:
         subprocess.run(["sh", "-n", "-c", script], check=True)
 
 
-def seen(checks: list[Check]) -> dict[str, tuple[str, bool]]:
+def by_name(checks: list[Check]) -> dict[str, tuple[str, bool]]:
     return {check.name: (check.seen, check.ok) for check in checks}
 
 
@@ -90,15 +90,15 @@ def test_a_solution_needs_the_service_and_every_commit_on_every_member(
 ) -> None:
     attempt = started()
     checks = result_checks(attempt, service, [set(ids) for ids in found], 225.0)
-    assert seen(checks)["acknowledged commits lost"] == (lost, lost == "0 of 3")
+    assert by_name(checks)["acknowledged commits lost"] == (lost, lost == "0 of 3")
     assert all(check.ok for check in checks) == solved == bool(attempt.solved)
 
 
 def test_the_first_solution_stops_the_clock_and_reveals_the_name() -> None:
     attempt = started(choose(4), 4)
-    assert seen(result_checks(attempt, DOWN, [], 110.0))["challenge"][0] == "seed 4"
+    assert by_name(result_checks(attempt, DOWN, [], 110.0))["challenge"][0] == "seed 4"
     result_checks(attempt, UP, [set("abc")], 225.0)
-    later = seen(result_checks(attempt, UP, [set("abc")], 999.0))
+    later = by_name(result_checks(attempt, UP, [set("abc")], 999.0))
     assert (later["challenge"][0], later["time taken"][0]) == (choose(4), "2 min 5 s")
 
 
@@ -164,7 +164,7 @@ def test_the_probe_reports_state_disk_and_packet_loss(
         return ExecResult(done.returncode, done.stdout + done.stderr)
 
     monkeypatch.setattr(challenge_lab, "machines_of", lambda _: SimpleNamespace(all=lambda: book.nodes, run=run))
-    assert seen(Lab(book, started()).node_checks()) == {
+    assert by_name(Lab(book, started()).node_checks()) == {
         "Galera member": ("Synced, Primary, cluster size 2", False),
         "free disk space": ("47 MiB", False),
         "packets of 1500 bytes": ("lost on the way to sw1 sw2 sw3", False),

@@ -54,7 +54,7 @@ OTHERS = {
 
 
 @pytest.mark.parametrize("case", ANSIBLE | OTHERS)
-def test_read(tmp_path: Path, case: str) -> None:
+def test_each_format_gives_the_expected_hosts(tmp_path: Path, case: str) -> None:
     name, text, only, expected = (ANSIBLE | OTHERS)[case]
     (tmp_path / name).write_text(text)
     assert read_hosts(tmp_path / name, only=only)["hosts"] == expected

@@ -1,4 +1,4 @@
-"""Hosts from where people keep them: read as those tools read them, and refused by the line."""
+"""Reading hosts from Ansible, Terraform, CSV and SSH files. Errors name the line."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ all:
   hosts:
     bastion: {ansible_host: 203.0.113.1}
 """
-WANTED = {
+EXPECTED = {
     "provider": "generic",
     "nodes": ["db1", "db-2", "db03", "db04"],
     "hosts": ["db1=deploy@10.0.0.11", "db-2=admin@DB_2.example.com:2222", "db03=deploy@db03.example.com", "db04=deploy@db04.example.com"],
@@ -75,9 +75,9 @@ def outputs(**values: Any) -> str:
 
 
 CASES = {
-    "inventory.ini": (INI, "db", WANTED),
-    "inventory": (INI, "prod", WANTED),
-    "inventory.yaml": (YAML, "prod", WANTED),
+    "inventory.ini": (INI, "db", EXPECTED),
+    "inventory": (INI, "prod", EXPECTED),
+    "inventory.yaml": (YAML, "prod", EXPECTED),
     "map.json": (
         outputs(region="fra1", hosts={"sw1": "192.0.2.1", "sw2": "192.0.2.2", "sw3": "2001:db8::3"}),
         "",
@@ -97,13 +97,13 @@ CASES = {
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_read(name: str, tmp_path: Path) -> None:
-    text, only, wanted = CASES[name]
+def test_each_format_gives_the_expected_parameters(name: str, tmp_path: Path) -> None:
+    text, only, expected = CASES[name]
     (tmp_path / name).write_text(text)
-    assert read_hosts(tmp_path / name, only=only) == wanted
+    assert read_hosts(tmp_path / name, only=only) == expected
 
 
-def test_an_ssh_configuration_stays_the_one_that_says_how(tmp_path: Path) -> None:
+def test_an_ssh_config_is_referenced_instead_of_copied(tmp_path: Path) -> None:
     file = tmp_path / "config"
     file.write_text(
         "Host db1 db2\n  User deploy\n  ProxyJump ops@door:2222\nHost door\n  HostName 203.0.113.1\nHost github.com\nHost *\n  Port 22\n"
@@ -111,7 +111,7 @@ def test_an_ssh_configuration_stays_the_one_that_says_how(tmp_path: Path) -> Non
     assert read_hosts(file, only="db?") == {
         "provider": "generic", "nodes": ["db1", "db2"], "hosts": ["db1=db1", "db2=db2"], "swarm_managers": 1, "ssh_config": str(file),
     }  # fmt: skip
-    assert read_hosts(file)["nodes"] == ["db1", "db2", "github"]  # the door is only on the way
+    assert read_hosts(file)["nodes"] == ["db1", "db2", "github"]  # `door` is only a jump host
 
 
 REFUSED = {
@@ -129,30 +129,30 @@ REFUSED = {
     "a workbook": ("t.csv", "PK\x03\x04\0", "the file is not text"),
     "no address in a table": ("t.csv", "name,address\nsw1,\n", "line 2: sw1 has no address"),
     "no address in an output": ("o.json", outputs(hosts={"sw1": None}), "line 6: sw1 has no address"),
-    "twice": ("i.ini", "[db]\na1 ansible_host=10.0.0.1\na1 ansible_host=10.0.0.2\n", "line 3: a1 is listed twice (first on line 2)"),
-    "twice in YAML": ("i.yaml", "db:\n  hosts:\n    a.x:\n    a.x:\n", "line 4: a.x is listed twice (first on line 3)"),
-    "twice by our names": ("t.csv", "name,address\nDB_1,10.0.0.1\ndb-1,10.0.0.2\n", "line 3: db-1: the name db-1 is used twice (first on line 2)"),
+    "a duplicate host": ("i.ini", "[db]\na1 ansible_host=10.0.0.1\na1 ansible_host=10.0.0.2\n", "line 3: a1 is listed twice (first on line 2)"),
+    "a duplicate host in YAML": ("i.yaml", "db:\n  hosts:\n    a.x:\n    a.x:\n", "line 4: a.x is listed twice (first on line 3)"),
+    "a duplicate node name": ("t.csv", "name,address\nDB_1,10.0.0.1\ndb-1,10.0.0.2\n", "line 3: db-1: the name db-1 is used twice (first on line 2)"),
     "in two groups that disagree": ("i.ini", "[a]\na1 ansible_host=10.0.0.1\n[b]\na1 ansible_host=10.0.0.2\n", "line 4: a1: ansible_host is 10.0.0.2 here, but 10.0.0.1 on line 2"),
-    "one address for two": ("t.csv", "name,address\na1,10.0.0.1\na2,10.0.0.1\n", "line 3: a2 has the same address as a1"),
-    "no address at all": ("t.csv", "name,address\na1,$(reboot)\n", "line 2: a1: [0] not NAME=[USER@]ADDRESS[:PORT]"),
-    "not by SSH": ("i.ini", "a1 ansible_host=10.0.0.1 ansible_connection=winrm\n", "line 1: a1 uses the connection type winrm"),
+    "a duplicate address": ("t.csv", "name,address\na1,10.0.0.1\na2,10.0.0.1\n", "line 3: a2 has the same address as a1"),
+    "an invalid address": ("t.csv", "name,address\na1,$(reboot)\n", "line 2: a1: [0] not NAME=[USER@]ADDRESS[:PORT]"),
+    "a connection other than SSH": ("i.ini", "a1 ansible_host=10.0.0.1 ansible_connection=winrm\n", "line 1: a1 uses the connection type winrm"),
     "a template": ("i.ini", "a1 ansible_host={{ip}}\n", "line 1: a1: the template {{ip}} cannot be evaluated"),
-    "a proxy of its own": ("i.ini", "a.x\n[all:vars]\nansible_ssh_common_args=-o ProxyCommand=nc\n", "line 3: a.x: unsupported proxy option"),
-    "two ways": ("t.csv", "name,address,key\na1,10.0.0.1,k1\na2,10.0.0.2,k2\n", "line 3: a2 has a different key"),
-    "a range": ("i.ini", "a[3:1].x\n", "line 1: [3:1] is not a valid range"),
-    "a word too many": ("i.ini", "a.x b.x\n", "line 1: 'b.x' is not a variable assignment"),
-    "a section": ("i.ini", "[db:hosts]\n", "line 1: [db:hosts] is not a valid section"),
+    "a proxy command": ("i.ini", "a.x\n[all:vars]\nansible_ssh_common_args=-o ProxyCommand=nc\n", "line 3: a.x: unsupported proxy option"),
+    "different keys": ("t.csv", "name,address,key\na1,10.0.0.1,k1\na2,10.0.0.2,k2\n", "line 3: a2 has a different key"),
+    "an invalid range": ("i.ini", "a[3:1].x\n", "line 1: [3:1] is not a valid range"),
+    "an extra word": ("i.ini", "a.x b.x\n", "line 1: 'b.x' is not a variable assignment"),
+    "an invalid section": ("i.ini", "[db:hosts]\n", "line 1: [db:hosts] is not a valid section"),
     "hosts right under all": ("i.yaml", "all:\n  db1:\n", "line 2: db1 is not a valid key in a group"),
     "not YAML": ("i.yaml", "a: [\n", "line 2: syntax error"),
-    "which output": ("o.json", outputs(a={"a1": "10.0.0.1"}, b={"b1": "10.0.0.2"}), "cannot determine which output lists the hosts: the candidates are a, b"),
+    "an ambiguous output": ("o.json", outputs(a={"a1": "10.0.0.1"}, b={"b1": "10.0.0.2"}), "cannot determine which output lists the hosts: the candidates are a, b"),
     "no output": ("o.json", "{}", "the file contains no outputs"),
     "no columns": ("t.csv", "a1,10.0.0.1\n", "line 1: the columns name and address are required"),
-    "nothing": ("i.ini", "# soon\n", "the file lists no host"),
+    "no hosts": ("i.ini", "# soon\n", "the file lists no host"),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("case", REFUSED)
-def test_refused_by_its_line(case: str, tmp_path: Path) -> None:
+def test_an_invalid_file_is_refused_with_its_line(case: str, tmp_path: Path) -> None:
     name, text, words = REFUSED[case]
     (tmp_path / name).write_text(text)
     with pytest.raises(UsageError) as caught:
@@ -166,41 +166,43 @@ def cli(*arguments: str) -> tuple[int, str]:
     return done.exit_code, done.output
 
 
-def test_written_as_parameters_that_a_run_takes(home: Path) -> None:
+def test_the_written_parameter_file_is_valid(home: Path) -> None:
     (home / "inventory.ini").write_text(INI)
     out = home / "shop.yaml"
-    code, said = cli("hosts", "--from", str(home / "inventory.ini"), "--only", "db", "--out", str(out))
-    assert code == 0 and "still to do" not in said
+    code, output = cli("hosts", "--from", str(home / "inventory.ini"), "--only", "db", "--out", str(out))
+    assert code == 0 and "still to do" not in output
     params = load_params(out)
-    assert (params.cluster, params.hosts, params.ssh_jump) == ("shop", WANTED["hosts"], WANTED["ssh_jump"])
+    assert (params.cluster, params.hosts, params.ssh_jump) == ("shop", EXPECTED["hosts"], EXPECTED["ssh_jump"])
     assert cli("hosts", "--from", str(home / "inventory.ini"), "--out", str(out))[0] != 0
     (home / "t.csv").write_text("name,address\nsw1,10.0.0.1\n")
-    code, said = cli("hosts", "--from", str(home / "t.csv"))
-    assert code == 0 and "still to do: ssh_key_file" in said
+    code, output = cli("hosts", "--from", str(home / "t.csv"))
+    assert code == 0 and "still to do: ssh_key_file" in output
 
 
-def test_export_for_ansible_goes_the_way_that_swarmbook_goes(cluster: Cluster, home: Path) -> None:
+def test_the_ansible_export_uses_the_same_ssh_settings_as_swarmbook(cluster: Cluster, home: Path) -> None:
     (home / "lab.yaml").write_text("cluster: lab\nnodes: [sw1, sw2]\nswarm_managers: 1\n")
-    code, said = cli("export", str(home / "lab.yaml"), "--as", "ansible")
+    code, output = cli("export", str(home / "lab.yaml"), "--as", "ansible")
     assert code == 0
-    inventory = yaml.safe_load(said)["all"]
+    inventory = yaml.safe_load(output)["all"]
     assert inventory["children"]["managers"]["hosts"] == {"sw1": {}} and set(inventory["hosts"]) == {"sw1", "sw2"}
     arguments = inventory["vars"]["ansible_ssh_common_args"]
-    seen = subprocess.run(["sh", "-c", f"ssh {arguments} -G sw2"], capture_output=True, text=True, check=True).stdout
+    resolved = subprocess.run(
+        ["sh", "-c", f"ssh {arguments} -G sw2"], capture_output=True, text=True, check=True
+    ).stdout
     sw2 = cluster.nodes[1]
-    assert f"hostname {sw2.ssh.host}\n" in seen and f"port {sw2.ssh.port}\n" in seen
+    assert f"hostname {sw2.ssh.host}\n" in resolved and f"port {sw2.ssh.port}\n" in resolved
 
 
-def test_user_data_lets_in_the_key_and_holds_no_secret(home: Path) -> None:
+def test_cloud_init_data_authorizes_the_key_and_contains_no_secret(home: Path) -> None:
     file = home / "own.yaml"
     hosts = "nodes: [a1, b1, c1]\nhosts: [a1=deploy@10.0.0.1, b1=deploy@10.0.0.2, c1=10.0.0.3]\n"
     file.write_text(f"cluster: own\nprovider: generic\n{hosts}ssh_key_file: key\n")
-    code, said = cli("export", str(file), "--as", "cloud-init")
-    assert code == 2 and "ssh-keygen" in said
+    code, output = cli("export", str(file), "--as", "cloud-init")
+    assert code == 2 and "ssh-keygen" in output
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / "key")], check=True)
-    code, said = cli("export", str(file), "--as", "cloud-init")
-    assert code == 0 and said.startswith("#cloud-config\n") and "PRIVATE" not in said
-    data = yaml.safe_load(said)
+    code, output = cli("export", str(file), "--as", "cloud-init")
+    assert code == 0 and output.startswith("#cloud-config\n") and "PRIVATE" not in output
+    data = yaml.safe_load(output)
     public = " ".join((home / "key.pub").read_text().split()[:2])
     default, deploy = data["users"]
     assert default == "default" and deploy["name"] == "deploy" and deploy["sudo"] == "ALL=(ALL) NOPASSWD:ALL"

@@ -1,4 +1,4 @@
-"""The examples in docstrings are run, and what a person would call has one."""
+"""Docstring examples pass, and the main public functions have one."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ import swarmbook
 MODULES = sorted(
     module.name for module in pkgutil.walk_packages(swarmbook.__path__, "swarmbook.") if "__main__" not in module.name
 )
-#: What a script of a reader's own would call.
-CALLED = [
+#: Names that a user's script is likely to call.
+MAIN_API = [
     "swarmbook.notebook.open_book",
     "swarmbook.params.reading.load_params",
     "swarmbook.ssh.commands.sh",
@@ -44,20 +44,20 @@ EXAMPLES = examples()
 
 
 @pytest.mark.parametrize("name", sorted(EXAMPLES))
-def test_an_example_shows_what_happens(name: str, root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_docstring_example_passes(name: str, root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(root)
-    # What an example names beside its own module's.
+    # Names that examples may use without importing them.
     from swarmbook.base.codes import Code
     from swarmbook.params import load_params
     from swarmbook.ssh.commands import sh
 
     test = EXAMPLES[name]
     test.globs.update(sh=sh, Code=Code, load_params=load_params)
-    said: list[str] = []
+    output: list[str] = []
     runner = doctest.DocTestRunner(optionflags=doctest.ELLIPSIS)
-    assert runner.run(test, out=said.append).failed == 0, "".join(said)
+    assert runner.run(test, out=output.append).failed == 0, "".join(output)
 
 
-@pytest.mark.parametrize("name", CALLED)
-def test_what_a_person_would_call_has_an_example(name: str) -> None:
+@pytest.mark.parametrize("name", MAIN_API)
+def test_the_main_api_has_examples(name: str) -> None:
     assert name in EXAMPLES

@@ -1,4 +1,4 @@
-"""The folders are the layers: what the import contracts in pyproject.toml hold, held here as well, and what they cannot see."""
+"""The import contracts in pyproject.toml hold, and they cover every folder of the package."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if sys.version_info >= (3, 11):
 else:
     import tomli as tomllib
 
-#: What a person may import from the top; everything else lives in a layer.
+#: The only modules at the top level of the package. All others belong to a layer.
 PUBLIC = {"__init__.py", "notebook.py", "__main__.py", "_released.py"}
 
 
@@ -21,11 +21,11 @@ def _contracts(root: Path) -> dict[str, dict[str, object]]:
     return {contract["id"]: contract for contract in settings["contracts"]}
 
 
-def test_imports_keep_to_the_contracts(root: Path, monkeypatch: object) -> None:
+def test_imports_satisfy_the_contracts(root: Path, monkeypatch: object) -> None:
     assert importlinter.lint_imports(config_filename=str(root / "pyproject.toml"), no_cache=True) == 0
 
 
-def test_every_folder_is_a_layer_and_nothing_else_lies_at_the_top(root: Path) -> None:
+def test_every_folder_is_a_layer_and_only_public_modules_are_at_the_top_level(root: Path) -> None:
     package = root / "swarmbook"
     folders = {path.name for path in package.iterdir() if path.is_dir() and path.name != "__pycache__"}
     layers = _contracts(root)["layers"]["layers"]

@@ -1,4 +1,4 @@
-"""What an error, or a page on a known failure, says to type is a command that exists, with options that it has."""
+"""The commands and options that errors and the error catalogue suggest exist."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from swarmbook.cli import main
 from swarmbook.model.phases import PHASES
 
 ROOT = Path(__file__).resolve().parents[3]
-#: Where a command ends within a sentence.
+#: Marks the end of a command within a sentence.
 _ENDS = re.compile(
     r"[;,()`\n]|: |\.(?=\s|$)| (?:says|shows|lists|and|with|or|to|then|brings|builds|goes|unlocks|prints|starts|it|reports|lays|writes)\b"
 )
-#: What the text says of swarmbook itself.
+#: Words that follow "swarmbook" in prose and are not commands.
 _PROSE = {
     "make",
     "looks",
@@ -36,12 +36,12 @@ _PROSE = {
     "knows",
     "--help",
 }
-#: What stands for a value that is known only then.
+#: The placeholder for a value that is known only at run time.
 _UNKNOWN = "VALUE"
 
 
 def texts(node: ast.expr) -> list[str]:
-    """Give all texts that an expression may become, with a word for what is not known here."""
+    """Return every string that an expression can produce, with a placeholder for run-time values."""
     if isinstance(node, ast.Constant):
         return [str(node.value)] if isinstance(node.value, str) else [_UNKNOWN]
     if isinstance(node, ast.JoinedStr):
@@ -55,8 +55,8 @@ def texts(node: ast.expr) -> list[str]:
     return [_UNKNOWN]
 
 
-def said() -> Iterator[tuple[str, str]]:
-    """Give every text that says what to do next, and where it stands."""
+def suggestions() -> Iterator[tuple[str, str]]:
+    """Yield the location and text of every suggested next step."""
     for path in sorted((ROOT / "swarmbook").rglob("*.py")):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             for keyword in node.keywords if isinstance(node, ast.Call) else ():
@@ -75,21 +75,23 @@ def commands(text: str) -> Iterator[list[str]]:
             yield words[1:]
 
 
-SAID = [(where, words) for where, text in said() for words in commands(text)]
+SUGGESTED = [(where, words) for where, text in suggestions() for words in commands(text)]
 
 
-def test_there_are_many() -> None:
-    assert len(SAID) > 150
+def test_the_scan_finds_the_suggested_commands() -> None:
+    assert len(SUGGESTED) > 150
 
 
-@pytest.mark.parametrize(("where", "words"), SAID, ids=[f"{where} {' '.join(words)}"[:90] for where, words in SAID])
-def test_it_can_be_typed(where: str, words: list[str]) -> None:
+@pytest.mark.parametrize(
+    ("where", "words"), SUGGESTED, ids=[f"{where} {' '.join(words)}"[:90] for where, words in SUGGESTED]
+)
+def test_a_suggested_command_is_valid(where: str, words: list[str]) -> None:
     command: click.Command = main
     while isinstance(command, click.Group):
         name, *words = words or [""]
         assert name in command.commands, f"{where}: swarmbook has no command {name!r}"
         command = command.commands[name]
-    if command.name in ("ssh", "scp"):  # what follows is a command of the node's
+    if command.name in ("ssh", "scp"):  # the remaining words are a remote command
         return
     options = {option: each for each in command.params if isinstance(each, click.Option) for option in each.opts}
     takes_more = any(isinstance(each, click.Argument) and each.nargs == -1 for each in command.params)
@@ -104,17 +106,17 @@ def test_it_can_be_typed(where: str, words: list[str]) -> None:
             if not options[option].is_flag and "=" not in word:
                 value = next(rest, "")
                 assert value, f"{where}: {option} of swarmbook {command.name} wants a value"
-                # What a restore goes to is a moment.
+                # For restore, --to is a point in time.
                 if option in ("--only", "--from", "--to") and command.name != "restore":
                     assert value in {*PHASES, "NN"} or value.startswith(_UNKNOWN), (
                         f"{where}: there is no notebook {value}"
                     )
             continue
         values += 1
-    most = sum(isinstance(each, click.Argument) for each in command.params)
-    assert takes_more or values <= most, f"{where}: swarmbook {command.name} does not take {words}"
+    max_values = sum(isinstance(each, click.Argument) for each in command.params)
+    assert takes_more or values <= max_values, f"{where}: swarmbook {command.name} does not take {words}"
 
 
 def test_no_error_suggests_downloading_swarmbook_from_pypi() -> None:
     """swarmbook is not on PyPI, so the command would fail or install an unrelated package."""
-    assert [where for where, text in said() if re.search(r"pip install (--\S+ )*swarmbook(\s|$)", text)] == []
+    assert [where for where, text in suggestions() if re.search(r"pip install (--\S+ )*swarmbook(\s|$)", text)] == []

@@ -1,4 +1,4 @@
-"""Files that say the same thing in two places cannot drift apart."""
+"""Packaging, lock files, the Makefile and CI are consistent with each other."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from packaging.utils import canonicalize_name
 
 try:
     import tomllib
-except ImportError:  # Python 3.10: pytest brings it along
+except ImportError:  # Python 3.10: pytest depends on tomli
     import tomli as tomllib
 
 FILES = [
@@ -46,7 +46,7 @@ _ENTRY = re.compile(
 
 
 def locked(root: Path, name: str) -> dict[str, list[Requirement]]:
-    """Read a lock file; every line of it has to belong to an entry with hashes."""
+    """Read a lock file and assert that every line belongs to an entry with hashes."""
     text = (root / "requirements" / f"{name}.txt").read_text()
     found: dict[str, list[Requirement]] = {}
     for entry in _ENTRY.finditer(text):
@@ -57,7 +57,9 @@ def locked(root: Path, name: str) -> dict[str, list[Requirement]]:
     return found
 
 
-def test_conda_takes_what_is_locked(root: Path, project: dict[str, Any], environment: dict[str, Any]) -> None:
+def test_the_conda_environment_installs_the_lock_files(
+    root: Path, project: dict[str, Any], environment: dict[str, Any]
+) -> None:
     python, pip, inner = environment["dependencies"]
     assert Requirement(python) == Requirement(f"python{project['requires-python']}")
     assert pip == "pip"
@@ -73,7 +75,7 @@ def test_conda_takes_what_is_locked(root: Path, project: dict[str, Any], environ
 def test_every_requirement_is_locked_within_its_bounds(root: Path, project: dict[str, Any], name: str) -> None:
     pinned = locked(root, name)
     backend = tomllib.loads((root / "pyproject.toml").read_text())["build-system"]["requires"]
-    extras = [wanted for extra in LOCKS[name] for wanted in project["optional-dependencies"][extra]]
+    extras = [line for extra in LOCKS[name] for line in project["optional-dependencies"][extra]]
     for requirement in map(Requirement, [*project["dependencies"], *backend, *extras]):
         pins = pinned[canonicalize_name(requirement.name)]
         for pin in pins:
@@ -86,36 +88,36 @@ def test_every_requirement_is_locked_within_its_bounds(root: Path, project: dict
 def test_one_version_is_locked_on_each_python_and_in_each_environment(
     root: Path, project: dict[str, Any], version: str
 ) -> None:
-    where = {"python_version": version, "python_full_version": f"{version}.7", "sys_platform": "linux", "os_name": "posix", "platform_python_implementation": "CPython", "implementation_name": "cpython"}  # fmt: skip
+    marker_values = {"python_version": version, "python_full_version": f"{version}.7", "sys_platform": "linux", "os_name": "posix", "platform_python_implementation": "CPython", "implementation_name": "cpython"}  # fmt: skip
     needed = {canonicalize_name(Requirement(r).name) for r in project["dependencies"]}
     versions: dict[str, set[str]] = {}
     for lock in LOCKS:
         for name, pins in locked(root, lock).items():
-            fitting = [str(pin.specifier) for pin in pins if pin.marker is None or pin.marker.evaluate(where)]
-            assert len(fitting) <= 1, fitting
-            versions.setdefault(name, set()).update(fitting)
-            assert fitting or name not in needed, f"{name} on {version}"
-    assert not {name: seen for name, seen in versions.items() if len(seen) > 1}
+            matching = [str(pin.specifier) for pin in pins if pin.marker is None or pin.marker.evaluate(marker_values)]
+            assert len(matching) <= 1, matching
+            versions.setdefault(name, set()).update(matching)
+            assert matching or name not in needed, f"{name} on {version}"
+    assert not {name: pinned for name, pinned in versions.items() if len(pinned) > 1}
 
 
-def test_the_page_on_compatibility_has_the_formats_that_are_written(root: Path) -> None:
+def test_the_compatibility_page_lists_the_current_format_versions(root: Path) -> None:
     from swarmbook.model import ledger, plan, step_output
     from swarmbook.runner import hooks
     from swarmbook.state import cluster, kit
 
     page = (root / "docs" / "compatibility.md").read_text()
-    said = re.findall(r"^\| (.*?) \| (\d+) \| (\d+) \|$", page, re.MULTILINE)
-    # The manifest has the ledger's.
+    rows = re.findall(r"^\| (.*?) \| (\d+) \| (\d+) \|$", page, re.MULTILINE)
+    # The manifest uses the format version of the ledger.
     formats = [ledger.RUN_FORMAT, ledger.RUN_FORMAT, step_output.FORMAT, plan._FORMAT, cluster._FORMAT, kit._FORMAT]
-    wanted = [(each.newest, each.oldest) for each in formats] + [(hooks.FORMAT, hooks.FORMAT)]
-    assert [(int(newest), int(oldest)) for _, newest, oldest in said] == wanted
+    expected = [(each.newest, each.oldest) for each in formats] + [(hooks.FORMAT, hooks.FORMAT)]
+    assert [(int(newest), int(oldest)) for _, newest, oldest in rows] == expected
 
 
-def test_rich_is_left_to_softlayer(project: dict[str, Any]) -> None:
+def test_rich_is_not_a_direct_dependency(project: dict[str, Any]) -> None:
     assert "rich" not in {Requirement(r).name for r in project["dependencies"]}
 
 
-def test_what_is_imported_is_declared(root: Path, project: dict[str, Any]) -> None:
+def test_every_imported_package_is_declared(root: Path, project: dict[str, Any]) -> None:
     import ast
 
     distributions = {
@@ -129,9 +131,9 @@ def test_what_is_imported_is_declared(root: Path, project: dict[str, Any]) -> No
         "nacl": "PyNaCl",
         "libcloud": "apache-libcloud",
     }
-    # The extras bring what is imported only where it is used.
-    wanted = [*project["dependencies"], *project["optional-dependencies"]["ec2"]]
-    declared = {canonicalize_name(Requirement(r).name) for r in wanted}
+    # Packages from the extras are imported lazily.
+    requirements = [*project["dependencies"], *project["optional-dependencies"]["ec2"]]
+    declared = {canonicalize_name(Requirement(r).name) for r in requirements}
     for file in (root / "swarmbook").rglob("*.py"):
         for node in ast.walk(ast.parse(file.read_text())):
             names = (
@@ -145,22 +147,22 @@ def test_what_is_imported_is_declared(root: Path, project: dict[str, Any]) -> No
                 assert canonicalize_name(distributions.get(top, top)) in declared, f"{file}: {top}"
 
 
-def test_the_entry_points_lead_somewhere(project: dict[str, Any]) -> None:
+def test_the_entry_points_exist(project: dict[str, Any]) -> None:
     for target in [*project["scripts"].values(), *project["entry-points"]["papermill.engine"].values()]:
         module, _, name = target.partition(":")
         assert callable(getattr(importlib.import_module(module), name))
 
 
-def test_every_file_of_the_images_ships(root: Path) -> None:
+def test_every_data_file_is_packaged(root: Path) -> None:
     patterns = tomllib.loads((root / "pyproject.toml").read_text())["tool"]["setuptools"]["package-data"]["swarmbook"]
     package = root / "swarmbook"
     shipped = {file for pattern in patterns for file in package.glob(pattern)}
-    wanted = {file for file in package.rglob("*") if file.is_file() and file.suffix not in (".py", ".pyc")}
-    assert wanted <= shipped, sorted(map(str, wanted - shipped))
-    assert len(wanted) > 10
+    data_files = {file for file in package.rglob("*") if file.is_file() and file.suffix not in (".py", ".pyc")}
+    assert data_files <= shipped, sorted(map(str, data_files - shipped))
+    assert len(data_files) > 10
 
 
-def test_no_address_of_a_registry(root: Path) -> None:
+def test_no_file_contains_a_registry_address(root: Path) -> None:
     for name in FILES:
         text = (root / name).read_text()
         assert not re.search(r"index-url|find-links|trusted-host|https?://", text.replace("--no-emit-index-url", "")), (
@@ -168,14 +170,14 @@ def test_no_address_of_a_registry(root: Path) -> None:
         )
 
 
-def test_make_help_names_every_target_that_the_readme_may_name(root: Path) -> None:
+def test_make_help_lists_the_documented_targets(root: Path) -> None:
     done = subprocess.run(["make", "-s", "help"], cwd=root, capture_output=True, text=True, check=True)
     for target in ("run", "book", "test", "check", "audit", "bench", "destroy", "prune", "clean"):
         assert f"make {target} " in done.stdout
 
 
-def test_a_python_that_is_too_old_or_lacks_venv_is_told_in_one_line(root: Path, tmp_path: Path) -> None:
-    """The old one is played: its `-c` exits as Python 3.9's would."""
+def test_an_old_python_or_a_missing_venv_module_is_reported_in_one_line(root: Path, tmp_path: Path) -> None:
+    """A script simulates the interpreter. Its `-c` exits as it would with Python 3.9."""
     (tmp_path / "requirements").mkdir()
     for name in ("pyproject.toml", "requirements/run.txt", "Makefile"):
         (tmp_path / name).write_text((root / name).read_text())
@@ -195,9 +197,9 @@ def test_a_python_that_is_too_old_or_lacks_venv_is_told_in_one_line(root: Path, 
         assert not (tmp_path / ".venv").exists()
 
 
-def test_ci_says_what_the_readme_says(root: Path) -> None:
+def test_ci_runs_the_documented_targets(root: Path) -> None:
     file = root / ".ci" / "run"
-    assert os_executable(file)
+    assert is_executable(file)
     text = file.read_text()
     assert text.startswith("#!/usr/bin/env bash\n")
     assert "set -euo pipefail" in text
@@ -209,12 +211,14 @@ def test_ci_says_what_the_readme_says(root: Path) -> None:
         "make test",
         "make test-live",
     ]
-    assert "test-all: test test-live " in (root / "Makefile").read_text(), "which is what two of them are"
+    assert "test-all: test test-live " in (root / "Makefile").read_text(), (
+        "test-all should equal the last two CI targets"
+    )
     subprocess.run(["bash", "-n", str(file)], check=True)
 
 
-def test_what_the_tests_need_is_named_in_one_line(root: Path, tmp_path: Path) -> None:
-    """If the tools are missing and may not be installed, make stops and says what to type; it skips no test."""
+def test_missing_test_programs_are_reported_in_one_line(root: Path, tmp_path: Path) -> None:
+    """If missing programs cannot be installed, make prints the install command and fails. No test is skipped."""
     (tmp_path / "id").write_text("#!/bin/sh\necho 1000\n")
     (tmp_path / "id").chmod(0o755)
 
@@ -233,5 +237,5 @@ def test_what_the_tests_need_is_named_in_one_line(root: Path, tmp_path: Path) ->
     assert needs("nonsense").returncode == 2
 
 
-def os_executable(file: Path) -> bool:
+def is_executable(file: Path) -> bool:
     return bool(file.stat().st_mode & 0o111)

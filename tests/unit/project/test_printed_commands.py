@@ -1,4 +1,4 @@
-"""Every command in the error catalogue, the help, the manual and the notebooks is accepted by the command line as printed."""
+"""Every command in the error catalogue, the help, the manual and the notebooks parses as printed."""
 
 from __future__ import annotations
 

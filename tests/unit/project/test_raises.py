@@ -1,4 +1,4 @@
-"""Expecting an error by its code: it is as strict as it says."""
+"""`raises` checks the error code and the names in the message."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from swarmbook.base.errors import WorldError
 from swarmbook.testing.errors import raises
 
 
-def test_the_code_and_what_is_named() -> None:
+def test_a_matching_code_and_name_pass() -> None:
     with raises(Code.KEY_GONE, "n1") as caught:
         raise WorldError("the key is gone", where="n1", code=Code.KEY_GONE)
     assert caught.value.where == "n1"
 
 
-def test_another_code_another_name_or_no_error_at_all() -> None:
+def test_a_wrong_code_a_missing_name_or_no_error_fails() -> None:
     with pytest.raises(AssertionError, match=r"but .*unexpected was raised"), raises(Code.KEY_GONE):
         raise WorldError("the key is gone")
     with pytest.raises(AssertionError, match="does not mention n2"), raises(Code.KEY_GONE, "n2"):

@@ -1,4 +1,4 @@
-"""Audit: whatever was changed in a run's folder is found, and named."""
+"""The audit detects and names every change to a run folder."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from swarmbook.record.signing import Signing
 from swarmbook.state.cluster import Cluster
 
 Recorded = Callable[..., Path]
-LISTS = ("clusters/lab/allowed_signers", "clusters/.records/lab/allowed_signers")
+SIGNER_FILES = ("clusters/lab/allowed_signers", "clusters/.records/lab/allowed_signers")
 NOTEBOOK = "02_post_provision.ipynb"
 
 
@@ -38,14 +38,14 @@ def unsigned(cluster: Cluster, recorded: Recorded) -> Path:
     return recorded(cluster, "unsigned")
 
 
-def misfit(folder: Path, *words: str, code: int = 1, signers: str | None = None) -> Report:
+def assert_finding(folder: Path, *words: str, code: int = 1, signers: str | None = None) -> Report:
     report = audit(folder, folder.parents[2], signers)
     assert report.exit_code == code, report
     assert all(word in report.finding for word in words), report.finding
     return report
 
 
-def test_what_nobody_touched(run: Path, home: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_an_untouched_run_passes(run: Path, home: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
     report = audit(run, home)
     assert (report.exit_code, report.finding, report.status, report.run, report.cluster) == (
         0,
@@ -57,20 +57,22 @@ def test_what_nobody_touched(run: Path, home: Path, tmp_path_factory: pytest.Tem
     assert report.signature.startswith("by swarmbook@lab, SHA256:")
     elsewhere = tmp_path_factory.mktemp("auditor")
     copy = shutil.copytree(run, elsewhere / "copied")
-    assert audit(copy, elsewhere).code == Code.RECORD_REPLAYED.value, "no one said which run the copy is of"
+    assert audit(copy, elsewhere).code == Code.RECORD_REPLAYED.value, "a renamed copy needs an explicit run name"
     reported = audit(copy, elsewhere, run="one")
     assert "signed by SHA256:" in reported.signature and "not checked against any allowed_signers" in reported.signature
     assert (reported.exit_code, reported.code) == (4, Code.RECORD_NOT_VOUCHED.value)
-    held = audit(copy, elsewhere, str(home / "clusters/lab/allowed_signers"), run="one")
-    assert held.exit_code == 0 and held.signature.startswith("by swarmbook@lab")
+    trusted = audit(copy, elsewhere, str(home / "clusters/lab/allowed_signers"), run="one")
+    assert trusted.exit_code == 0 and trusted.signature.startswith("by swarmbook@lab")
 
 
 @pytest.mark.parametrize("status", ["failed", "interrupted", "completed"])
-def test_unsigned_and_failed_runs_fit_too(cluster: Cluster, recorded: Recorded, home: Path, status: str) -> None:
+def test_an_unsigned_run_is_intact_but_not_trusted(
+    cluster: Cluster, recorded: Recorded, home: Path, status: str
+) -> None:
     report = audit(recorded(cluster, status=status), home)
-    assert (report.exit_code, report.status, report.signature) == (4, status, "unsigned"), "fits, and is not verified"
+    assert (report.exit_code, report.status, report.signature) == (4, status, "unsigned"), "intact, but not trusted"
     (home / "signers").touch()
-    misfit(home / "runs/lab/one", "unsigned, but", signers=str(home / "signers"))
+    assert_finding(home / "runs/lab/one", "unsigned, but", signers=str(home / "signers"))
 
 
 @settings(max_examples=40)
@@ -79,26 +81,26 @@ def test_unsigned_and_failed_runs_fit_too(cluster: Cluster, recorded: Recorded, 
     data=st.data(),
     signed=st.booleans(),
 )
-def test_one_flipped_bit(run: Path, unsigned: Path, name: str, data: st.DataObject, signed: bool) -> None:
+def test_a_flipped_bit_is_detected(run: Path, unsigned: Path, name: str, data: st.DataObject, signed: bool) -> None:
     path = (run if signed or name.endswith(".sig") else unsigned) / name
-    whole = path.read_bytes()
-    at, bit = data.draw(st.integers(0, len(whole) - 1)), data.draw(st.integers(0, 7))
+    original = path.read_bytes()
+    at, bit = data.draw(st.integers(0, len(original) - 1)), data.draw(st.integers(0, 7))
     try:
-        path.write_bytes(whole[:at] + bytes([whole[at] ^ 1 << bit]) + whole[at + 1 :])
+        path.write_bytes(original[:at] + bytes([original[at] ^ 1 << bit]) + original[at + 1 :])
         report = audit(path.parent, path.parents[3])
         assert report.exit_code in (1, 2) and report.finding, report
-        if signed or name != "manifest.json":  # an unsigned manifest that was changed makes a file look changed
+        if signed or name != "manifest.json":  # with a changed unsigned manifest, the finding may name another file
             assert name in report.finding, report
     finally:
-        path.write_bytes(whole)
+        path.write_bytes(original)
 
 
 @settings(max_examples=30)
 @given(data=st.data())
-def test_lines_removed_or_moved(run: Path, data: st.DataObject) -> None:
+def test_a_removed_or_moved_ledger_line_is_detected(run: Path, data: st.DataObject) -> None:
     path = run / FILE
-    whole = path.read_bytes()
-    lines = whole.splitlines(keepends=True)
+    original = path.read_bytes()
+    lines = original.splitlines(keepends=True)
     at = data.draw(st.integers(0, len(lines) - 1))
     to = data.draw(st.integers(-1, len(lines) - 1).filter(lambda n: n != at))
     line = lines.pop(at)
@@ -106,18 +108,18 @@ def test_lines_removed_or_moved(run: Path, data: st.DataObject) -> None:
         lines.insert(to, line)
     try:
         path.write_bytes(b"".join(lines))
-        misfit(run, FILE, "line")
+        assert_finding(run, FILE, "line")
     finally:
-        path.write_bytes(whole)
+        path.write_bytes(original)
 
 
-def test_a_ledger_written_anew(run: Path) -> None:
+def test_a_rewritten_ledger_is_detected(run: Path) -> None:
     events = [json.loads(line) for line in (run / FILE).read_text().splitlines()]
     (run / FILE).unlink()
     Ledger(run).extend(
         (e.pop("event"), {k: v for k, v in e.items() if k not in ("seq", "prev", "time")}) for e in events
     )
-    misfit(run, FILE, "rewritten")
+    assert_finding(run, FILE, "rewritten")
 
 
 def test_an_edited_line_is_named(run: Path) -> None:
@@ -125,39 +127,39 @@ def test_an_edited_line_is_named(run: Path) -> None:
     assert '"seen":"yes"' in text
     (run / FILE).write_text(text.replace('"seen":"yes"', '"seen":"no."', 1))
     number = next(i for i, line in enumerate(text.splitlines(), 1) if '"seen":"yes"' in line)
-    misfit(
+    assert_finding(
         run,
         f"{FILE} was changed: line {number} was changed: its hash does not match the hash recorded in line {number + 1}",
     )
 
 
-def test_files(run: Path) -> None:
+def test_added_missing_replaced_and_changed_files_are_detected(run: Path) -> None:
     (run / "zz.txt").touch()
-    misfit(run, "zz.txt was added")
+    assert_finding(run, "zz.txt was added")
     (run / "zz.txt").unlink()
     (run / "deep").mkdir()
     (run / "deep" / "x").touch()
-    misfit(run, "deep/x was added")
+    assert_finding(run, "deep/x was added")
     shutil.rmtree(run / "deep")
     for name in (NOTEBOOK, "summary.json", "signer.pub"):
         (run / name).rename(run.parent / "aside")
-        misfit(run, f"{name} is missing")
+        assert_finding(run, f"{name} is missing")
         (run / name).symlink_to(run.parent / "aside")
-        misfit(run, f"{name} was replaced")
+        assert_finding(run, f"{name} was replaced")
         (run / name).unlink()
         (run.parent / "aside").rename(run / name)
     (run / NOTEBOOK).rename(run / "x")
     (run / "05_verify_swarm.ipynb").rename(run / NOTEBOOK)
     (run / "x").rename(run / "05_verify_swarm.ipynb")
-    misfit(run, f"{NOTEBOOK} was changed")
+    assert_finding(run, f"{NOTEBOOK} was changed")
 
 
-def test_a_link_to_a_folder_is_something_that_was_added(run: Path) -> None:
+def test_a_symlink_to_a_folder_counts_as_an_added_file(run: Path) -> None:
     (run / "logs").symlink_to("/usr")
-    misfit(run, "logs was added")
+    assert_finding(run, "logs was added")
 
 
-def test_a_manifest_of_another_run(unsigned: Path) -> None:
+def test_a_manifest_that_does_not_match_the_run_is_detected(unsigned: Path) -> None:
     sealed = json.loads((unsigned / "manifest.json").read_bytes())
     for name, value in (
         ("run", "another"),
@@ -165,12 +167,12 @@ def test_a_manifest_of_another_run(unsigned: Path) -> None:
         ("ledger", {**sealed["ledger"], "lines": 1}),
     ):
         (unsigned / "manifest.json").write_bytes(canonical({**sealed, name: value}))
-        misfit(unsigned, f"manifest.json: its {name} does not match the ledger")
+        assert_finding(unsigned, f"manifest.json: its {name} does not match the ledger")
     for odd in ({**sealed, "more": 1}, {**sealed, "files": [{}]}, {**sealed, "run": None}, {**sealed, "ledger": 1}):
         (unsigned / "manifest.json").write_bytes(canonical(odd))
-        misfit(unsigned, "manifest.json was changed")
-    (unsigned / "manifest.json").write_text(json.dumps(sealed))  # the same, in another spelling
-    misfit(unsigned, "manifest.json was changed")
+        assert_finding(unsigned, "manifest.json was changed")
+    (unsigned / "manifest.json").write_text(json.dumps(sealed))  # the same content, but not in canonical form
+    assert_finding(unsigned, "manifest.json was changed")
 
 
 def _sign(run: Path, key: Path) -> None:
@@ -180,15 +182,15 @@ def _sign(run: Path, key: Path) -> None:
     (run / "manifest.json.sig").write_bytes(done.stdout)
 
 
-def test_anybodys_signature_on_an_unsigned_manifest(unsigned: Path, home: Path) -> None:
+def test_a_signature_on_an_unsigned_manifest_is_detected(unsigned: Path, home: Path) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / "foreign")], check=True)
     _sign(unsigned, home / "foreign")
-    misfit(unsigned, "unexpected signature", "the manifest says unsigned")
+    assert_finding(unsigned, "unexpected signature", "the manifest says unsigned")
 
 
-def test_a_public_key_that_did_not_sign(run: Path, home: Path) -> None:
-    """No one's list of signers is there, and the key beside the signature is someone else's."""
-    for name in LISTS:
+def test_a_public_key_that_did_not_sign_is_detected(run: Path, home: Path) -> None:
+    """There is no allowed signers file, and signer.pub is not the key that made the signature."""
+    for name in SIGNER_FILES:
         (home / name).unlink()
     for name in ("foreign", "other"):
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / name)], check=True)
@@ -197,13 +199,13 @@ def test_a_public_key_that_did_not_sign(run: Path, home: Path) -> None:
         make(run, "lab", Signing(Cluster("lab", home), str(home / "foreign")).fingerprint())
     )
     _sign(run, home / "foreign")
-    misfit(run, "signer.pub is not the key that signed")
+    assert_finding(run, "signer.pub is not the key that signed")
 
 
-def test_signatures(run: Path, home: Path) -> None:
+def test_missing_foreign_and_truncated_signatures_are_detected(run: Path, home: Path) -> None:
     signature = (run / "manifest.json.sig").read_bytes()
     (run / "manifest.json.sig").unlink()
-    misfit(run, "manifest.json.sig is missing", "SHA256:")
+    assert_finding(run, "manifest.json.sig is missing", "SHA256:")
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / "foreign")], check=True)
 
     def sign() -> None:
@@ -214,63 +216,67 @@ def test_signatures(run: Path, home: Path) -> None:
         )
 
     sign()
-    misfit(run, "unexpected signature", "the manifest says SHA256:")
+    assert_finding(run, "unexpected signature", "the manifest says SHA256:")
     manifest = json.loads((run / "manifest.json").read_bytes())
     forged = Signing(Cluster("lab", home), str(home / "foreign"))
     (run / "signer.pub").write_text(forged.public() + "\n")
-    (run / "manifest.json").write_bytes(make(run, "lab", forged.fingerprint()))  # all is forged, and fits
+    (run / "manifest.json").write_bytes(make(run, "lab", forged.fingerprint()))  # a consistent forgery
     sign()
-    misfit(run, "untrusted signature", "is not among the allowed signers of")
-    for name in LISTS:
+    assert_finding(run, "untrusted signature", "is not among the allowed signers of")
+    for name in SIGNER_FILES:
         (home / name).unlink()
     assert "not checked against any" in audit(run, home).signature
     (run / "manifest.json").write_bytes(canonical(manifest))
     (run / "manifest.json.sig").write_bytes(signature[:-40])
-    misfit(run, "manifest.json.sig was changed")
+    assert_finding(run, "manifest.json.sig was changed")
 
 
-def test_signers_named_by_the_environment_and_by_git(run: Path, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_allowed_signers_come_from_the_environment_or_git(
+    run: Path, home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     own = home / "clusters/lab/allowed_signers"
     line = own.rename(home / "signers").read_text()
-    (home / LISTS[1]).unlink()
+    (home / SIGNER_FILES[1]).unlink()
     (home / "gitconfig").write_text(f'[gpg "ssh"]\n allowedSignersFile = {home}/signers\n')
     monkeypatch.setenv("GIT_CONFIG_GLOBAL", str(home / "gitconfig"))
     assert f"as {home}/signers allows" in audit(run, home).signature
     (home / "other").write_text("# no one\n")
     monkeypatch.setenv("SWARMBOOK_ALLOWED_SIGNERS", str(home / "other"))
-    misfit(run, f"not among the allowed signers of {home}/other")
+    assert_finding(run, f"not among the allowed signers of {home}/other")
     (home / "other").write_text(line.replace("namespaces=", 'valid-before="20200101",namespaces='))
-    misfit(run, "untrusted signature")  # it was no longer allowed when the run was signed
+    assert_finding(run, "untrusted signature")  # the key had expired when the run was signed
     (home / "other").write_text(line.replace("namespaces=", 'valid-after="20200101",namespaces='))
     assert "by swarmbook@lab" in audit(run, home).signature
 
 
-def test_a_stripped_signature_is_unsigned_at_best(run: Path, home: Path) -> None:
+def test_a_run_with_a_stripped_signature_is_never_trusted(run: Path, home: Path) -> None:
     signers = shutil.copy(home / "clusters/lab/allowed_signers", home / "signers")
     for name in ("manifest.json.sig", "signer.pub"):
         (run / name).unlink()
     (run / "manifest.json").write_bytes(make(run, "lab", None))
-    misfit(run, "unsigned, but a signature")
-    misfit(run, "unsigned, but a signature", signers=str(signers))
+    assert_finding(run, "unsigned, but a signature")
+    assert_finding(run, "unsigned, but a signature", signers=str(signers))
     (run / "manifest.intoto.jsonl").unlink()
-    for name in LISTS:
+    for name in SIGNER_FILES:
         (home / name).unlink()
-    misfit(run, "unsigned, and there is no allowed signers file", code=4)
+    assert_finding(run, "unsigned, and there is no allowed signers file", code=4)
     with pytest.raises(UsageError, match="allowed_signers file was not found"):
         audit(run, home, str(home / "none"))
 
 
-def test_without_ssh_keygen(run: Path, unsigned: Path, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_ssh_keygen_only_the_signature_is_left_unchecked(
+    run: Path, unsigned: Path, home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
-    for name in LISTS:
+    for name in SIGNER_FILES:
         (home / name).unlink()
     assert audit(unsigned, home).exit_code == 4
-    misfit(run, "all other checks passed", "ssh-keygen", code=3)
+    assert_finding(run, "all other checks passed", "ssh-keygen", code=3)
     (run / NOTEBOOK).write_text("{}")
-    misfit(run, f"{NOTEBOOK} was changed")
+    assert_finding(run, f"{NOTEBOOK} was changed")
 
 
-def retell(folder: Path, change: Callable[[dict[str, Any]], None], name: str) -> None:
+def edit_and_reseal(folder: Path, change: Callable[[dict[str, Any]], None], name: str) -> None:
     data = json.loads((folder / name).read_text())
     change(data)
     (folder / name).write_text(json.dumps(data))
@@ -291,66 +297,68 @@ def retell(folder: Path, change: Callable[[dict[str, Any]], None], name: str) ->
         ("summary.json", lambda d: d["chapters"].pop(), "05 is missing"),
     ],
 )
-def test_one_story(unsigned: Path, name: str, change: Callable[[dict[str, Any]], None], words: str) -> None:
-    retell(unsigned, change, name)
-    misfit(unsigned, words)
+def test_notebooks_and_summary_must_agree_with_the_ledger(
+    unsigned: Path, name: str, change: Callable[[dict[str, Any]], None], words: str
+) -> None:
+    edit_and_reseal(unsigned, change, name)
+    assert_finding(unsigned, words)
 
 
-def test_killed(unsigned: Path) -> None:
+def test_a_killed_run_is_reported_as_unfinished(unsigned: Path) -> None:
     (unsigned / "manifest.json").unlink()
-    misfit(unsigned, "manifest.json is missing although the ledger is complete")
-    whole = (unsigned / FILE).read_bytes()
-    lines = whole.splitlines(keepends=True)
+    assert_finding(unsigned, "manifest.json is missing although the ledger is complete")
+    original = (unsigned / FILE).read_bytes()
+    lines = original.splitlines(keepends=True)
     (unsigned / FILE).write_bytes(b"".join(lines[:7]))
-    misfit(unsigned, "differs from what this computer recorded")
+    assert_finding(unsigned, "differs from what this computer recorded")
     shutil.rmtree(unsigned.parents[2] / "clusters/.records")
-    misfit(unsigned, "the run is unfinished", "intact, with 7 events")
+    assert_finding(unsigned, "the run is unfinished", "intact, with 7 events")
     (unsigned / FILE).write_bytes(b"".join(lines[:7]) + lines[7][:30])
-    assert "line 8 is incomplete" in misfit(unsigned, "killed", "intact, with 7 events").notes[0]
+    assert "line 8 is incomplete" in assert_finding(unsigned, "killed", "intact, with 7 events").notes[0]
     (unsigned / ".02_post_provision.ipynb.k3j2").write_text("{")
-    notes = misfit(unsigned, "killed", "intact, with 7 events").notes
+    notes = assert_finding(unsigned, "killed", "intact, with 7 events").notes
     assert len(notes) == 2 and notes[0].startswith(".02_post_provision.ipynb.k3j2: left over from an interrupted save")
-    (unsigned / FILE).write_bytes(whole.replace(b'"sw2"', b'"sw3"'))
-    misfit(unsigned, FILE, "was changed")
+    (unsigned / FILE).write_bytes(original.replace(b'"sw2"', b'"sw3"'))
+    assert_finding(unsigned, FILE, "was changed")
 
 
-def test_what_is_no_run(unsigned: Path, home: Path) -> None:
-    misfit(home / "runs" / "lab" / "none", "no such folder", code=2)
+def test_an_unreadable_run_exits_with_2(unsigned: Path, home: Path) -> None:
+    assert_finding(home / "runs" / "lab" / "none", "no such folder", code=2)
     (home / "runs" / "lab" / "empty").mkdir()
-    misfit(home / "runs" / "lab" / "empty", "not a run folder", code=2)
+    assert_finding(home / "runs" / "lab" / "empty", "not a run folder", code=2)
     manifest, ledger = (unsigned / "manifest.json").read_bytes(), (unsigned / FILE).read_bytes()
     (unsigned / "manifest.json").write_bytes(manifest[:100])
-    misfit(unsigned, "manifest.json is truncated", code=2)
+    assert_finding(unsigned, "manifest.json is truncated", code=2)
     (unsigned / "manifest.json").write_bytes(manifest.replace(b'"format": 2', b'"format": 3'))
-    misfit(unsigned, "newer swarmbook: format 3", code=2)
+    assert_finding(unsigned, "newer swarmbook: format 3", code=2)
     (unsigned / "manifest.json").write_bytes(manifest)
     (unsigned / FILE).write_bytes(b'{"event":"run","format":7}\n' + ledger)
-    misfit(unsigned, "newer swarmbook: format 7", code=2)
+    assert_finding(unsigned, "newer swarmbook: format 7", code=2)
     (unsigned / FILE).write_bytes(b"")
-    misfit(unsigned, "truncated", code=2)
+    assert_finding(unsigned, "truncated", code=2)
 
 
 @pytest.mark.long
-def test_a_thousand_steps(cluster: Cluster, recorded: Recorded, home: Path) -> None:
-    run = recorded(cluster, steps=500, checks=[*_many(7)], signing=Signing(cluster))
+def test_a_run_with_a_thousand_steps_passes(cluster: Cluster, recorded: Recorded, home: Path) -> None:
+    run = recorded(cluster, steps=500, checks=[*_passing_checks(7)], signing=Signing(cluster))
     report = audit(run, home)
     assert (report.exit_code, report.finding, report.files) == (0, "", 8) and report.events > 10_000
 
 
-def _many(count: int) -> list[Any]:
+def _passing_checks(count: int) -> list[Any]:
     from swarmbook.model.checks import Check
 
     return [Check("sw1", f"check {n}", "wanted", "wanted", True) for n in range(count)]
 
 
-def test_the_command(run: Path, home: Path) -> None:
+def test_the_audit_command_prints_the_result_as_text_and_json(run: Path, home: Path) -> None:
     cli = CliRunner()
     done = cli.invoke(main, ["audit", str(run)])
     assert (
         done.exit_code == 0 and "unchanged since it was recorded" in done.output and "by swarmbook@lab" in done.output
     )
-    said = json.loads(cli.invoke(main, ["audit", str(run), "--json"]).output)
-    assert said["ok"] is True and said["events"] > 10
+    report_json = json.loads(cli.invoke(main, ["audit", str(run), "--json"]).output)
+    assert report_json["ok"] is True and report_json["events"] > 10
     (run / "zz").touch()
     done = cli.invoke(main, ["audit", str(run)])
     assert (done.exit_code, done.output) == (
@@ -362,11 +370,11 @@ def test_the_command(run: Path, home: Path) -> None:
     assert cli.invoke(main, ["audit", str(run), "--allowed-signers", "none"]).exit_code == 2
 
 
-def test_a_report_of_a_sealed_run_tells_its_signature(run: Path, tmp_path: Path) -> None:
+def test_the_report_of_a_sealed_run_shows_its_signature(run: Path, tmp_path: Path) -> None:
     out = tmp_path / "report.html"
     assert CliRunner().invoke(main, ["report", str(run), "--out", str(out)]).exit_code == 0
     assert "by swarmbook@lab, SHA256:" in out.read_text()
     (run / NOTEBOOK).write_text("{}")
     assert CliRunner().invoke(main, ["report", str(run), "--out", str(out)]).exit_code == 0
     assert f"failed verification: {NOTEBOOK} was changed" in out.read_text()
-    assert CliRunner().invoke(main, ["report", str(run)]).exit_code == 2, "a sealed folder stays as it is"
+    assert CliRunner().invoke(main, ["report", str(run)]).exit_code == 2, "nothing may be written into a sealed folder"

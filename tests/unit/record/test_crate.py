@@ -1,4 +1,4 @@
-"""A run as a crate, and the page for someone who was handed one: every command of it is typed here."""
+"""The RO-Crate of a run, and the commands in docs/verifying.md."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def entities(folder: Path) -> dict[str, dict[str, Any]]:
     return {entity["@id"]: entity for entity in json.loads((folder / crate.FILE).read_text())["@graph"]}
 
 
-def test_what_it_says_of_a_run(cluster: Cluster, recorded: Recorded) -> None:
+def test_the_crate_describes_the_run(cluster: Cluster, recorded: Recorded) -> None:
     folder = recorded(cluster, status="failed")
     known = entities(folder)
     run, notebook = known["#run"], known["#notebook-02"]
@@ -36,31 +36,31 @@ def test_what_it_says_of_a_run(cluster: Cluster, recorded: Recorded) -> None:
     assert known["#parameter-mariadb_password"]["value"] == "generate"
 
 
-def test_its_files_are_those_of_the_folder_and_the_manifest_covers_it(cluster: Cluster, recorded: Recorded) -> None:
+def test_the_crate_lists_the_files_and_is_covered_by_the_manifest(cluster: Cluster, recorded: Recorded) -> None:
     folder = recorded(cluster)
     parts = {part["@id"] for part in entities(folder)["./"]["hasPart"]}
     covered = {entry["path"] for entry in json.loads((folder / "manifest.json").read_text())["files"]}
     assert crate.FILE in covered and parts == covered - {crate.FILE} | {"manifest.json"}
 
 
-def test_what_was_deployed_is_named_once_with_its_hosts() -> None:
+def test_deployed_software_is_listed_once_with_its_hosts() -> None:
     materials = tuple(Material(host, Kind.SERVER, "consul", "1.22.5") for host in ("sw2", "sw1"))
-    made = crate.crate(Record(Path("run"), "run", "lab", materials=materials), {})
-    (consul,) = (entity for entity in made["@graph"] if entity["@id"] == "pkg:generic/consul@1.22.5")
+    document = crate.crate(Record(Path("run"), "run", "lab", materials=materials), {})
+    (consul,) = (entity for entity in document["@graph"] if entity["@id"] == "pkg:generic/consul@1.22.5")
     assert consul["softwareVersion"] == "1.22.5" and consul["description"] == "deployed on sw1, sw2"
 
 
-# -- the page ------------------------------------------------------------------------------------------------------------
+# -- docs/verifying.md ---------------------------------------------------------------------------------------------------
 
 
 def command_blocks(root: Path) -> list[str]:
-    """The shell blocks of docs/verifying.md."""
+    """Return the shell blocks of docs/verifying.md."""
     blocks = re.findall(r"^```sh\n(.*?)^```", (root / "docs" / "verifying.md").read_text(), re.MULTILINE | re.DOTALL)
     assert len(blocks) == 5
     return blocks
 
 
-def typed(root: Path, folder: Path) -> list[subprocess.CompletedProcess[str]]:
+def run_blocks(root: Path, folder: Path) -> list[subprocess.CompletedProcess[str]]:
     """Run the page's blocks in a run's folder. `make check-crate` runs the one that needs the validator."""
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
     return [
@@ -77,23 +77,23 @@ def typed(root: Path, folder: Path) -> list[subprocess.CompletedProcess[str]]:
     ]
 
 
-def test_a_stranger_verifies_a_run_by_the_page(cluster: Cluster, recorded: Recorded, root: Path) -> None:
+def test_the_documented_commands_verify_a_run(cluster: Cluster, recorded: Recorded, root: Path) -> None:
     folder = recorded(cluster, signing=Signing(cluster))
-    key, signature, files, statement = typed(root, folder)
+    key, signature, files, statement = run_blocks(root, folder)
     for done in (key, signature, files, statement):
         assert done.returncode == 0, done.args[-1] + done.stdout + done.stderr
     assert Signing(cluster).fingerprint() in key.stdout and "Good" in signature.stdout
     assert files.stdout == statement.stdout == ""
 
 
-def test_and_notices_what_was_changed(cluster: Cluster, recorded: Recorded, root: Path) -> None:
+def test_the_documented_commands_detect_changes(cluster: Cluster, recorded: Recorded, root: Path) -> None:
     folder = recorded(cluster, signing=Signing(cluster))
     (folder / "summary.json").write_text("{}")
-    _, signature, files, statement = typed(root, folder)
+    _, signature, files, statement = run_blocks(root, folder)
     assert signature.returncode == 0
     assert files.returncode and statement.returncode and "summary.json: FAILED" in files.stdout
     (folder / "manifest.json").write_text((folder / "manifest.json").read_text().replace('"lab"', '"shop"'))
     envelope = folder / "manifest.intoto.jsonl"
     envelope.write_text(envelope.read_text().replace('"payload": "', '"payload": "AAAA'))
-    _, signature, _, statement = typed(root, folder)
+    _, signature, _, statement = run_blocks(root, folder)
     assert signature.returncode and "InvalidSignature" in statement.stderr and statement.returncode

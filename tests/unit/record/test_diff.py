@@ -1,4 +1,4 @@
-"""Two runs side by side."""
+"""Comparing two runs."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ from swarmbook.record.report import report_html
 from swarmbook.state.cluster import Cluster
 
 Recorded = Callable[..., Path]
-YES = Check("sw1", "mounted", "yes", "yes", True)
+PASSED = Check("sw1", "mounted", "yes", "yes", True)
 
 
-def test_nothing_but_the_same(cluster: Cluster, recorded: Recorded) -> None:
+def test_equal_runs_have_no_differences(cluster: Cluster, recorded: Recorded) -> None:
     found = compare(recorded(cluster, "a"), recorded(cluster, "b"))
     assert (found.differences, found.exit_code) == ((), 0)
     assert found.to_text() == (
@@ -34,17 +34,17 @@ def test_nothing_but_the_same(cluster: Cluster, recorded: Recorded) -> None:
     )
 
 
-def test_what_differs(cluster: Cluster, recorded: Recorded) -> None:
+def test_differences_in_parameters_and_checks_are_listed(cluster: Cluster, recorded: Recorded) -> None:
     a = recorded(
         cluster,
         "a",
-        checks=[YES, Check("sw2", "size", "3", "3", True), YES],
+        checks=[PASSED, Check("sw2", "size", "3", "3", True), PASSED],
         parameters={"x": 1, "y": [1], "gone": "g"},
     )
     b = recorded(
         cluster,
         "b",
-        checks=[YES, Check("sw2", "size", "3", "2", False), Check("sw3", "size", "3", "3", True)],
+        checks=[PASSED, Check("sw2", "size", "3", "2", False), Check("sw3", "size", "3", "3", True)],
         parameters={"x": 1, "y": [2], "z": None},
     )
     found = compare(a, b)
@@ -110,7 +110,7 @@ def test_the_counts_add_up(
 
 
 def by_name(checks: list[Check]) -> dict[tuple[str, str], list[Check]]:
-    """What a comparison goes by: the order counts only among checks of one host and name."""
+    """Group the checks as the comparison does: order matters only among checks with the same host and name."""
     found: dict[tuple[str, str], list[Check]] = {}
     for check in checks:
         found.setdefault((check.host, check.name), []).append(check)
@@ -120,16 +120,16 @@ def by_name(checks: list[Check]) -> dict[tuple[str, str], list[Check]]:
 @pytest.mark.parametrize(
     ("old", "new", "state"),
     [
-        (YES, YES, State.SAME),
-        (YES, replace(YES, seen="no", ok=False), State.BROKE),
-        (replace(YES, seen="no", ok=False), YES, State.FIXED),
-        (replace(YES, wanted="2", seen="2"), replace(YES, wanted="3", seen="3"), State.CHANGED),
-        (replace(YES, ok=False, seen="1"), replace(YES, ok=False, seen="2"), State.CHANGED),
-        (None, YES, State.NEW),
-        (YES, None, State.GONE),
+        (PASSED, PASSED, State.SAME),
+        (PASSED, replace(PASSED, seen="no", ok=False), State.BROKE),
+        (replace(PASSED, seen="no", ok=False), PASSED, State.FIXED),
+        (replace(PASSED, wanted="2", seen="2"), replace(PASSED, wanted="3", seen="3"), State.CHANGED),
+        (replace(PASSED, ok=False, seen="1"), replace(PASSED, ok=False, seen="2"), State.CHANGED),
+        (None, PASSED, State.NEW),
+        (PASSED, None, State.GONE),
     ],
 )
-def test_one_word_for_each_difference(
+def test_each_difference_has_one_state(
     cluster: Cluster, recorded: Recorded, old: Check | None, new: Check | None, state: State
 ) -> None:
     a = recorded(cluster, "a", checks=[old] if old else [])
@@ -142,14 +142,16 @@ def test_one_word_for_each_difference(
     assert f"1 {state}" not in page and f"2 {state}" in page, "the report uses the same words and numbers"
 
 
-def test_only_what_both_ran_is_compared_in_a_report(cluster: Cluster, recorded: Recorded) -> None:
+def test_a_report_compares_only_notebooks_that_both_runs_reached(cluster: Cluster, recorded: Recorded) -> None:
     a, b = recorded(cluster, "a", status="failed"), recorded(cluster, "b")
     assert compare(a, b).counts["check"][State.NEW] == 2
     assert "2 same, 0 changed, 0 fixed, 0 broke, 0 new, 0 gone" in report_html(read_record(b), before=read_record(a))
 
 
-def test_the_command(cluster: Cluster, recorded: Recorded, home: Path) -> None:
-    a, b = recorded(cluster, "a"), recorded(cluster, "b", checks=[YES])
+def test_the_diff_command_sets_its_exit_code_and_refuses_invalid_runs(
+    cluster: Cluster, recorded: Recorded, home: Path
+) -> None:
+    a, b = recorded(cluster, "a"), recorded(cluster, "b", checks=[PASSED])
     cli = CliRunner()
     assert cli.invoke(main, ["diff", str(a), str(a)]).exit_code == 0
     done = cli.invoke(main, ["diff", str(a), str(b), "--json"])

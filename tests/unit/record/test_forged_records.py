@@ -1,6 +1,7 @@
-"""Forged records: each is refused by the command that a person types, with a code and a sentence of its own; genuine ones pass.
+"""The command line refuses each kind of forged record with its own code and message, and accepts genuine ones.
 
-The attacker can write to ``runs/``, and to wherever a plan lies; not to ``clusters/``, where the keys and the lists are.
+The attacker can write to ``runs/`` and to plan files, but not to ``clusters/``, which holds the keys and the allowed
+signers.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ SIGNED = ("manifest.json.sig", "signer.pub", envelope.FILE)
 
 @pytest.fixture
 def runs(cluster: Cluster, recorded: Recorded) -> Path:
-    """Three runs of the cluster lab, signed by its key."""
+    """Create three runs of the cluster `lab`, signed with its key."""
     for name in (FIRST, SECOND, THIRD):
         recorded(cluster, name, parameters=PARAMETERS, signing=Signing(cluster))
     return cluster.root / "runs" / "lab"
@@ -49,14 +50,14 @@ def runs(cluster: Cluster, recorded: Recorded) -> Path:
 
 @pytest.fixture
 def attacker(home: Path) -> Path:
-    """Another person's key."""
+    """Create the attacker's key."""
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / "attacker")], check=True)
     return home / "attacker"
 
 
 @pytest.fixture
 def started(monkeypatch: pytest.MonkeyPatch) -> list[dict[str, Any]]:
-    """What would have been run: a session that is believed, and does nothing."""
+    """Replace the session with a stub, and record the runs that would start."""
     found: list[dict[str, Any]] = []
 
     class Session:
@@ -76,20 +77,20 @@ def cli(*arguments: object) -> tuple[int, str]:
     return done.exit_code, done.output
 
 
-def refused(code: Code, *words: str, of: Path, exit_code: int = 1, options: tuple[object, ...] = ()) -> None:
-    """Audit, for a program and for a person."""
-    status, said = cli("audit", of, "--json", *options)
-    report = json.loads(said)
+def assert_refused(code: Code, *words: str, of: Path, exit_code: int = 1, options: tuple[object, ...] = ()) -> None:
+    """Assert that the audit refuses the run, both as JSON and as text."""
+    status, output = cli("audit", of, "--json", *options)
+    report = json.loads(output)
     assert (status, report["exit_code"], report["code"], report["ok"]) == (exit_code, exit_code, code.value, False), (
-        said
+        output
     )
-    status, said = cli("audit", of, *options)
-    assert status == exit_code and all(word in said for word in words), said
-    assert "unchanged since it was recorded" not in said
+    status, output = cli("audit", of, *options)
+    assert status == exit_code and all(word in output for word in words), output
+    assert "unchanged since it was recorded" not in output
 
 
 def rewrite(folder: Path, change: Callable[[dict[str, Any]], None]) -> None:
-    """Write a ledger again, each event changed, with a chain that holds."""
+    """Apply `change` to every event and rewrite the ledger with a valid hash chain."""
     events = [json.loads(line) for line in (folder / FILE).read_text().splitlines()]
     (folder / FILE).unlink()
     for event in events:
@@ -111,36 +112,36 @@ def sign(folder: Path, key: Path, cluster: str = "lab") -> None:
 
 
 def strip(folder: Path) -> None:
-    """Leave nothing of a signature, and a manifest that says so."""
+    """Remove the signature files and write an unsigned manifest."""
     for name in SIGNED:
         (folder / name).unlink(missing_ok=True)
     (folder / "manifest.json").write_bytes(make(folder, "lab", None))
 
 
-def innocent(event: dict[str, Any]) -> None:
-    """Take what happened out of the record."""
+def hide_activity(event: dict[str, Any]) -> None:
+    """Falsify the user and the commands in an event."""
     if event["event"] == "run":
         event["user"] = "somebody-else"
     if event["event"] == "command":
         event["text"] = "echo nothing happened"
 
 
-def poison(event: dict[str, Any]) -> None:
-    """Put a parameter into the record that runs something on every node."""
+def inject_package(event: dict[str, Any]) -> None:
+    """Add a parameter that would install a package on every node."""
     if event["event"] == "run":
         event["parameters"] = {**event["parameters"], "packages": ["evil"]}
 
 
-# -- the genuine one ---------------------------------------------------------------------------------------------------
+# -- genuine runs --------------------------------------------------------------------------------------------------------
 
 
-def test_the_genuine_ones_are_accepted(runs: Path, started: list[dict[str, Any]]) -> None:
+def test_genuine_runs_are_accepted(runs: Path, started: list[dict[str, Any]]) -> None:
     for name in (FIRST, SECOND, THIRD):
-        status, said = cli("audit", runs / name)
-        assert status == 0 and "unchanged since it was recorded" in said and "by swarmbook@lab" in said, said
-    assert f"{SECOND}, unchanged" in said and f"{envelope.FILE} matches the manifest" in said
-    status, said = cli("audit", runs)
-    assert status == 0 and "3 runs: all of them unchanged, and none missing" in said, said
+        status, output = cli("audit", runs / name)
+        assert status == 0 and "unchanged since it was recorded" in output and "by swarmbook@lab" in output, output
+    assert f"{SECOND}, unchanged" in output and f"{envelope.FILE} matches the manifest" in output
+    status, output = cli("audit", runs)
+    assert status == 0 and "3 runs: all of them unchanged, and none missing" in output, output
     assert json.loads(cli("audit", runs, "--json")[1])["ok"] is True
     assert cli("run", "--resume", runs / THIRD)[0] == 0 and started[0]["params"].packages == []
 
@@ -148,194 +149,197 @@ def test_the_genuine_ones_are_accepted(runs: Path, started: list[dict[str, Any]]
 def test_a_genuine_copy_is_accepted(runs: Path, home: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
     copy = shutil.copytree(runs / THIRD, tmp_path_factory.mktemp("auditor") / "what-ana-sent")
     options = ("--allowed-signers", home / "clusters/lab/allowed_signers")
-    refused(Code.RECORD_REPLAYED, "--run " + THIRD, of=copy, options=options)
-    status, said = cli("audit", copy, "--run", THIRD, *options)
-    assert status == 0 and f"{SECOND}, not available for comparison" in said, said
+    assert_refused(Code.RECORD_REPLAYED, "--run " + THIRD, of=copy, options=options)
+    status, output = cli("audit", copy, "--run", THIRD, *options)
+    assert status == 0 and f"{SECOND}, not available for comparison" in output, output
     assert cli("audit", copy, "--run", THIRD, "--cluster", "lab")[0] == 0
-    refused(Code.RECORD_NOT_VOUCHED, "not trusted", of=copy, exit_code=4, options=("--run", THIRD))
+    assert_refused(Code.RECORD_NOT_VOUCHED, "not trusted", of=copy, exit_code=4, options=("--run", THIRD))
 
 
-# -- twelve and more forged ones -----------------------------------------------------------------------------------------
+# -- forged runs ---------------------------------------------------------------------------------------------------------
 
 
-def test_a_ledger_written_again_and_stripped_of_its_signature(runs: Path) -> None:
-    """The review's first: it was exit code 0, "unsigned"."""
-    rewrite(runs / THIRD, innocent)
+def test_a_rewritten_ledger_without_a_signature_is_refused(runs: Path) -> None:
+    rewrite(runs / THIRD, hide_activity)
     strip(runs / THIRD)
-    refused(
+    assert_refused(
         Code.RECORD_UNSIGNED, "unsigned, but a signature from a key in", "clusters/lab/allowed_signers", of=runs / THIRD
     )
 
 
-def test_unsigned_where_a_list_exists(cluster: Cluster, runs: Path, recorded: Recorded) -> None:
+def test_an_unsigned_run_is_refused_if_allowed_signers_exist(cluster: Cluster, runs: Path, recorded: Recorded) -> None:
     unsigned = recorded(cluster, "2026-11-23T15-09-00Z")
-    refused(Code.RECORD_UNSIGNED, "unsigned, but", of=unsigned)
+    assert_refused(Code.RECORD_UNSIGNED, "unsigned, but", of=unsigned)
     assert cli("audit", runs)[0] == 1
 
 
-def test_the_attackers_key_and_a_cluster_that_has_no_list(runs: Path, attacker: Path) -> None:
-    """The review's second: the doubted run named the list that it was held to."""
+def test_a_run_that_claims_another_cluster_is_refused(runs: Path, attacker: Path) -> None:
+    """Otherwise the forged run could choose the allowed signers file that it is checked against."""
     rewrite(runs / THIRD, lambda event: event.update(cluster="Lab") if event["event"] == "run" else None)
     sign(runs / THIRD, attacker, "Lab")
-    refused(Code.RECORD_OF_ANOTHER_CLUSTER, "found Lab", "expected lab", of=runs / THIRD)
+    assert_refused(Code.RECORD_OF_ANOTHER_CLUSTER, "found Lab", "expected lab", of=runs / THIRD)
 
 
-def test_the_attackers_key(runs: Path, attacker: Path) -> None:
-    rewrite(runs / THIRD, innocent)
+def test_a_run_signed_with_an_unknown_key_is_refused(runs: Path, attacker: Path) -> None:
+    rewrite(runs / THIRD, hide_activity)
     sign(runs / THIRD, attacker)
-    refused(Code.RECORD_FOREIGN_KEY, "untrusted signature", "not among the allowed signers", of=runs / THIRD)
+    assert_refused(Code.RECORD_FOREIGN_KEY, "untrusted signature", "not among the allowed signers", of=runs / THIRD)
 
 
-def test_the_key_of_another_cluster_that_the_list_knows(runs: Path, attacker: Path, home: Path) -> None:
-    rewrite(runs / THIRD, innocent)
+def test_a_run_signed_with_the_key_of_another_cluster_is_refused(runs: Path, attacker: Path, home: Path) -> None:
+    rewrite(runs / THIRD, hide_activity)
     sign(runs / THIRD, attacker)
     public = " ".join((home / "attacker.pub").read_text().split()[:2])
     (home / "ours").write_text(f'swarmbook@shop namespaces="swarmbook-run" {public}\n')
     words = "the key of swarmbook@shop, which is valid only for that cluster"
-    refused(Code.RECORD_FOREIGN_KEY, words, of=runs / THIRD, options=("--allowed-signers", home / "ours"))
+    assert_refused(Code.RECORD_FOREIGN_KEY, words, of=runs / THIRD, options=("--allowed-signers", home / "ours"))
 
 
-def test_a_key_that_was_no_longer_allowed(runs: Path, home: Path) -> None:
+def test_a_run_signed_with_an_expired_key_is_refused(runs: Path, home: Path) -> None:
     line = (home / "clusters/lab/allowed_signers").read_text()
     (home / "ours").write_text(line.replace("namespaces=", 'valid-before="20200101",namespaces='))
-    refused(
+    assert_refused(
         Code.RECORD_FOREIGN_KEY, "untrusted signature", of=runs / THIRD, options=("--allowed-signers", home / "ours")
     )
 
 
-def test_an_old_run_in_a_new_folder(runs: Path) -> None:
-    """The review's third: the record of a run that went well, for one that did not."""
+def test_a_replayed_run_is_refused(runs: Path) -> None:
+    """The record of a successful run could otherwise replace that of a failed one."""
     replayed = shutil.copytree(runs / FIRST, runs / "2026-11-23T15-05-00Z")
-    refused(Code.RECORD_REPLAYED, f"found {FIRST}", "expected 2026-11-23T15-05-00Z", of=replayed)
+    assert_refused(Code.RECORD_REPLAYED, f"found {FIRST}", "expected 2026-11-23T15-05-00Z", of=replayed)
     shutil.rmtree(runs / THIRD)
     replayed.rename(runs / THIRD)
-    refused(Code.RECORD_REPLAYED, f"found {FIRST}", f"expected {THIRD}", of=runs / THIRD)
+    assert_refused(Code.RECORD_REPLAYED, f"found {FIRST}", f"expected {THIRD}", of=runs / THIRD)
 
 
-def test_the_run_before_it_was_deleted(runs: Path) -> None:
+def test_a_deleted_previous_run_is_detected(runs: Path) -> None:
     shutil.rmtree(runs / SECOND)
-    refused(Code.RUN_BEFORE_MISSING, f"the previous run is missing: {SECOND}", of=runs / THIRD)
-    status, said = cli("audit", runs)
-    assert status == 1 and f"{SECOND} is missing: this computer recorded it" in said, said
+    assert_refused(Code.RUN_BEFORE_MISSING, f"the previous run is missing: {SECOND}", of=runs / THIRD)
+    status, output = cli("audit", runs)
+    assert status == 1 and f"{SECOND} is missing: this computer recorded it" in output, output
 
 
-def test_the_run_before_it_was_replaced(runs: Path, attacker: Path, home: Path) -> None:
-    """Even by a run that a listed key has signed."""
-    rewrite(runs / SECOND, innocent)
+def test_a_replaced_previous_run_is_detected(runs: Path, attacker: Path, home: Path) -> None:
+    """The replacement is detected even if a trusted key signed it."""
+    rewrite(runs / SECOND, hide_activity)
     sign(runs / SECOND, home / "clusters/.records/lab/signing_ed25519")
-    refused(Code.RUN_BEFORE_DIFFERS, SECOND, "its ledger was replaced or truncated", of=runs / THIRD)
-    refused(Code.RECORD_CHANGED, "differs from what this computer recorded", of=runs / SECOND)
+    assert_refused(Code.RUN_BEFORE_DIFFERS, SECOND, "its ledger was replaced or truncated", of=runs / THIRD)
+    assert_refused(Code.RECORD_CHANGED, "differs from what this computer recorded", of=runs / SECOND)
 
 
-def test_the_newest_run_was_deleted(runs: Path) -> None:
-    """No run after it holds its head; the journal does."""
+def test_a_deleted_newest_run_is_detected(runs: Path) -> None:
+    """No later run records its last hash, but the local journal does."""
     shutil.rmtree(runs / THIRD)
-    status, said = cli("audit", runs)
-    assert status == 1 and f"{THIRD} is missing: this computer recorded it" in said, said
+    status, output = cli("audit", runs)
+    assert status == 1 and f"{THIRD} is missing: this computer recorded it" in output, output
 
 
-def test_a_run_was_put_between(runs: Path, home: Path, recorded: Recorded, cluster: Cluster) -> None:
+def test_an_inserted_run_is_detected(runs: Path, home: Path, recorded: Recorded, cluster: Cluster) -> None:
     added = runs / "2026-11-23T15-01-30Z"
     shutil.copytree(runs / SECOND, added)
     rewrite(added, lambda event: event.update(run=added.name) if event["event"] == "run" else None)
     sign(added, home / "clusters/.records/lab/signing_ed25519")
-    status, said = cli("audit", runs, "--json")
-    (found,) = json.loads(said)["findings"][-1:]
-    assert (status, found["code"]) == (1, "run-before-differs") and "a run was added" in found["finding"], said
+    status, output = cli("audit", runs, "--json")
+    (found,) = json.loads(output)["findings"][-1:]
+    assert (status, found["code"]) == (1, "run-before-differs") and "a run was added" in found["finding"], output
 
 
-def test_the_public_key_was_swapped(runs: Path, attacker: Path, home: Path) -> None:
+def test_a_swapped_public_key_is_detected(runs: Path, attacker: Path, home: Path) -> None:
     shutil.copy(home / "attacker.pub", runs / THIRD / "signer.pub")
-    refused(Code.RECORD_CHANGED, "signer.pub was changed", of=runs / THIRD)
+    assert_refused(Code.RECORD_CHANGED, "signer.pub was changed", of=runs / THIRD)
 
 
-def _payload(folder: Path, change: Callable[[dict[str, Any]], None]) -> None:
-    made = json.loads((folder / envelope.FILE).read_text())
-    said = json.loads(base64.b64decode(made["payload"]))
-    change(said)
-    made["payload"] = base64.b64encode(json.dumps(said).encode()).decode()
-    (folder / envelope.FILE).write_text(json.dumps(made) + "\n")
+def _edit_payload(folder: Path, change: Callable[[dict[str, Any]], None]) -> None:
+    dsse = json.loads((folder / envelope.FILE).read_text())
+    statement = json.loads(base64.b64decode(dsse["payload"]))
+    change(statement)
+    dsse["payload"] = base64.b64encode(json.dumps(statement).encode()).decode()
+    (folder / envelope.FILE).write_text(json.dumps(dsse) + "\n")
 
 
-def test_the_envelopes_payload_was_changed(runs: Path) -> None:
-    _payload(runs / THIRD, lambda said: said["predicate"]["runDetails"]["metadata"].update(finishedOn="2020-01-01"))
-    refused(Code.ENVELOPE_WRONG, "its signature does not match its payload", of=runs / THIRD)
+def test_a_changed_envelope_payload_is_detected(runs: Path) -> None:
+    _edit_payload(
+        runs / THIRD, lambda statement: statement["predicate"]["runDetails"]["metadata"].update(finishedOn="2020-01-01")
+    )
+    assert_refused(Code.ENVELOPE_WRONG, "its signature does not match its payload", of=runs / THIRD)
 
 
-def test_the_envelope_of_another_run(runs: Path) -> None:
+def test_the_envelope_of_another_run_is_refused(runs: Path) -> None:
     shutil.copy(runs / SECOND / envelope.FILE, runs / THIRD / envelope.FILE)
-    refused(Code.ENVELOPE_WRONG, f"belongs to a different run: {SECOND}", of=runs / THIRD)
+    assert_refused(Code.ENVELOPE_WRONG, f"belongs to a different run: {SECOND}", of=runs / THIRD)
 
 
 @pytest.mark.parametrize("name", ["_STATEMENT", "_PREDICATE", "_BUILD"])
-def test_a_statement_of_a_later_format_is_no_forged_one(
+def test_a_statement_in_a_newer_format_is_unsupported_rather_than_forged(
     runs: Path, cluster: Cluster, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     folder = runs / THIRD
     with monkeypatch.context() as later:
         later.setattr(envelope, name, "urn:of:later")
         envelope.write(folder, (folder / "manifest.json").read_bytes(), Signing(cluster, None))
-    status, said = cli("audit", folder)
-    assert status == 2 and "unsupported format: found urn:of:later" in said, said
+    status, output = cli("audit", folder)
+    assert status == 2 and "unsupported format: found urn:of:later" in output, output
 
 
-def test_an_envelope_by_the_attacker(runs: Path, attacker: Path) -> None:
+def test_an_envelope_signed_with_another_key_is_refused(runs: Path, attacker: Path) -> None:
     aside = shutil.copytree(runs / THIRD, runs.parent / "aside" / THIRD)
     sign(aside, attacker)
     shutil.copy(aside / envelope.FILE, runs / THIRD / envelope.FILE)
-    refused(Code.ENVELOPE_WRONG, "a different key than the manifest", of=runs / THIRD)
+    assert_refused(Code.ENVELOPE_WRONG, "a different key than the manifest", of=runs / THIRD)
 
 
-def test_an_envelope_on_an_unsigned_run(cluster: Cluster, recorded: Recorded, attacker: Path, runs: Path) -> None:
+def test_an_envelope_on_an_unsigned_run_is_refused(
+    cluster: Cluster, recorded: Recorded, attacker: Path, runs: Path
+) -> None:
     unsigned = recorded(Cluster("bare", cluster.root), "2026-11-23T15-09-00Z")
     shutil.copy(runs / THIRD / envelope.FILE, unsigned / envelope.FILE)
-    refused(Code.ENVELOPE_WRONG, "it is signed, but the manifest is not", of=unsigned)
+    assert_refused(Code.ENVELOPE_WRONG, "it is signed, but the manifest is not", of=unsigned)
 
 
-# -- what nothing vouches for --------------------------------------------------------------------------------------------
+# -- runs without a trusted signer ---------------------------------------------------------------------------------------
 
 
-def test_unsigned_where_no_list_exists_is_not_verified(home: Path, recorded: Recorded) -> None:
+def test_an_unsigned_run_without_allowed_signers_is_not_trusted(home: Path, recorded: Recorded) -> None:
     folder = recorded(Cluster("bare", home), "2026-11-23T15-09-00Z")
-    refused(Code.RECORD_NOT_VOUCHED, "intact, but not trusted", "unsigned", of=folder, exit_code=4)
-    code, said = cli("audit", folder, "--remember")
-    assert code == 2 and "no key to remember" in said
+    assert_refused(Code.RECORD_NOT_VOUCHED, "intact, but not trusted", "unsigned", of=folder, exit_code=4)
+    code, output = cli("audit", folder, "--remember")
+    assert code == 2 and "no key to remember" in output
 
 
 def test_the_key_first_seen_is_remembered_and_another_is_refused(
     runs: Path, attacker: Path, monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    """A stranger who has no list: nothing vouches, until the key was compared."""
+    """An auditor without an allowed signers file trusts no run until a key is remembered."""
     auditor = tmp_path_factory.mktemp("auditor")
-    theirs = shutil.copytree(runs, auditor / "runs" / "lab")
+    received = shutil.copytree(runs, auditor / "runs" / "lab")
     monkeypatch.setenv("SWARMBOOK_HOME", str(auditor))
-    refused(Code.RECORD_NOT_VOUCHED, "no allowed signers file", "--remember", of=theirs / FIRST, exit_code=4)
-    assert cli("audit", theirs)[0] == 4
-    forged = shutil.copytree(theirs, auditor / "forged")
-    rewrite(theirs / THIRD, innocent)
-    sign(theirs / THIRD, attacker)
-    status, said = cli("audit", theirs)
-    assert status == 1 and "the first signed run here by" in said, said
-    status, said = cli("audit", theirs / FIRST, "--remember")
-    assert status == 0 and "clusters/.records/lab/allowed_signers" in said, said
-    refused(Code.RECORD_FOREIGN_KEY, "untrusted signature", of=theirs / THIRD)
-    code, said = cli("audit", forged / FIRST, "--remember")
-    assert code == 2 and "a cluster name is required" in said and "--cluster NAME" in said
+    assert_refused(Code.RECORD_NOT_VOUCHED, "no allowed signers file", "--remember", of=received / FIRST, exit_code=4)
+    assert cli("audit", received)[0] == 4
+    forged = shutil.copytree(received, auditor / "forged")
+    rewrite(received / THIRD, hide_activity)
+    sign(received / THIRD, attacker)
+    status, output = cli("audit", received)
+    assert status == 1 and "the first signed run here by" in output, output
+    status, output = cli("audit", received / FIRST, "--remember")
+    assert status == 0 and "clusters/.records/lab/allowed_signers" in output, output
+    assert_refused(Code.RECORD_FOREIGN_KEY, "untrusted signature", of=received / THIRD)
+    code, output = cli("audit", forged / FIRST, "--remember")
+    assert code == 2 and "a cluster name is required" in output and "--cluster NAME" in output
 
 
-def test_the_list_outlives_the_cluster(runs: Path, cluster: Cluster) -> None:
+def test_the_allowed_signers_outlive_the_cluster(runs: Path, cluster: Cluster) -> None:
     cluster.remove()
     assert cli("audit", runs / THIRD)[0] == 0
-    rewrite(runs / THIRD, innocent)
+    rewrite(runs / THIRD, hide_activity)
     strip(runs / THIRD)
-    refused(Code.RECORD_UNSIGNED, "unsigned, but", of=runs / THIRD)
+    assert_refused(Code.RECORD_UNSIGNED, "unsigned, but", of=runs / THIRD)
 
 
 # -- killed runs -------------------------------------------------------------------------------------------------------
 
 
 def kill(cluster: Cluster, name: str) -> Path:
-    """Begin a run that gets no further."""
+    """Start a run and leave it unfinished."""
     from swarmbook.model.results import Chapter
 
     folder = cluster.root / "runs" / cluster.name / name
@@ -345,30 +349,30 @@ def kill(cluster: Cluster, name: str) -> Path:
     return folder
 
 
-def test_a_killed_run_is_held_by_the_one_after_it(
+def test_a_killed_run_is_trusted_through_the_next_run(
     runs: Path, cluster: Cluster, recorded: Recorded, started: list[dict[str, Any]]
 ) -> None:
     killed = kill(cluster, "2026-11-23T15-03-00Z")
-    refused(Code.RECORD_UNFINISHED, "killed", of=killed)
-    assert cli("audit", runs)[0] == 1, "nothing vouches for it yet"
+    assert_refused(Code.RECORD_UNFINISHED, "killed", of=killed)
+    assert cli("audit", runs)[0] == 1, "no later run has recorded its last hash yet"
     recorded(cluster, "2026-11-23T15-04-00Z", signing=Signing(cluster))
-    status, said = cli("audit", runs)
-    assert status == 0 and "is trusted, recorded its last hash" in said, said
-    assert cli("run", "--resume", killed)[0] == 0 and len(started) == 1, "this computer saw it begin"
-    rewrite(killed, poison)
-    refused(Code.RECORD_CHANGED, "differs from what this computer recorded", of=killed)
+    status, output = cli("audit", runs)
+    assert status == 0 and "is trusted, recorded its last hash" in output, output
+    assert cli("run", "--resume", killed)[0] == 0 and len(started) == 1, "this computer recorded its start"
+    rewrite(killed, inject_package)
+    assert_refused(Code.RECORD_CHANGED, "differs from what this computer recorded", of=killed)
     assert cli("audit", runs)[0] == 1
 
 
-def test_what_was_appended_to_a_killed_run_is_not_believed(
+def test_events_appended_to_a_killed_run_are_not_trusted(
     runs: Path, cluster: Cluster, recorded: Recorded, started: list[dict[str, Any]]
 ) -> None:
-    """The chain of an open ledger can be gone on with by anyone: only what this computer noted counts."""
+    """Anyone can extend the hash chain of an unsealed ledger, so only the locally recorded part counts."""
     killed = kill(cluster, "2026-11-23T15-03-00Z")
     recorded(cluster, "2026-11-23T15-04-00Z", signing=Signing(cluster))
     assert cli("audit", runs)[0] == 0
     first = json.loads((killed / FILE).read_text().splitlines()[0])
-    poison(first)
+    inject_package(first)
     forged = {key: value for key, value in first.items() if key not in ("event", "seq", "prev", "time")}
     Ledger(killed).extend(
         [
@@ -378,18 +382,18 @@ def test_what_was_appended_to_a_killed_run_is_not_believed(
         ]
     )
     assert cli("run", "--resume", killed)[0] == 0
-    (begun,) = started
-    assert (begun["params"].packages, begun["numbers"], begun["parent"].completed) == ([], ["02"], frozenset())
-    status, said = cli("audit", runs)
-    assert status == 1 and "lines were appended after" in said, said
+    (session,) = started
+    assert (session["params"].packages, session["numbers"], session["parent"].completed) == ([], ["02"], frozenset())
+    status, output = cli("audit", runs)
+    assert status == 1 and "lines were appended after" in output, output
 
 
-# -- what a run builds on ------------------------------------------------------------------------------------------------
+# -- resuming runs and applying plans ------------------------------------------------------------------------------------
 
 
-def not_run(code: Code, *words: str, arguments: tuple[object, ...], started: list[dict[str, Any]]) -> None:
-    status, said = cli("run", *arguments)
-    assert status == 2 and "not trusted" in said and all(word in said for word in words), said
+def assert_not_run(code: Code, *words: str, arguments: tuple[object, ...], started: list[dict[str, Any]]) -> None:
+    status, output = cli("run", *arguments)
+    assert status == 2 and "not trusted" in output and all(word in output for word in words), output
     assert not started
     with pytest.raises(UsageError) as caught:
         running.run.main([*map(str, arguments)], standalone_mode=False)
@@ -397,35 +401,39 @@ def not_run(code: Code, *words: str, arguments: tuple[object, ...], started: lis
 
 
 def test_a_forged_run_is_not_resumed(runs: Path, attacker: Path, started: list[dict[str, Any]]) -> None:
-    """The review's last: its parameters ran a command as root on all nodes."""
-    whole = shutil.copytree(runs, runs.parent / "whole")
-    rewrite(runs / THIRD, poison)
+    """Forged parameters could run a command as root on all nodes."""
+    originals = shutil.copytree(runs, runs.parent / "whole")
+    rewrite(runs / THIRD, inject_package)
     sign(runs / THIRD, attacker)
-    not_run(Code.RECORD_CHANGED, "this computer recorded", arguments=("--resume", runs / THIRD), started=started)
+    assert_not_run(Code.RECORD_CHANGED, "this computer recorded", arguments=("--resume", runs / THIRD), started=started)
     strip(runs / THIRD)
-    not_run(Code.RECORD_CHANGED, arguments=("--resume", runs / THIRD), started=started)
+    assert_not_run(Code.RECORD_CHANGED, arguments=("--resume", runs / THIRD), started=started)
     for name in ("manifest.json", *SIGNED):  # as if it had been killed
         (runs / THIRD / name).unlink(missing_ok=True)
-    not_run(Code.RECORD_CHANGED, arguments=("--resume", runs / THIRD), started=started)
-    replayed = shutil.copytree(whole / FIRST, runs / "2026-11-23T15-05-00Z")
-    not_run(Code.RECORD_REPLAYED, FIRST, arguments=("--resume", replayed), started=started)
-    shutil.rmtree(runs.parents[1] / "clusters/.records")  # this computer has seen nothing
-    not_run(Code.RECORD_NOT_VOUCHED, "killed before", arguments=("--resume", runs / THIRD), started=started)
+    assert_not_run(Code.RECORD_CHANGED, arguments=("--resume", runs / THIRD), started=started)
+    replayed = shutil.copytree(originals / FIRST, runs / "2026-11-23T15-05-00Z")
+    assert_not_run(Code.RECORD_REPLAYED, FIRST, arguments=("--resume", replayed), started=started)
+    shutil.rmtree(runs.parents[1] / "clusters/.records")  # remove the local journal
+    assert_not_run(Code.RECORD_NOT_VOUCHED, "killed before", arguments=("--resume", runs / THIRD), started=started)
     shutil.rmtree(runs / THIRD)
-    shutil.copytree(whole / THIRD, runs / THIRD)
-    rewrite(runs / THIRD, poison)
+    shutil.copytree(originals / THIRD, runs / THIRD)
+    rewrite(runs / THIRD, inject_package)
     sign(runs / THIRD, attacker)
-    not_run(Code.RECORD_FOREIGN_KEY, "untrusted signature", arguments=("--resume", runs / THIRD), started=started)
+    assert_not_run(
+        Code.RECORD_FOREIGN_KEY, "untrusted signature", arguments=("--resume", runs / THIRD), started=started
+    )
     strip(runs / THIRD)
-    not_run(Code.RECORD_UNSIGNED, "unsigned", arguments=("--resume", runs / THIRD), started=started)
+    assert_not_run(Code.RECORD_UNSIGNED, "unsigned", arguments=("--resume", runs / THIRD), started=started)
 
 
-def test_a_run_that_nobody_vouches_for_needs_its_parameters_beside_it(
+def test_an_untrusted_run_is_resumed_only_with_a_parameter_file(
     runs: Path, home: Path, started: list[dict[str, Any]], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     copy = shutil.copytree(runs / THIRD, tmp_path_factory.mktemp("sent") / THIRD)
     strip(copy)
-    not_run(Code.RECORD_NOT_VOUCHED, "pass your own parameter file", arguments=("--resume", copy), started=started)
+    assert_not_run(
+        Code.RECORD_NOT_VOUCHED, "pass your own parameter file", arguments=("--resume", copy), started=started
+    )
     file = home / "params.yaml"
     shutil.rmtree(home / "clusters")
     file.write_text("nodes: [sw1, sw2]\nswarm_managers: 1\n")
@@ -433,7 +441,7 @@ def test_a_run_that_nobody_vouches_for_needs_its_parameters_beside_it(
     rewrite(copy, lambda event: event.update(chapters=[{**event["chapters"][0], "number": "91"}]) if event["event"] == "run" else None)  # fmt: skip
     strip(copy)
     started.clear()
-    not_run(
+    assert_not_run(
         Code.RECORD_NOT_VOUCHED,
         "a destructive run cannot be resumed",
         arguments=(file, "--resume", copy),
@@ -452,31 +460,35 @@ def test_a_forged_plan_is_not_applied(
 ) -> None:
     from swarmbook.record.trust import sign_plan
 
-    not_run(Code.RECORD_NOT_VOUCHED, "unsigned", "--approve sha256:", arguments=("--plan", plan), started=started)
+    assert_not_run(
+        Code.RECORD_NOT_VOUCHED, "unsigned", "--approve sha256:", arguments=("--plan", plan), started=started
+    )
     sign_plan(plan, Signing(cluster))
     assert cli("run", "--plan", plan)[0] == 0 and started.pop()
     Plan("lab", {**PARAMETERS, "packages": ["evil"]}, {}, (), (), __version__).save(plan)
-    not_run(Code.RECORD_CHANGED, "does not match the plan", arguments=("--plan", plan), started=started)
+    assert_not_run(Code.RECORD_CHANGED, "does not match the plan", arguments=("--plan", plan), started=started)
     sign_plan(plan, Signing(Cluster("lab", home / "elsewhere"), str(attacker)))
-    not_run(
+    assert_not_run(
         Code.RECORD_FOREIGN_KEY, "not an allowed signer of cluster lab", arguments=("--plan", plan), started=started
     )
     renamed = Plan("shop", {**PARAMETERS, "cluster": "shop"}, {}, (), (), __version__)
     renamed.save(plan)
     sign_plan(plan, Signing(Cluster("shop", home / "elsewhere"), str(attacker)))
-    not_run(Code.RECORD_NOT_VOUCHED, "there is no allowed signers file", arguments=("--plan", plan), started=started)
+    assert_not_run(
+        Code.RECORD_NOT_VOUCHED, "there is no allowed signers file", arguments=("--plan", plan), started=started
+    )
 
 
-def test_a_plan_in_a_runs_folder_is_held_to_the_run(runs: Path, plan: Path, started: list[dict[str, Any]]) -> None:
+def test_a_plan_in_a_run_folder_is_audited_with_the_run(runs: Path, plan: Path, started: list[dict[str, Any]]) -> None:
     shutil.copy(plan, runs / THIRD / "plan.json")
-    not_run(
+    assert_not_run(
         Code.RECORD_CHANGED, "plan.json was added", arguments=("--plan", runs / THIRD / "plan.json"), started=started
     )
     strip(runs / THIRD)
-    not_run(Code.RECORD_UNSIGNED, arguments=("--plan", runs / THIRD / "plan.json"), started=started)
+    assert_not_run(Code.RECORD_UNSIGNED, arguments=("--plan", runs / THIRD / "plan.json"), started=started)
 
 
-def test_a_digest_or_the_parameters_stand_for_a_plans_signature(
+def test_a_digest_or_a_parameter_file_replaces_the_signature_of_a_plan(
     plan: Path, home: Path, started: list[dict[str, Any]]
 ) -> None:
     digest = Plan("lab", PARAMETERS, {}, (), (), __version__).digest
@@ -485,50 +497,50 @@ def test_a_digest_or_the_parameters_stand_for_a_plans_signature(
     assert cli("run", home / "params.yaml", "--plan", plan)[0] == 0 and started.pop()
 
 
-# -- a stranger's tools --------------------------------------------------------------------------------------------------
+# -- verifying without swarmbook -----------------------------------------------------------------------------------------
 
 
 def test_the_envelope_is_verified_from_the_specification_alone(runs: Path) -> None:
-    """DSSE v1 and in-toto's Statement v1, written down here again, with nothing of ours."""
+    """Verify DSSE v1 and in-toto Statement v1 without swarmbook's code."""
     text = (runs / THIRD / "manifest.intoto.jsonl").read_text()
     assert text.endswith("\n") and text.count("\n") == 1
-    made = json.loads(text)
-    assert made.keys() == {"payloadType", "payload", "signatures"}
-    assert made["payloadType"] == "application/vnd.in-toto+json"
-    payload = base64.standard_b64decode(made["payload"])
-    kind = made["payloadType"].encode("utf-8")
+    dsse = json.loads(text)
+    assert dsse.keys() == {"payloadType", "payload", "signatures"}
+    assert dsse["payloadType"] == "application/vnd.in-toto+json"
+    payload = base64.standard_b64decode(dsse["payload"])
+    kind = dsse["payloadType"].encode("utf-8")
     signed = b" ".join([b"DSSEv1", str(len(kind)).encode(), kind, str(len(payload)).encode(), payload])
     key = load_ssh_public_key((runs / THIRD / "signer.pub").read_bytes())
     assert isinstance(key, Ed25519PublicKey)
-    (signature,) = made["signatures"]
+    (signature,) = dsse["signatures"]
     key.verify(base64.standard_b64decode(signature["sig"]), signed)
     pem = load_pem_public_key((runs / THIRD / "signer.pem").read_bytes())
     assert isinstance(pem, Ed25519PublicKey) and pem.public_bytes_raw() == key.public_bytes_raw()
-    said = json.loads(payload)
-    assert (said["_type"], said["predicateType"]) == (
+    statement = json.loads(payload)
+    assert (statement["_type"], statement["predicateType"]) == (
         "https://in-toto.io/Statement/v1",
         "https://slsa.dev/provenance/v1",
     )
-    subjects = {entry["name"]: entry["digest"]["sha256"] for entry in said["subject"]}
+    subjects = {entry["name"]: entry["digest"]["sha256"] for entry in statement["subject"]}
     assert "ledger.jsonl" in subjects and "manifest.json" in subjects
     for name, digest in subjects.items():
-        seen = subprocess.run(["sha256sum", str(runs / THIRD / name)], capture_output=True, text=True, check=True)
-        assert seen.stdout.split()[0] == digest
-    definition = said["predicate"]["buildDefinition"]
+        checksum = subprocess.run(["sha256sum", str(runs / THIRD / name)], capture_output=True, text=True, check=True)
+        assert checksum.stdout.split()[0] == digest
+    definition = statement["predicate"]["buildDefinition"]
     assert definition["externalParameters"]["parameters"]["nodes"] == ["sw1", "sw2"]
-    assert all("uri" in thing or "digest" in thing for thing in definition["resolvedDependencies"])
-    assert said["predicate"]["runDetails"]["builder"]["id"] and definition["buildType"]
+    assert all("uri" in dependency or "digest" in dependency for dependency in definition["resolvedDependencies"])
+    assert statement["predicate"]["runDetails"]["builder"]["id"] and definition["buildType"]
     assert definition["internalParameters"]["before"]["run"] == SECOND
 
 
-def test_dsse_by_the_example_of_its_specification() -> None:
+def test_pae_matches_the_example_in_the_dsse_specification() -> None:
     assert envelope.pae("http://example.com/HelloWorld", b"hello world") == (
         b"DSSEv1 29 http://example.com/HelloWorld 11 hello world"
     )
 
 
 @pytest.mark.parametrize(("kind", "passphrase"), [("ecdsa", ""), ("ed25519", "a passphrase")])
-def test_without_an_envelope_the_run_says_why(
+def test_an_unsuitable_key_writes_no_envelope_and_gives_the_reason(
     cluster: Cluster, home: Path, recorded: Recorded, kind: str, passphrase: str
 ) -> None:
     from swarmbook.record.signing import Unsigned

@@ -1,4 +1,4 @@
-"""Manifest and signature: what is in them, which key signs, and what a run without one says."""
+"""The manifest and its signature: contents, key selection and unsigned runs."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def key(path: Path, passphrase: str = "") -> str:
     return path.with_name(path.name + ".pub").read_text().strip()
 
 
-def test_every_file_is_in_it(cluster: Cluster, recorded: Recorded) -> None:
+def test_the_manifest_lists_every_file(cluster: Cluster, recorded: Recorded) -> None:
     folder = recorded(cluster, signing=Signing(cluster))
     manifest = json.loads((folder / "manifest.json").read_text())
     assert [entry["path"] for entry in manifest["files"]] == [
@@ -77,7 +77,7 @@ def test_links_are_files_and_folders_are_not(tmp_path: Path) -> None:
     assert [name for name, _ in files_of(tmp_path)] == ["deep/file", "folder", "nothing"]
 
 
-def test_the_first_event_says_who_and_what(
+def test_the_first_event_records_the_user_and_the_environment(
     cluster: Cluster, recorded: Recorded, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SUDO_USER", "alice")
@@ -89,7 +89,7 @@ def test_the_first_event_says_who_and_what(
     assert all(run[name] for name in ("user", "hostname", "command", "python", "platform"))
 
 
-def test_host_keys_are_told_again_when_they_are_known(home: Path, cluster: Cluster, recorded: Recorded) -> None:
+def test_host_keys_are_recorded_once_they_are_known(home: Path, cluster: Cluster, recorded: Recorded) -> None:
     chain = read_chain((recorded(cluster) / FILE).read_bytes())
     assert all("host_keys" not in event for event in chain.events[1:])
     fresh = Cluster("fresh", home)
@@ -107,7 +107,7 @@ def test_host_keys_are_told_again_when_they_are_known(home: Path, cluster: Clust
     assert record.addresses == one["addresses"] == {node.name: node.private_address for node in cluster.nodes}
 
 
-def test_git(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_git_commit_and_dirty_state_are_recorded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def git(*words: str) -> str:
         options = ["-c", "user.name=n", "-c", "user.email=e@example.org", "-c", "commit.gpgsign=false"]
         return subprocess.run(
@@ -130,7 +130,7 @@ def test_git(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 # -- keys ------------------------------------------------------------------------------------------------------------
 
 
-def test_the_clusters_own_key_is_made_once(cluster: Cluster, home: Path) -> None:
+def test_the_cluster_key_is_created_once(cluster: Cluster, home: Path) -> None:
     assert not Signing(cluster).own_key.exists()
     first = Signing(cluster).public()
     own = Signing(cluster)
@@ -144,7 +144,7 @@ def test_the_clusters_own_key_is_made_once(cluster: Cluster, home: Path) -> None
     assert len(allowed.read_text().splitlines()) == 1
 
 
-def test_it_signs_the_run_that_takes_the_cluster_away(cluster: Cluster, home: Path) -> None:
+def test_the_run_that_destroys_the_cluster_can_be_signed(cluster: Cluster, home: Path) -> None:
     Signing(cluster).public()
     signing = Signing(cluster)
     cluster.remove()
@@ -154,7 +154,7 @@ def test_it_signs_the_run_that_takes_the_cluster_away(cluster: Cluster, home: Pa
 
 
 def test_a_run_that_fails_before_there_is_a_cluster_is_signed(home: Path, recorded: Recorded) -> None:
-    """Otherwise it would look like one whose signature was removed, as soon as there is a list."""
+    """Once allowed signers exist, an unsigned run would look as if its signature had been removed."""
     fresh = Cluster("fresh", home)
     folder = recorded(fresh, status="failed", signing=Signing(fresh))
     assert (folder / "manifest.json.sig").exists() and not fresh.folder.exists()
@@ -166,7 +166,7 @@ def test_a_run_that_fails_before_there_is_a_cluster_is_signed(home: Path, record
     )
 
 
-def test_the_key_goes_with_its_cluster_and_the_list_stays(
+def test_the_key_is_deleted_with_its_cluster_but_the_allowed_signers_are_kept(
     cluster: Cluster, recorded: Recorded, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     recorded(cluster, "one", signing=Signing(cluster))
@@ -179,18 +179,18 @@ def test_the_key_goes_with_its_cluster_and_the_list_stays(
     assert key.exists() and len(key.with_name("allowed_signers").read_text().splitlines()) == 2
 
 
-def test_the_key_of_an_older_version_is_used_where_it_lies(cluster: Cluster) -> None:
+def test_a_key_at_the_legacy_location_is_used(cluster: Cluster) -> None:
     public = key(cluster.folder / "signing_ed25519")
     assert Signing(cluster).fingerprint() == fingerprint(public)
 
 
-def test_a_named_key_comes_first(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_explicit_key_takes_precedence(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     a, b = key(home / "a"), key(home / "b")
     assert Signing(cluster, str(home / "a")).fingerprint() == fingerprint(a)
     monkeypatch.setenv("SWARMBOOK_SIGNING_KEY", str(home / "b"))
     assert Signing(cluster).fingerprint() == fingerprint(b)
     (home / "b.pub").unlink()
-    assert Signing(cluster).fingerprint() == fingerprint(b)  # the private half knows it
+    assert Signing(cluster).fingerprint() == fingerprint(b)  # derived from the private key
     assert Signing(cluster, str(home / "a")).fingerprint() == fingerprint(a)
     Signing(cluster, str(home / "a")).sign(b"m")
     assert " ".join(a.split()[:2]) in (cluster.folder / "allowed_signers").read_text()
@@ -198,7 +198,7 @@ def test_a_named_key_comes_first(cluster: Cluster, home: Path, monkeypatch: pyte
         Signing(cluster, str(home / "none"))
 
 
-def test_gits_key(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_signing_key_of_git_is_used(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     public = key(home / "a")
     monkeypatch.setenv("GIT_CONFIG_GLOBAL", str(home / "gitconfig"))
     for value in (str(home / "a.pub"), public, f"key::{public}"):
@@ -208,15 +208,15 @@ def test_gits_key(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch)
     assert Signing(cluster).source == "the key of cluster lab"
 
 
-def test_an_agents_key(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_key_in_an_ssh_agent_is_used(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     public = key(home / "a", "a passphrase")
     without = Signing(cluster, str(home / "a"))
     with pytest.raises(Unsigned, match="ssh-keygen failed"):
         without.sign(b"m")
-    said = subprocess.run(
+    output = subprocess.run(
         ["ssh-agent", "-a", str(home / "agent"), "-s"], check=True, capture_output=True, text=True
     ).stdout
-    pid = said.split("SSH_AGENT_PID=")[1].split(";")[0]
+    pid = output.split("SSH_AGENT_PID=")[1].split(";")[0]
     try:
         monkeypatch.setenv("SSH_AUTH_SOCK", str(home / "agent"))
         monkeypatch.setenv("SSH_AGENT_PID", pid)
@@ -233,20 +233,20 @@ def test_an_agents_key(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyP
         subprocess.run(["ssh-agent", "-k"], check=True, capture_output=True)
 
 
-def test_a_signature_for_something_else(home: Path) -> None:
+def test_a_signature_for_another_namespace_is_refused(home: Path) -> None:
     key(home / "a")
-    made = subprocess.run(
+    done = subprocess.run(
         ["ssh-keygen", "-Y", "sign", "-q", "-n", "git", "-f", str(home / "a")],
         input=b"m",
         capture_output=True,
         check=True,
     )
-    (home / "s").write_bytes(made.stdout)
+    (home / "s").write_bytes(done.stdout)
     with pytest.raises(BadSignature):
         verify(b"m", home / "s", [])
 
 
-def test_a_key_counts_for_the_time_it_was_allowed(cluster: Cluster, home: Path) -> None:
+def test_a_key_is_trusted_only_within_its_validity_period(cluster: Cluster, home: Path) -> None:
     (home / "s").write_bytes(Signing(cluster).sign(b"m"))
     allowed = cluster.folder / "allowed_signers"
     allowed.write_text(allowed.read_text().replace("namespaces=", 'valid-before="20200101",namespaces='))
@@ -257,7 +257,7 @@ def test_a_key_counts_for_the_time_it_was_allowed(cluster: Cluster, home: Path) 
 # -- unsigned --------------------------------------------------------------------------------------------------------
 
 
-def test_unsigned_runs_say_so(
+def test_an_unsigned_run_gives_the_reason(
     cluster: Cluster, recorded: Recorded, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     folder = recorded(cluster)
@@ -278,6 +278,6 @@ def test_a_ledger_that_cannot_be_written_does_not_stop_the_run(cluster: Cluster,
     assert evidence.trouble is not None and str(home / "gone") in str(evidence.trouble)
 
 
-def test_the_runs_modules_import_quickly_in_a_kernel() -> None:
+def test_the_transcript_module_imports_no_heavy_packages() -> None:
     script = "import sys, swarmbook.model.transcript; print([m for m in ('papermill', 'nbclient', 'docker') if m in sys.modules])"
     assert subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout == "[]\n"

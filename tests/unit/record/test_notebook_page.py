@@ -1,4 +1,4 @@
-"""An executed notebook as a page: what a reader without JupyterLab sees of a run."""
+"""Executed notebooks rendered as HTML, for readers without JupyterLab."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from swarmbook.model.checks import Check, CheckTable
 from swarmbook.record.notebook_page import notebook_html, write_notebooks
 
 
-def test_a_page_beside_each_notebook_of_a_run(root: Path, tmp_path: Path) -> None:
+def test_each_notebook_of_a_run_gets_a_page(root: Path, tmp_path: Path) -> None:
     folder = tmp_path / "run"
     shutil.copytree(root / "tests/unit/kept/run-format-2", folder)
     (folder / "09_cut_off.ipynb").write_text('{"cells": [')
     assert [page.name for page in write_notebooks(folder)] == ["02_post_provision.html", "03_build_swarm.html"]
     page = (folder / "03_build_swarm.html").read_text()
-    assert '<td style="text-align: left">FAILED</td>' in page, "the step's own table"
+    assert '<td style="text-align: left">FAILED</td>' in page, "the table of the step is included"
     assert "CheckFailed" in page and "\x1b" not in page
-    assert page.index("not run") > page.index("The swarm"), "the step that was not reached says so"
+    assert page.index("not run") > page.index("The swarm"), "a step that was not reached is marked"
     assert "<script" not in page and "default-src 'none'; img-src data:" in page
 
 
-def test_links_lead_to_what_is_there_and_text_is_no_markup() -> None:
+def test_only_existing_targets_are_linked_and_text_is_escaped() -> None:
     text = "[next](04_deploy_consul.ipynb) [limits](../docs/limits.md) [Jepsen](https://jepsen.io) <script>x</script>"
     page = notebook_html(
         v4.new_notebook(cells=[v4.new_markdown_cell(text)]), "t", lambda name: name == "04_deploy_consul.ipynb"
@@ -34,7 +34,7 @@ def test_links_lead_to_what_is_there_and_text_is_no_markup() -> None:
     assert "&lt;script&gt;" in page
 
 
-def test_what_cells_show() -> None:
+def test_cell_outputs_are_escaped_and_empty_ones_are_omitted() -> None:
     cells = [
         v4.new_code_cell("x", outputs=[v4.new_output("stream", text="\x1b[31mred <b>\x1b[0m")]),
         v4.new_code_cell("y", outputs=[v4.new_output("display_data", data={"text/plain": "a < b"})]),
@@ -45,11 +45,11 @@ def test_what_cells_show() -> None:
     page = notebook_html(v4.new_notebook(cells=cells), "t")
     assert "<pre>red &lt;b&gt;</pre>" in page and "<pre>a &lt; b</pre>" in page
     assert page.count("<details>") == 1 and "nodes = 3" in page
-    assert "<pre></pre>" not in page, "a line that said how far a step was left nothing"
+    assert "<pre></pre>" not in page, "a cleared progress line must leave no empty block"
 
 
 def test_a_table_fits_a_phone() -> None:
-    """There each cell has a line of its own, which has to say what it is."""
+    """On a narrow screen each cell is on its own line, so it needs a label."""
     table = CheckTable([Check("sw1", "state", "ready", "down", False)])
     shown = v4.new_output("display_data", data={"text/html": table.to_html()})
     page = notebook_html(v4.new_notebook(cells=[v4.new_code_cell("x", outputs=[shown])]), "t")

@@ -1,4 +1,4 @@
-"""From events to a record: what belongs to which step is decided here, once."""
+"""Building a record from ledger events, and assigning the events to steps."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from swarmbook.state.cluster import Cluster
 
 Recorded = Callable[..., Path]
 Event = tuple[str, Mapping[str, Any]]
-YES = asdict(equal("sw1", "mounted", "yes", "yes"))
+PASSED = asdict(equal("sw1", "mounted", "yes", "yes"))
 RUN: Event = (
     "run",
     {
@@ -49,7 +49,7 @@ def record(folder: Path, *events: Event) -> Record:
     return from_chain(folder, read_chain((folder / "ledger.jsonl").read_bytes()))
 
 
-def test_what_comes_between_begin_and_end_belongs_to_the_step(tmp_path: Path) -> None:
+def test_events_between_start_and_end_belong_to_the_step(tmp_path: Path) -> None:
     plan = {"step": "disk", "changes": [{"host": "sw1", "action": "wipe-disk", "things": ["/dev/vdb"], "detail": "wiped", "word": "DESTROY"}]}  # fmt: skip
     found = record(
         tmp_path,
@@ -58,12 +58,12 @@ def test_what_comes_between_begin_and_end_belongs_to_the_step(tmp_path: Path) ->
         step("One"),
         command("one"),
         ("plan", plan),
-        ("check", YES),
+        ("check", PASSED),
         step("One", "completed", changes=1, checks=1, hosts=3, seconds=2.0),
         command("between"),
         step("Two"),
         command("two"),
-        ("check", {**YES, "ok": False, "seen": "no"}),
+        ("check", {**PASSED, "ok": False, "seen": "no"}),
         step("Two", "failed", checks=1, failed=1),
         ("failure", {"number": "02", "what": "CheckFailed", "detail": "d", "code": "check-failed", "lines": ["l"]}),
         ("chapter", {"number": "02", "name": "a", "status": "failed", "seconds": 3.0, "proof": "drifted"}),
@@ -85,11 +85,11 @@ def test_what_comes_between_begin_and_end_belongs_to_the_step(tmp_path: Path) ->
     assert (found.run, found.cluster, found.status, found.exit_code) == ("r", "c", "running", None)
 
 
-def test_two_steps_of_one_title(tmp_path: Path) -> None:
+def test_steps_with_the_same_title_stay_separate(tmp_path: Path) -> None:
     found = record(
         tmp_path,
         step("Same"),
-        ("check", YES),
+        ("check", PASSED),
         step("Same", "completed", checks=1),
         step("Same"),
         command("again"),
@@ -98,21 +98,23 @@ def test_two_steps_of_one_title(tmp_path: Path) -> None:
     assert [(len(s.checked), len(s.commands), s.checks) for s in found.steps] == [(1, 0, 1), (0, 1, 0)]
 
 
-def test_a_step_that_was_killed_and_one_behind_it(tmp_path: Path) -> None:
-    found = record(tmp_path, step("Killed"), ("check", {**YES, "ok": False}), step("Next", number="03"), ("check", YES))
+def test_a_killed_step_keeps_its_checks(tmp_path: Path) -> None:
+    found = record(
+        tmp_path, step("Killed"), ("check", {**PASSED, "ok": False}), step("Next", number="03"), ("check", PASSED)
+    )
     assert [(s.title, s.status, len(s.checked)) for s in found.steps] == [
         ("Killed", "running", 1),
         ("Next", "running", 1),
     ]
-    assert found.failed == 1, "it did not live to count them"
+    assert found.failed == 1, "a killed step wrote no counts, so they come from its checks"
     assert [len(c.steps) for c in found.chapters] == [1, 1]
 
 
-def test_a_check_outside_of_any_step_is_of_none(tmp_path: Path) -> None:
-    assert record(tmp_path, ("check", YES), step("One"), step("One", "completed"), ("check", YES)).checks == ()
+def test_a_check_outside_any_step_is_ignored(tmp_path: Path) -> None:
+    assert record(tmp_path, ("check", PASSED), step("One"), step("One", "completed"), ("check", PASSED)).checks == ()
 
 
-def test_plans_and_approvals_are_two_things(tmp_path: Path) -> None:
+def test_the_plan_and_its_approvals_are_read(tmp_path: Path) -> None:
     found = record(
         tmp_path,
         ("plan", {"digest": "sha256:abc", "changes": 7, "partial": True, "file": "plan.json"}),
@@ -132,26 +134,26 @@ def test_plans_and_approvals_are_two_things(tmp_path: Path) -> None:
     )
 
 
-def test_codes_parents_and_notes(tmp_path: Path) -> None:
+def test_codes_the_parent_and_the_note_are_read(tmp_path: Path) -> None:
     Ledger(tmp_path).append("run", format=1, parent={"run": "p", "status": "failed", "head": "h"}, note="a rehearsal")
     Ledger(tmp_path).extend(
-        [step("One"), ("check", {**YES, "code": "disk-full"}), ("check", {**YES, "code": "of-a-later-swarmbook"})]
+        [step("One"), ("check", {**PASSED, "code": "disk-full"}), ("check", {**PASSED, "code": "of-a-later-swarmbook"})]
     )
     found = read_record(tmp_path)
     assert found.parent == Link("p", "failed", "h") and found.note == "a rehearsal"
     assert [c.code for _, c in found.checks] == [Code.DISK_FULL, Code.CHECK_FAILED]
 
 
-def test_a_torn_line_is_no_failure_of_the_run(tmp_path: Path) -> None:
+def test_a_partial_line_is_not_a_failure_of_the_run(tmp_path: Path) -> None:
     Ledger(tmp_path).extend([RUN, step("One")])
     with (tmp_path / "ledger.jsonl").open("ab") as file:
         file.write(b'{"event":"chec')
-    Ledger(tmp_path).append("check", **YES)
+    Ledger(tmp_path).append("check", **PASSED)
     found = read_record(tmp_path)
     assert (found.failures, found.broken, len(found.checks)) == ((), "", 1)
 
 
-def test_what_a_later_swarmbook_may_add_is_passed_over(tmp_path: Path) -> None:
+def test_unknown_events_are_skipped(tmp_path: Path) -> None:
     (tmp_path / "ledger.jsonl").write_text(
         '{"event": "run", "format": 1, "run": "r"}\n{"event": "dream"}\n[1]\n{"event": 3}\n'
     )
@@ -159,11 +161,11 @@ def test_what_a_later_swarmbook_may_add_is_passed_over(tmp_path: Path) -> None:
     assert found.run == "r" and found.broken.startswith("line 1")
 
 
-def test_the_ledger_alone_has_to_hold_together(cluster: Cluster, recorded: Recorded) -> None:
+def test_strict_reading_needs_an_intact_hash_chain(cluster: Cluster, recorded: Recorded) -> None:
     folder = recorded(cluster)
-    strict, whole = read_unbroken(folder), read_record(folder)
-    assert strict.checks and [c for _, c in strict.checks] == [c for _, c in whole.checks]
-    assert (strict.head, strict.run) == (whole.head, "one")
+    strict, lenient = read_unbroken(folder), read_record(folder)
+    assert strict.checks and [c for _, c in strict.checks] == [c for _, c in lenient.checks]
+    assert (strict.head, strict.run) == (lenient.head, "one")
     raw = (folder / "ledger.jsonl").read_bytes()
     (folder / "ledger.jsonl").write_bytes(raw.replace(b"mounted", b"counted", 1))
     assert "was changed" in read_record(folder).broken
@@ -171,7 +173,7 @@ def test_the_ledger_alone_has_to_hold_together(cluster: Cluster, recorded: Recor
         read_unbroken(folder)
 
 
-def test_an_event_of_odd_shape(tmp_path: Path) -> None:
+def test_a_malformed_event_is_a_usage_error(tmp_path: Path) -> None:
     Ledger(tmp_path).extend([("run", {"format": 1, "run": "r", "chapters": [1]})])
     for read in (read_record, read_unbroken):
         with pytest.raises(UsageError) as caught:
@@ -199,7 +201,7 @@ def _executed(folder: Path, *bundles: Mapping[str, Any]) -> None:
     nbformat.write(nb, folder / "02_a.ipynb")
 
 
-def test_without_a_ledger_the_notebook_tells_the_same(tmp_path: Path) -> None:
+def test_without_a_ledger_the_record_is_read_from_the_notebook(tmp_path: Path) -> None:
     _executed(tmp_path, RESULT._repr_mimebundle_(), {"text/plain": "no step of ours"})
     chapter = {"number": "02", "name": "a", "status": "completed", "seconds": 2.0, "error": None, "steps": []}
     summary = {"status": "completed", "exit_code": 0, "seconds": 2.0, "changes": 2, "chapters": [chapter]}
@@ -218,10 +220,10 @@ def test_without_a_ledger_the_notebook_tells_the_same(tmp_path: Path) -> None:
     assert found.broken == "the file is missing or unreadable" and found.began == first.began > 0
 
 
-def test_what_the_notebook_shows_does_not_overrule_the_ledger(tmp_path: Path) -> None:
+def test_the_ledger_takes_precedence_over_the_notebook(tmp_path: Path) -> None:
     _executed(tmp_path, RESULT._repr_mimebundle_(), RESULT._repr_mimebundle_())
-    Ledger(tmp_path).extend([RUN, step("Step 0"), ("check", YES), step("Step 0", "failed", checks=1, seconds=4.0)])
+    Ledger(tmp_path).extend([RUN, step("Step 0"), ("check", PASSED), step("Step 0", "failed", checks=1, seconds=4.0)])
     first, second = read_record(tmp_path).steps
     assert (first.status, first.checks, first.seconds, len(first.checked)) == ("failed", 1, 4.0, 1)
-    assert first.summary, "that only the notebook has"
+    assert first.summary, "the summary exists only in the notebook"
     assert (second.title, second.checked, second.commands, second.planned) == ("Step 1", (), (), ())

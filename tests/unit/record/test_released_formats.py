@@ -1,4 +1,4 @@
-"""Runs and plans of earlier versions, kept as they were written: this version reads them, or refuses them clearly."""
+"""This version reads saved runs and plans of earlier versions, or refuses them with a clear error."""
 
 from __future__ import annotations
 
@@ -44,11 +44,11 @@ def _format(run: Path) -> int:
     return int(str(ledgers.format_of((run / "ledger.jsonl").read_bytes())))
 
 
-def test_there_is_one_of_each_format() -> None:
+def test_a_saved_run_exists_for_each_format() -> None:
     assert [path.name for path in RUNS] == [f"run-format-{number + 1}" for number in range(ledgers.FORMAT)]
 
 
-def test_it_is_audited(run: Path, home: Path) -> None:
+def test_a_saved_run_passes_the_audit(run: Path, home: Path) -> None:
     number = _format(run)
     report = audit(run, home, str(KEPT / f"run-format-{number}.allowed_signers"))
     assert (report.exit_code, report.finding, report.status, report.cluster) == (0, "", "failed", "lab")
@@ -58,11 +58,11 @@ def test_it_is_audited(run: Path, home: Path) -> None:
         {1: 7, 2: 8}[number],
     )
     assert report.signature.startswith(f"by swarmbook@lab, {SIGNERS[number]}, as ")
-    assert report.before == {1: "", 2: "none: the first run of its cluster"}[number], "format 1 does not say"
+    assert report.before == {1: "", 2: "none: the first run of its cluster"}[number], "format 1 does not record it"
     assert bool(report.envelope) is (number > 1)
 
 
-def test_it_is_read(run: Path) -> None:
+def test_a_saved_run_is_read(run: Path) -> None:
     record = read_record(run)
     assert (record.run, record.cluster, record.status, record.exit_code) == (run.name, "lab", "failed", 1)
     assert (record.broken, record.changes, record.failed, round(record.seconds)) == ("", 3, 1, 10)
@@ -110,8 +110,8 @@ def test_it_is_read(run: Path) -> None:
     )
 
 
-def test_without_its_ledger_the_rest_still_tells(run: Path) -> None:
-    """Its notebooks hold counts only: format 1 of a step."""
+def test_a_saved_run_is_read_without_its_ledger(run: Path) -> None:
+    """Its notebooks use step format 1, which has only counts."""
     (run / "ledger.jsonl").unlink()
     record = read_record(run)
     assert (record.status, record.exit_code, record.changes, record.failed) == ("failed", 1, 3, 1)
@@ -124,7 +124,7 @@ def test_without_its_ledger_the_rest_still_tells(run: Path) -> None:
     assert record.broken == "the file is missing or unreadable" and record.failures[0].what == "CheckFailed"
 
 
-def test_it_is_reported(run: Path) -> None:
+def test_a_saved_run_gets_a_report(run: Path) -> None:
     page = report_html(read_record(run), before=read_record(run), signature="unsigned")
     for words in (
         "✘ Failed in 03 build_swarm",
@@ -138,22 +138,22 @@ def test_it_is_reported(run: Path) -> None:
         assert words in page, words
 
 
-def test_it_is_compared(run: Path) -> None:
+def test_a_saved_run_can_be_compared(run: Path) -> None:
     assert compare_folders(run, run).differences == ()
     record = read_unbroken(run)
     found = compare(record, read_record(run))
-    assert found.counts["check"][State.SAME] == 5 and found.exit_code == 0, "ledger and folder tell the same"
+    assert found.counts["check"][State.SAME] == 5 and found.exit_code == 0, "the ledger and the folder should agree"
 
 
-def test_it_is_resumed(run: Path) -> None:
+def test_a_saved_run_can_be_resumed(run: Path) -> None:
     parent = read_parent(run)
     assert (parent.run, parent.cluster, parent.status) == (run.name, "lab", "failed")
     assert (parent.chapters, parent.completed, parent.left()) == (("02", "03", "05"), {"02"}, ["02", "03", "05"])
     assert parent.head == json.loads((run / "manifest.json").read_text())["ledger"]["head"]
 
 
-def test_the_spelling_has_not_changed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Written again by this version, event by event, a run of today's format is the same to the byte."""
+def test_the_serialization_is_unchanged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Rewriting the events of a saved run in the current format gives identical bytes."""
     kept = KEPT / f"run-format-{ledgers.FORMAT}"
     raw = (kept / "ledger.jsonl").read_bytes()
     events = [json.loads(line) for line in raw.splitlines()]
@@ -168,7 +168,7 @@ def test_the_spelling_has_not_changed(tmp_path: Path, monkeypatch: pytest.Monkey
     assert manifest.make(kept, "lab", SIGNERS[ledgers.FORMAT]) == sealed == manifest.canonical(json.loads(sealed))
 
 
-def _newer(run: Path, name: str) -> None:
+def _bump_format(run: Path, name: str) -> None:
     data = (run / name).read_bytes()
     old, new = (f'"format":{" " * name.startswith("m")}{n}'.encode() for n in (_format(run), ledgers.FORMAT + 1))
     assert old in data
@@ -180,8 +180,8 @@ def _newer(run: Path, name: str) -> None:
     [read_record, read_unbroken, read_parent, lambda run: compare_folders(run, run)],
     ids=["report", "ledger", "resume", "diff"],
 )
-def test_a_newer_one_is_refused_by_every_reader(run: Path, read: Callable[[Path], Any]) -> None:
-    _newer(run, "ledger.jsonl")
+def test_a_newer_format_is_refused_by_every_reader(run: Path, read: Callable[[Path], Any]) -> None:
+    _bump_format(run, "ledger.jsonl")
     with pytest.raises(UsageError, match="written by a newer swarmbook") as caught:
         read(run)
     newest = ledgers.FORMAT
@@ -190,8 +190,8 @@ def test_a_newer_one_is_refused_by_every_reader(run: Path, read: Callable[[Path]
 
 
 @pytest.mark.parametrize("name", ["ledger.jsonl", "manifest.json"])
-def test_a_newer_one_is_refused_by_the_audit(run: Path, home: Path, name: str) -> None:
-    _newer(run, name)
+def test_a_newer_format_is_refused_by_the_audit(run: Path, home: Path, name: str) -> None:
+    _bump_format(run, name)
     report = audit(run, home)
     assert (
         report.exit_code == 2
@@ -199,8 +199,8 @@ def test_a_newer_one_is_refused_by_the_audit(run: Path, home: Path, name: str) -
     )
 
 
-def test_a_plan_of_an_earlier_format(tmp_path: Path) -> None:
-    """A plan is held to the letter, so one of another format is no plan to hold a run to; its run is read all the same."""
+def test_a_plan_in_an_earlier_format_is_refused(tmp_path: Path) -> None:
+    """A run must match its plan exactly, so only the current plan format can be applied."""
     path = KEPT / "plan-format-1.json"
     if plans.FORMAT == 1:
         plan = plans.read_plan(path)

@@ -1,4 +1,4 @@
-"""Going on from an earlier run: what its ledger says, and what it must not be believed for."""
+"""Resuming a run: what is read from its ledger, and when the ledger is refused."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ PARAMETERS = Params(nodes=["sw1", "sw2"], swarm_managers=1).model_dump(exclude={
 
 @pytest.fixture
 def killed(cluster: Cluster, home: Path) -> Callable[..., Path]:
-    """A run of these notebooks that was killed in the one behind the last that it completed."""
+    """Return a function that records a run that was killed in its first incomplete notebook."""
 
     def make(numbers: list[str], completed: list[str], name: str = "killed", parameters: Any = None) -> Path:
         folder = home / "runs" / "lab" / name
@@ -45,7 +45,7 @@ def killed(cluster: Cluster, home: Path) -> Callable[..., Path]:
     return make
 
 
-def test_of_a_run_that_was_killed(killed: Callable[..., Path]) -> None:
+def test_a_killed_run_is_read(killed: Callable[..., Path]) -> None:
     folder = killed(["01", "02", "03", "04"], ["01", "02"])
     parent = read_parent(folder)
     assert (parent.run, parent.cluster, parent.status, parent.chapters) == (
@@ -55,20 +55,20 @@ def test_of_a_run_that_was_killed(killed: Callable[..., Path]) -> None:
         ("01", "02", "03", "04"),
     )
     assert parent.completed == {"01", "02"}
-    assert parent.left() == ["01", "02", "03", "04"], "what it completed is looked at again"
+    assert parent.left() == ["01", "02", "03", "04"], "completed notebooks are verified again"
     assert parent.parameters == json.loads(json.dumps(PARAMETERS))
     assert parent.link() == Link("killed", "running", read_chain((folder / FILE).read_bytes()).head)
 
 
-def test_of_a_run_that_ended(cluster: Cluster, recorded: Recorded) -> None:
+def test_a_finished_run_is_read(cluster: Cluster, recorded: Recorded) -> None:
     failed = read_parent(recorded(cluster, "two", status="failed"))
     assert (failed.status, failed.chapters, failed.completed) == ("failed", ("02", "05"), frozenset())
     done = read_parent(recorded(cluster))
     assert (done.status, done.completed, done.left()) == ("completed", {"02", "05"}, ["02", "05"])
 
 
-def test_what_was_taken_away_is_not_taken_away_again(killed: Callable[..., Path]) -> None:
-    """By now there stands what was built after it."""
+def test_a_completed_teardown_is_not_repeated(killed: Callable[..., Path]) -> None:
+    """Repeating it would destroy what was built afterwards."""
     assert read_parent(killed(["90", "03", "04"], ["90", "03"], "a")).left() == ["03", "04"]
     assert read_parent(killed(["90", "03", "04"], [], "b")).left() == ["90", "03", "04"]
     for number in ("90", "91"):
@@ -76,7 +76,7 @@ def test_what_was_taken_away_is_not_taken_away_again(killed: Callable[..., Path]
             read_parent(killed([number], [number], f"c{number}")).left()
 
 
-def test_what_is_no_run_to_resume(killed: Callable[..., Path], home: Path) -> None:
+def test_an_invalid_run_cannot_be_resumed(killed: Callable[..., Path], home: Path) -> None:
     folder = killed(["01", "02"], ["01"])
     path = folder / FILE
     raw = path.read_bytes()
@@ -97,22 +97,22 @@ def test_what_is_no_run_to_resume(killed: Callable[..., Path], home: Path) -> No
     path.unlink()
     Ledger(folder).append("run", format=1, run="killed", cluster="lab")
     refused("does not record what was run")
-    # What another format calls an event need not be known.
+    # A newer format may contain unknown events.
     path.write_bytes(raw.split(b"\n", 1)[0].replace(b'"format":2', b'"format":3') + b'\n{"event":"dream"}\n')
     refused("written by a newer swarmbook", "format 3")
-    # A line that was being written when it was killed is no obstacle.
+    # A partial last line from a killed run is tolerated.
     path.write_bytes(raw + b'{"event":"comm')
     assert read_parent(folder).completed == {"01"}
 
 
-def test_a_ledger_that_is_not_the_sealed_one(cluster: Cluster, recorded: Recorded) -> None:
+def test_a_ledger_modified_after_sealing_is_refused(cluster: Cluster, recorded: Recorded) -> None:
     folder = recorded(cluster)
     path = folder / FILE
     raw = path.read_bytes()
     path.write_bytes(b"".join(raw.splitlines(keepends=True)[:-2]))
     for command in (["run", "--resume", str(folder)], ["diff", str(folder), str(folder)]):
-        code, said = cli(*command)
-        assert code == 2 and "modified after the run was sealed" in said and "swarmbook audit" in said, said
+        code, output = cli(*command)
+        assert code == 2 and "modified after the run was sealed" in output and "swarmbook audit" in output, output
     path.write_bytes(raw)
     assert cli("diff", str(folder), str(folder))[0] == 0
     (folder / "manifest.json").write_text("{")
@@ -125,7 +125,7 @@ def cli(*arguments: str) -> tuple[int, str]:
     return done.exit_code, done.output
 
 
-def test_the_command_refuses_what_does_not_belong_together(killed: Callable[..., Path], home: Path) -> None:
+def test_resume_refuses_conflicting_parameters_and_options(killed: Callable[..., Path], home: Path) -> None:
     folder = killed(["01", "02"], ["01"])
     file = home / "params.yaml"
     for text, words in (
@@ -139,19 +139,19 @@ def test_the_command_refuses_what_does_not_belong_together(killed: Callable[...,
         ),
     ):
         file.write_text(text)
-        code, said = cli("run", str(file), "--resume", str(folder))
-        assert code == 2 and all(word in said for word in words), said
+        code, output = cli("run", str(file), "--resume", str(folder))
+        assert code == 2 and all(word in output for word in words), output
     for options in (["--from", "02"], ["--only", "02"], ["--plan", "x"]):
-        code, said = cli("run", "--resume", str(folder), *options)
-        assert code == 2 and "--resume" in said, said
-    code, said = cli("run")
-    assert code == 2 and "no parameters" in said
+        code, output = cli("run", "--resume", str(folder), *options)
+        assert code == 2 and "--resume" in output, output
+    code, output = cli("run")
+    assert code == 2 and "no parameters" in output
     odd = killed(["01"], [], "odd", {**PARAMETERS, "swarm_managers": 2})
-    code, said = cli("run", "--resume", str(odd))
-    assert code == 2 and "swarm_managers: 2 managers" in said and "the ledger of" in said
+    code, output = cli("run", "--resume", str(odd))
+    assert code == 2 and "swarm_managers: 2 managers" in output and "the ledger of" in output
 
 
-def test_the_two_records_are_linked(killed: Callable[..., Path], cluster: Cluster, home: Path) -> None:
+def test_the_new_run_links_to_the_resumed_one(killed: Callable[..., Path], cluster: Cluster, home: Path) -> None:
     parent = read_parent(killed(["01", "02"], ["01"]))
     folder = home / "runs" / "lab" / "again"
     folder.mkdir()

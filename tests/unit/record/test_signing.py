@@ -1,4 +1,4 @@
-"""Signatures: what they were made for, whose they are, and when; and which files say so."""
+"""Signature namespaces, signers and validity periods, and the allowed signers files."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ KEPT = Path(__file__).parents[1] / "kept"
 
 @pytest.fixture
 def signature(cluster: Cluster, home: Path) -> Path:
-    """One by the cluster's own key, of ``m``."""
+    """Sign the message ``m`` with the cluster's key."""
     (home / "s").write_bytes(Signing(cluster).sign(b"m"))
     return home / "s"
 
@@ -36,8 +36,7 @@ def utc(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     time.tzset()
 
 
-def test_a_key_counts_for_what_it_was_allowed_for(cluster: Cluster, signature: Path) -> None:
-    """The signature fits; the signer's list allows the key for git alone."""
+def test_a_key_is_trusted_only_for_its_allowed_namespaces(cluster: Cluster, signature: Path) -> None:
     allowed = cluster.folder / "allowed_signers"
     text = allowed.read_text()
     assert 'namespaces="swarmbook-run"' in text and verify(b"m", signature, [allowed]).who == "swarmbook@lab"
@@ -48,7 +47,7 @@ def test_a_key_counts_for_what_it_was_allowed_for(cluster: Cluster, signature: P
     assert verify(b"m", signature, [allowed]).who == "swarmbook@lab"
 
 
-def test_another_list_may_know_the_key(cluster: Cluster, signature: Path, home: Path) -> None:
+def test_a_key_is_looked_up_in_every_allowed_signers_file(cluster: Cluster, signature: Path, home: Path) -> None:
     other = home / "other"
     other.write_text("# no one\n")
     verdict = verify(b"m", signature, [other, cluster.folder / "allowed_signers"])
@@ -56,8 +55,8 @@ def test_another_list_may_know_the_key(cluster: Cluster, signature: Path, home: 
     assert verdict.key == Signing(cluster).fingerprint()
 
 
-def test_the_time_of_signing_counts_not_that_of_the_audit(utc: None, home: Path) -> None:
-    """The kept run was signed when its key was still allowed; by now it is not."""
+def test_validity_is_checked_at_signing_time(utc: None, home: Path) -> None:
+    """The saved run was signed before its key expired."""
     line = (KEPT / "run-format-1.allowed_signers").read_text()
     signers = home / "signers"
     for valid, code in (
@@ -71,15 +70,17 @@ def test_the_time_of_signing_counts_not_that_of_the_audit(utc: None, home: Path)
 
 
 @pytest.mark.parametrize("name", ["../../outside", "/outside", "", ".", "a/b", "-x", "lab\n"])
-def test_the_cluster_of_a_doubted_run_is_no_path(home: Path, name: str) -> None:
-    """It would name a list of signers anywhere, also one that came with the run."""
+def test_the_cluster_name_of_an_untrusted_run_is_not_used_as_a_path(home: Path, name: str) -> None:
+    """Otherwise it could select any allowed signers file, including one supplied with the run."""
     for folder in (home / "outside", home / "clusters", home / "clusters" / "a" / "b", home / "clusters" / "-x"):
         folder.mkdir(parents=True, exist_ok=True)
         (folder / "allowed_signers").touch()
     assert allowed_signers(home, name) == []
 
 
-def test_which_lists_count(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_allowed_signers_come_from_git_the_cluster_or_an_explicit_file(
+    cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     own = cluster.folder / "allowed_signers"
     assert allowed_signers(home, "lab") == []
     own.touch()
@@ -88,7 +89,7 @@ def test_which_lists_count(cluster: Cluster, home: Path, monkeypatch: pytest.Mon
     (home / "gitconfig").write_text(f'[gpg "ssh"]\n allowedSignersFile = {home}/gits\n')
     monkeypatch.setenv("GIT_CONFIG_GLOBAL", str(home / "gitconfig"))
     assert allowed_signers(home, "lab") == [home / "gits", own]
-    assert allowed_signers(home, "lab", str(home / "gits")) == [home / "gits"], "one that is named stands alone"
+    assert allowed_signers(home, "lab", str(home / "gits")) == [home / "gits"], "an explicit file replaces the others"
     with pytest.raises(UsageError):
         allowed_signers(home, "lab", str(home / "none"))
 
@@ -99,8 +100,8 @@ def _armoured(blob: bytes) -> bytes:
     return b"\n".join([b"-----BEGIN SSH SIGNATURE-----", *lines, b"-----END SSH SIGNATURE-----", b""])
 
 
-def test_only_one_spelling_of_a_signature_counts(cluster: Cluster, signature: Path) -> None:
-    """What ssh-keygen reads in more than one way could be changed without being seen."""
+def test_only_the_canonical_encoding_of_a_signature_is_accepted(cluster: Cluster, signature: Path) -> None:
+    """ssh-keygen accepts several encodings, so the file could otherwise be changed undetected."""
     raw = signature.read_bytes()
     blob = base64.b64decode(b"".join(raw.split(b"\n")[1:-2]))
     assert _armoured(blob) == raw and blob.startswith(b"SSHSIG\0\0\0\1")
@@ -123,10 +124,9 @@ def test_only_one_spelling_of_a_signature_counts(cluster: Cluster, signature: Pa
         verify(b"other", signature, [cluster.folder / "allowed_signers"])
 
 
-def test_whose_key_it_is_stands_in_the_clusters_list(
+def test_the_allowed_signers_name_the_owner_of_each_key(
     cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The operator's own key is noted as the operator's, the cluster's as the cluster's."""
     monkeypatch.setenv("USER", "ana")
     monkeypatch.setattr(signing.socket, "gethostname", lambda: "desk")
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / "mine")], check=True)
@@ -140,7 +140,7 @@ def test_whose_key_it_is_stands_in_the_clusters_list(
 
 
 @pytest.mark.parametrize("text", ["", "ssh-ed25519", "ssh-ed25519 !!!"])
-def test_what_is_no_public_key(cluster: Cluster, home: Path, text: str) -> None:
+def test_an_invalid_public_key_is_refused(cluster: Cluster, home: Path, text: str) -> None:
     with pytest.raises(ValueError, match="no public key"):
         fingerprint(text)
     (home / "odd.pub").write_text(text + "\n")
@@ -148,13 +148,15 @@ def test_what_is_no_public_key(cluster: Cluster, home: Path, text: str) -> None:
         Signing(cluster, str(home / "odd.pub")).public()
 
 
-def test_without_ssh_keygen(cluster: Cluster, signature: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_verification_fails_without_ssh_keygen(
+    cluster: Cluster, signature: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
     with pytest.raises(WorldError, match="ssh-keygen is not installed"):
         verify(b"m", signature, [])
 
 
-def test_a_time_has_its_zone(cluster: Cluster, signature: Path) -> None:
+def test_validity_is_checked_with_timezone_aware_times(cluster: Cluster, signature: Path) -> None:
     allowed = cluster.folder / "allowed_signers"
     allowed.write_text(allowed.read_text().replace("namespaces=", 'valid-after="20200601",namespaces='))
     assert verify(b"m", signature, [allowed], datetime(2020, 6, 3, tzinfo=timezone.utc)).who

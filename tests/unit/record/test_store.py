@@ -1,4 +1,4 @@
-"""A store of runs: a folder, and S3, where nothing that is there is written again."""
+"""Copying runs to a folder or to S3. Existing runs are never overwritten."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def s3() -> Iterator[str]:
 
 @pytest.fixture
 def bucket(s3: str, monkeypatch: pytest.MonkeyPatch) -> str:
-    """A bucket that keeps what is written into it for a day."""
+    """Create a bucket with a one-day object lock."""
     for name, value in {"AWS_ENDPOINT_URL": s3, "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", "AWS_DEFAULT_REGION": "us-east-1"}.items():  # fmt: skip
         monkeypatch.setenv(name, value)
     client, name = boto3.client("s3"), f"runs-{time.monotonic_ns()}"
@@ -53,21 +53,21 @@ def bucket(s3: str, monkeypatch: pytest.MonkeyPatch) -> str:
     return name
 
 
-def test_a_folder_elsewhere(runs: Path, tmp_path: Path) -> None:
+def test_runs_are_copied_to_a_folder_once(runs: Path, tmp_path: Path) -> None:
     address = f"file://{tmp_path}/mnt/runs"
     assert copied(runs, address, 60) == (True, f"runs in {address}: 2 runs copied, 2 runs in the store")
-    there = tmp_path / "mnt" / "runs" / "lab"
-    assert sorted(path.name for path in there.iterdir()) == [FIRST, SECOND, "index.html"]
-    assert (there / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
+    store = tmp_path / "mnt" / "runs" / "lab"
+    assert sorted(path.name for path in store.iterdir()) == [FIRST, SECOND, "index.html"]
+    assert (store / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
     (runs / FIRST / "ledger.jsonl").write_text("another one\n")
     third = "2026-12-20T10-00-00Z"
     shutil.copytree(KEPT, runs / third)
     assert copied(runs, address, 60)[1].endswith(": 1 run copied, 3 runs in the store")
-    assert (there / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
-    assert third in (there / "index.html").read_text()
+    assert (store / FIRST / "ledger.jsonl").read_bytes() == (KEPT / "ledger.jsonl").read_bytes()
+    assert third in (store / "index.html").read_text()
 
 
-def test_a_bucket_with_a_lock(runs: Path, bucket: str) -> None:
+def test_runs_are_copied_to_and_read_from_a_locked_bucket(runs: Path, bucket: str) -> None:
     address = f"s3://{bucket}/audit"
     assert copied(runs, address, 60)[1].endswith(": 2 runs copied, 2 runs in the store")
     client = boto3.client("s3")
@@ -76,33 +76,37 @@ def test_a_bucket_with_a_lock(runs: Path, bucket: str) -> None:
     with pytest.raises(ClientError, match="AccessDenied"):
         client.delete_object(Bucket=bucket, Key=key, VersionId=version)
 
-    def said(*words: str) -> tuple[int, str]:
-        done = CliRunner().invoke(main, words)
+    def cli(*arguments: str) -> tuple[int, str]:
+        done = CliRunner().invoke(main, arguments)
         return done.exit_code, done.output
 
-    here, there = (said("audit", place, "--json") for place in (str(runs / FIRST), f"{address}/lab/{FIRST}"))
-    assert here[0] == there[0] and json.loads(here[1])["finding"] == json.loads(there[1])["finding"]
-    assert said("diff", f"{address}/lab/{FIRST}", str(runs / SECOND))[0] == 0
-    assert said("report", f"{address}/lab/{SECOND}")[0] == 2, "it would be written where no one finds it"
-    assert said("report", f"{address}/lab/{SECOND}", "--out", str(runs / "one.html"))[0] == 0
+    local, remote = (cli("audit", place, "--json") for place in (str(runs / FIRST), f"{address}/lab/{FIRST}"))
+    assert local[0] == remote[0] and json.loads(local[1])["finding"] == json.loads(remote[1])["finding"]
+    assert cli("diff", f"{address}/lab/{FIRST}", str(runs / SECOND))[0] == 0
+    assert cli("report", f"{address}/lab/{SECOND}")[0] == 2, "the report of a remote run needs --out"
+    assert cli("report", f"{address}/lab/{SECOND}", "--out", str(runs / "one.html"))[0] == 0
     assert "<html" in (runs / "one.html").read_text()
-    code, words = said("audit", f"{address}/lab/2020-01-01T00-00-00Z")
-    assert code == 2 and "no files were found" in words
+    code, output = cli("audit", f"{address}/lab/2020-01-01T00-00-00Z")
+    assert code == 2 and "no files were found" in output
 
 
 @pytest.mark.long
-def test_plain_papermill_reads_and_writes_there_too(bucket: str, home: Path, root: Path) -> None:
+def test_plain_papermill_reads_and_writes_s3(bucket: str, home: Path, root: Path) -> None:
     client = boto3.client("s3")
     client.upload_file(str(root / "notebooks" / "00_start_here.ipynb"), bucket, "book/00.ipynb")
     command = [sys.executable, "-m", "papermill", f"s3://{bucket}/book/00.ipynb", f"s3://{bucket}/out/00.ipynb"]
     done = subprocess.run(command, cwd=home, capture_output=True, text=True)
-    assert done.returncode == 1 and "local Docker Engine" in done.stderr, "unit tests have no engine, and 00 says so"
+    assert done.returncode == 1 and "local Docker Engine" in done.stderr, (
+        "notebook 00 should report that unit tests have no engine"
+    )
     executed = json.loads(client.get_object(Bucket=bucket, Key="out/00.ipynb")["Body"].read())
     assert executed["metadata"]["papermill"]["output_path"] == f"s3://{bucket}/out/00.ipynb"
     assert any(cell.get("outputs") for cell in executed["cells"])
 
 
-def test_a_name_that_leads_out_of_the_run(bucket: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_object_name_that_escapes_the_run_folder_is_refused(
+    bucket: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     run = f"audit/lab/{FIRST}"
     for name in ("ledger.jsonl", "../../../escaped"):
@@ -112,7 +116,7 @@ def test_a_name_that_leads_out_of_the_run(bucket: str, tmp_path: Path, monkeypat
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_store_that_is_not_there_keeps_no_run_from_its_end(runs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unavailable_store_does_not_block_the_run(runs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert "install gcsfs" in copied(runs, "gs://bucket/runs", 60)[1]
     assert "not copied: " in copied(runs, "nothing://bucket/runs", 60)[1]
     monkeypatch.setattr("swarmbook.record.store._copy", lambda *_: time.sleep(60))

@@ -1,4 +1,4 @@
-"""tools/audit.py: what pip-audit reports is read, and silence is not taken for good news."""
+"""tools/audit.py parses the output of pip-audit, and does not treat missing data as success."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
-#: As pip-audit 2.10 prints them: from an index that is not PyPI, and (shortened) with PyPI's data.
+#: Output of pip-audit 2.10: for an index other than PyPI, and (shortened) with PyPI's data.
 UNKNOWN = {"name": "arrow", "skip_reason": "Dependency not found on PyPI and could not be audited: arrow (1.4.0)"}
 CLEAN = {"name": "click", "version": "8.3.1", "vulns": []}
-HURT = {
+VULNERABLE = {
     "name": "paramiko",
     "version": "3.3.0",
     "vulns": [
@@ -33,8 +33,10 @@ def tool(root: Path, monkeypatch: pytest.MonkeyPatch) -> ModuleType:
     return module
 
 
-def answers(monkeypatch: pytest.MonkeyPatch, tool: ModuleType, *reports: list[dict[str, Any]] | str) -> list[list[str]]:
-    """Have pip-audit answer so, one call after the other; return what it is called with."""
+def mock_pip_audit(
+    monkeypatch: pytest.MonkeyPatch, tool: ModuleType, *reports: list[dict[str, Any]] | str
+) -> list[list[str]]:
+    """Make successive pip-audit calls return `reports`, and return the list that records the calls."""
     calls: list[list[str]] = []
 
     def run(command: list[str], **_: Any) -> Any:
@@ -52,15 +54,15 @@ def answers(monkeypatch: pytest.MonkeyPatch, tool: ModuleType, *reports: list[di
     ("reports", "code", "words"),
     [
         ([[CLEAN], [CLEAN], [CLEAN]], 0, "book.txt: 1 packages, 0 vulnerabilities, 0 unknown"),
-        ([[CLEAN], [CLEAN, HURT], [CLEAN]], 1, "paramiko 3.3.0: PYSEC-2023-1 CVE-2023-48795; fixed in: 3.4.0"),
-        ([[CLEAN], [HURT], [UNKNOWN]], 1, "arrow: Dependency not found"),
+        ([[CLEAN], [CLEAN, VULNERABLE], [CLEAN]], 1, "paramiko 3.3.0: PYSEC-2023-1 CVE-2023-48795; fixed in: 3.4.0"),
+        ([[CLEAN], [VULNERABLE], [UNKNOWN]], 1, "arrow: Dependency not found"),
         ([[CLEAN], [UNKNOWN], [CLEAN]], 3, "arrow: Dependency not found"),
         ([[UNKNOWN]], 3, "not audited: the package index does not provide"),
         (["ConnectionError: Failed to resolve 'pypi.org'"], 3, "Failed to resolve"),
         ([[CLEAN], "ConnectionError: reset"], 3, "dev.txt: not audited: ConnectionError: reset"),
     ],
 )
-def test_the_exit_code_says_what_is_known(
+def test_the_exit_code_reflects_the_findings(
     tool: ModuleType,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
@@ -68,7 +70,7 @@ def test_the_exit_code_says_what_is_known(
     code: int,
     words: str,
 ) -> None:
-    calls = answers(monkeypatch, tool, *reports)
+    calls = mock_pip_audit(monkeypatch, tool, *reports)
     assert tool.main([]) == code
     assert len(calls) == len(reports)
     assert words in capsys.readouterr().out
@@ -76,14 +78,14 @@ def test_the_exit_code_says_what_is_known(
 
 def test_a_vulnerability_is_accepted_by_any_of_its_names(tool: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tool, "ACCEPTED", {"CVE-2023-48795": "no one speaks that cipher here"})
-    assert tool.read_report({"dependencies": [HURT]}).vulnerable == ()
+    assert tool.read_report({"dependencies": [VULNERABLE]}).vulnerable == ()
 
 
-def test_ci_goes_on_without_the_data_and_says_so(
+def test_if_reachable_tolerates_missing_data_but_not_vulnerabilities(
     tool: ModuleType, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    answers(monkeypatch, tool, [UNKNOWN])
+    mock_pip_audit(monkeypatch, tool, [UNKNOWN])
     assert tool.main(["--if-reachable"]) == 0
     assert "not audited" in capsys.readouterr().out
-    answers(monkeypatch, tool, [CLEAN], [HURT], [CLEAN])
+    mock_pip_audit(monkeypatch, tool, [CLEAN], [VULNERABLE], [CLEAN])
     assert tool.main(["--if-reachable"]) == 1

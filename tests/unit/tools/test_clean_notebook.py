@@ -1,4 +1,4 @@
-"""git takes a notebook that JupyterLab has run and saved for the one that it keeps."""
+"""The git filter hides the changes that JupyterLab makes when it runs and saves a notebook."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from nbformat import v4
 from tools.clean_notebook import clean
 
 
-def run_and_saved(path: Path) -> None:
+def run_and_save(path: Path) -> None:
     """Save a notebook as JupyterLab does after all its cells ran."""
     nb = nbformat.read(path, 4)
     nb.metadata.kernelspec.display_name = "Python 3 (ipykernel)"
@@ -27,13 +27,13 @@ def run_and_saved(path: Path) -> None:
     nbformat.write(nb, path)
 
 
-def test_every_notebook_is_kept_clean(root: Path) -> None:
+def test_every_committed_notebook_is_clean(root: Path) -> None:
     for path in (root / "notebooks").glob("*.ipynb"):
         assert clean(path.read_text("utf-8")) == path.read_text("utf-8"), f"python3 tools/clean_notebook.py < {path}"
     assert clean("no notebook") == "no notebook" and clean("[1]") == "[1]"
 
 
-def test_git_sees_no_change_but_that_of_a_cell(root: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_git_sees_only_changes_to_cell_sources(root: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if not shutil.which("git"):
         pytest.skip("no git on this computer")
     # git runs the filter once per notebook, and a version manager's python3 takes long to start.
@@ -48,14 +48,14 @@ def test_git_sees_no_change_but_that_of_a_cell(root: Path, tmp_path: Path, monke
         (shutil.copytree if (root / name).is_dir() else shutil.copy)(root / name, tmp_path / name)
     git("init", "-q")
     assert git("rev-parse", "--git-dir") == ".git\n"
-    # As `make book` switches it on:
+    # Enable the filter as `make book` does.
     (line,) = (line for line in (root / "Makefile").read_text().splitlines() if "filter.notebook.clean" in line)
     command = line.removeprefix("\t@")
     subprocess.run(["sh", "-c", command], cwd=tmp_path, check=True)
     git("add", ".")
     git("commit", "-qm", "the book")
     path = tmp_path / "notebooks" / "05_verify_swarm.ipynb"
-    run_and_saved(path)
+    run_and_save(path)
     assert "said" in path.read_text() and git("diff") == ""
     git("add", "-u")
     assert git("status", "--porcelain") == ""

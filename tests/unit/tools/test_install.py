@@ -1,4 +1,4 @@
-"""tools/install.sh with the real uv and the real pip, on a wheel from an index that someone else keeps."""
+"""tools/install.sh with the real uv and pip, installing a wheel from a local index."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ ROOT = Path(__file__).resolve().parents[3]
 
 
 @dataclass
-class Place:
-    """An empty environment that sees this one's pip and has its uv, so that nothing is fetched."""
+class Sandbox:
+    """An empty virtual environment that links to this one's pip and uv, so that nothing is downloaded."""
 
     folder: Path
     digest: str
@@ -28,11 +28,11 @@ class Place:
     def install(self, digest: str, *options: str, **settings: str) -> subprocess.CompletedProcess[str]:
         lock, index = self.folder / "lock.txt", str(self.folder / "index")
         lock.write_text(f"tiny==1.0 --hash=sha256:{digest}\n")
-        # Without this computer's own settings, which may name an index of its own.
+        # Ignore this computer's settings, which may name another index.
         environment = {key: value for key, value in os.environ.items() if not key.startswith(("PIP_", "UV_"))}
         environment |= {"PIP_CONFIG_FILE": os.devnull, "PIP_FIND_LINKS": index, "PIP_RETRIES": "0"}
         environment |= {"UV_NO_CONFIG": "1", "UV_NO_CACHE": "1", "UV_OFFLINE": "1", "UV_FIND_LINKS": index}
-        environment |= {"https_proxy": "http://127.0.0.1:1", "no_proxy": ""}  # pip asks PyPI as well
+        environment |= {"https_proxy": "http://127.0.0.1:1", "no_proxy": ""}  # pip also queries PyPI
         command = [str(ROOT / "tools" / "install.sh"), *options, str(self.folder / "env"), str(lock)]
         return subprocess.run(command, capture_output=True, text=True, check=False, env=environment | settings)
 
@@ -42,7 +42,7 @@ class Place:
 
 
 @pytest.fixture
-def place(tmp_path: Path) -> Place:
+def sandbox(tmp_path: Path) -> Sandbox:
     venv.create(tmp_path / "env", symlinks=True)
     (tmp_path / "env" / "bin" / "uv").symlink_to(find_uv_bin())
     packages = tmp_path / "env" / "lib" / "python{}.{}".format(*sys.version_info) / "site-packages"
@@ -53,31 +53,31 @@ def place(tmp_path: Path) -> Place:
         archive.writestr("tiny-1.0.dist-info/METADATA", "Metadata-Version: 2.1\nName: tiny\nVersion: 1.0\n")
         archive.writestr("tiny-1.0.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
         archive.writestr("tiny-1.0.dist-info/RECORD", "")
-    return Place(tmp_path, hashlib.sha256(wheel.read_bytes()).hexdigest())
+    return Sandbox(tmp_path, hashlib.sha256(wheel.read_bytes()).hexdigest())
 
 
-def test_neither_takes_other_bytes_than_those_that_were_locked(place: Place) -> None:
-    refused = place.install("0" * 64)
+def test_both_installers_refuse_a_wrong_hash(sandbox: Sandbox) -> None:
+    refused = sandbox.install("0" * 64)
     assert refused.returncode != 0
     assert "Hash mismatch" in refused.stderr, "uv"
     assert "DO NOT MATCH THE HASHES" in refused.stderr, "pip"
-    assert place.installers == []
+    assert sandbox.installers == []
 
 
-def test_uv_installs(place: Place) -> None:
-    done = place.install(place.digest)
-    assert (done.returncode, done.stderr, place.installers) == (0, "", ["uv"])
+def test_uv_installs(sandbox: Sandbox) -> None:
+    done = sandbox.install(sandbox.digest)
+    assert (done.returncode, done.stderr, sandbox.installers) == (0, "", ["uv"])
 
 
-def test_pip_installs_where_uv_cannot(place: Place) -> None:
-    done = place.install(place.digest, UV_FIND_LINKS=str(place.folder / "nowhere"))
-    assert (done.returncode, place.installers) == (0, ["pip"])
+def test_pip_installs_where_uv_cannot(sandbox: Sandbox) -> None:
+    done = sandbox.install(sandbox.digest, UV_FIND_LINKS=str(sandbox.folder / "nowhere"))
+    assert (done.returncode, sandbox.installers) == (0, ["pip"])
     assert "trying pip" in done.stderr
 
 
-def test_an_extra_index_does_not_rule_out_uv(place):
-    done = place.install(place.digest, PIP_EXTRA_INDEX_URL="http://127.0.0.1:1/simple")
-    assert (done.returncode, place.installers) == (0, ["uv"])
+def test_an_extra_index_does_not_rule_out_uv(sandbox):
+    done = sandbox.install(sandbox.digest, PIP_EXTRA_INDEX_URL="http://127.0.0.1:1/simple")
+    assert (done.returncode, sandbox.installers) == (0, ["uv"])
 
 
 @pytest.mark.parametrize(
@@ -89,12 +89,12 @@ def test_an_extra_index_does_not_rule_out_uv(place):
     ],
     ids=lambda setting: next(iter(setting)),
 )
-def test_uv_does_not_go_round_what_pip_was_told(place: Place, setting: dict[str, str]) -> None:
-    done = place.install(place.digest, **setting)
-    assert (done.returncode, place.installers) == (0, ["pip"])
+def test_pip_is_used_if_it_has_an_index_or_proxy_setting(sandbox: Sandbox, setting: dict[str, str]) -> None:
+    done = sandbox.install(sandbox.digest, **setting)
+    assert (done.returncode, sandbox.installers) == (0, ["pip"])
     assert "trying pip" not in done.stderr
 
 
-def test_pip_can_be_asked_for(place: Place) -> None:
-    assert place.install(place.digest, "--pip").returncode == 0
-    assert place.installers == ["pip"]
+def test_pip_can_be_selected_explicitly(sandbox: Sandbox) -> None:
+    assert sandbox.install(sandbox.digest, "--pip").returncode == 0
+    assert sandbox.installers == ["pip"]

@@ -1,4 +1,4 @@
-"""The notebook linter, on a notebook that is right and on one mistake at a time."""
+"""The notebook linter, tested with a valid notebook and with one mistake at a time."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def linter(root: Path) -> Any:
     return module
 
 
-def good(linter: Any, phase: str = "06") -> dict[str, Any]:
+def valid_notebook(linter: Any, phase: str = "06") -> dict[str, Any]:
     new = nbformat.v4
     steps = []
     for step in PHASES[phase].steps:
@@ -67,8 +67,8 @@ def write(tmp_path: Path, data: dict[str, Any], name: str = "06_create_overlay.i
 
 
 @pytest.mark.parametrize("phase", PHASES)
-def test_a_good_one(linter: Any, tmp_path: Path, phase: str) -> None:
-    assert linter.lint(write(tmp_path, good(linter, phase), PHASES[phase].file)) == []
+def test_a_valid_notebook_passes(linter: Any, tmp_path: Path, phase: str) -> None:
+    assert linter.lint(write(tmp_path, valid_notebook(linter, phase), PHASES[phase].file)) == []
 
 
 def source(index: int, text: str) -> Edit:
@@ -87,43 +87,43 @@ def replace(index: int, old: str, new: str) -> Edit:
 MISTAKES: dict[str, tuple[Edit, str]] = {
     "old format": (lambda nb: nb.update(nbformat_minor=4), "nbformat 4.4, expected 4.5"),
     "no id": (lambda nb: nb["cells"][1].pop("id"), "cell 2: missing or invalid cell id"),
-    "an id twice": (lambda nb: nb["cells"][2].update(id=nb["cells"][1]["id"]), "cell 3: duplicate id"),
+    "a duplicate id": (lambda nb: nb["cells"][2].update(id=nb["cells"][1]["id"]), "cell 3: duplicate id"),
     "outputs": (lambda nb: nb["cells"][4].update(outputs=[{"output_type": "stream", "name": "stdout", "text": "x"}]), "cell 5: contains outputs"),
-    "a count": (lambda nb: nb["cells"][4].update(execution_count=3), "cell 5: contains outputs or an execution count"),
+    "an execution count": (lambda nb: nb["cells"][4].update(execution_count=3), "cell 5: contains outputs or an execution count"),
     "a run's metadata": (lambda nb: nb["metadata"].update(papermill={}), "papermill metadata"),
-    "a cell's run": (lambda nb: nb["cells"][4]["metadata"].update(papermill={}), "cell 5: contains execution metadata"),
+    "a cell's execution metadata": (lambda nb: nb["cells"][4]["metadata"].update(papermill={}), "cell 5: contains execution metadata"),
     "no title": (replace(0, "# Overlay", "Overlay"), "cell 1: 0 H1"),
     "two titles": (replace(0, "# Overlay", "# A\n# B"), "cell 1: 2 H1"),
     "no undo": (replace(0, "How to undo it", "Undo"), "is missing “How to undo it”"),
     "code first": (lambda nb: nb["cells"].pop(0), "cell 1: the first cell must be markdown"),
     "no parameters": (lambda nb: nb["cells"][1]["metadata"].update(tags=[]), "0 cells tagged `parameters`"),
-    "parameters in the reader's way": (lambda nb: nb["cells"][1]["metadata"].pop("jupyter"), "cell 2: the parameters cell must be collapsed"),
+    "parameters not collapsed": (lambda nb: nb["cells"][1]["metadata"].pop("jupyter"), "cell 2: the parameters cell must be collapsed"),
     "parameters twice": (lambda nb: nb["cells"][4]["metadata"].update(tags=["parameters"]), "cell 5: 2 cells tagged `parameters`"),
     "a parameter missing": (lambda nb: source(1, "".join(nb["cells"][1]["source"]).split("\n", 1)[1])(nb), "cell 2: missing: cluster: str = \"lab\"  # name of the cluster"),
-    "a stranger": (replace(1, "overlay_mtu: int = 0", "x: int = 1  # y\noverlay_mtu: int = 0"), "cell 2: x is not a parameter of phase 06"),
-    "another default": (replace(1, "overlay_mtu: int = 0", "overlay_mtu: int = 1400"), "expected: overlay_mtu: int = 0  # MTU of the overlay"),
-    "another type": (replace(1, "overlay_mtu: int", "overlay_mtu: str"), "expected: overlay_mtu: int = 0"),
-    "another help": (replace(1, "# MTU", "# the MTU"), "expected: overlay_mtu: int = 0  # MTU"),
+    "an unknown parameter": (replace(1, "overlay_mtu: int = 0", "x: int = 1  # y\noverlay_mtu: int = 0"), "cell 2: x is not a parameter of phase 06"),
+    "a wrong default": (replace(1, "overlay_mtu: int = 0", "overlay_mtu: int = 1400"), "expected: overlay_mtu: int = 0  # MTU of the overlay"),
+    "a wrong type": (replace(1, "overlay_mtu: int", "overlay_mtu: str"), "expected: overlay_mtu: int = 0"),
+    "a wrong help text": (replace(1, "# MTU", "# the MTU"), "expected: overlay_mtu: int = 0  # MTU"),
     "no type": (replace(1, "overlay_mtu: int =", "overlay_mtu ="), "expected `name: type = default  # help`"),
     "not Python": (source(1, "cluster ="), "cell 2: the parameters cell is not valid Python"),
     "logic": (replace(1, "overlay_mtu: int = 0", "overlay_mtu: int = 0 if cluster else 1"), "differs from the schema"),
-    "another order": (
+    "a wrong order": (
         lambda nb: source(1, "\n".join(reversed("".join(nb["cells"][1]["source"]).split("\n"))))(nb), "cell 2: not in the schema's order: cluster, nodes"),
     "no bootstrap": (lambda nb: nb["cells"].pop(2), "cell 4: the code cell after the parameters must open the book"),
     "a def": (source(4, "def x():\n    pass"), "cell 5: functions and classes belong in the library"),
     "a shell": (source(4, "!docker ps"), "cell 5: runs a shell command or a magic: !docker ps"),
     "a magic": (source(4, "x\n  %time y"), "cell 5: runs a shell command or a magic: %time y"),
-    "a thick step": (source(4, "a\nb\nc\nd"), "cell 5: 4 lines, expected at most 3"),
+    "a long step": (source(4, "a\nb\nc\nd"), "cell 5: 4 lines, expected at most 3"),
     "an empty step": (source(4, ""), "cell 5: is empty"),
     "a step without a heading": (source(3, "Make it"), "cell 5: a step needs a markdown cell with exactly one H2"),
-    "a step with two": (replace(3, "## Make it", "## A\n## B"), "cell 5: a step needs a markdown cell with exactly one H2"),
+    "a step with two headings": (replace(3, "## Make it", "## A\n## B"), "cell 5: a step needs a markdown cell with exactly one H2"),
     "two steps under one heading": (lambda nb: nb["cells"].insert(5, {**nb["cells"][4], "id": "other"}), "cell 6: a step needs"),
     "no conclusion": (replace(-1, "## Conclusion", "## End"), "cell 10: the last cell must be markdown with “## Conclusion”"),
     "no next": (replace(-1, "Next:", "After:"), "cell 10: the conclusion has no link"),
     "a dead link": (replace(-1, "07_bootstrap_galera", "09_gone"), "cell 10: broken link: 09_gone.ipynb#top"),
-    "a name that is written otherwise": (replace(-1, "## Conclusion", "## Conclusion\n\nMariadb runs."), "cell 10: Mariadb should be spelled MariaDB"),
-    "a module of a parameter's name": (source(2, "from swarmbook.phases import overlay, nodes"), "cell 3: imports nodes, which shadows a parameter of this notebook"),
-    "another step": (source(4, "overlay.reach(book)"), "its steps are overlay.reach(book), overlay.anchor(book), overlay.reach(book); swarmbook.model.phases has overlay.create(book), overlay.anchor(book), overlay.reach(book)"),
+    "a misspelled name": (replace(-1, "## Conclusion", "## Conclusion\n\nMariadb runs."), "cell 10: Mariadb should be spelled MariaDB"),
+    "an import that shadows a parameter": (source(2, "from swarmbook.phases import overlay, nodes"), "cell 3: imports nodes, which shadows a parameter of this notebook"),
+    "a wrong step": (source(4, "overlay.reach(book)"), "its steps are overlay.reach(book), overlay.anchor(book), overlay.reach(book); swarmbook.model.phases has overlay.create(book), overlay.anchor(book), overlay.reach(book)"),
     "an explore cell as a step": (lambda nb: nb["cells"][8]["metadata"].update(tags=["explore"]), "cell 9: an `explore` cell needs the tag `bootstrap`"),
     "an explore cell among the steps": (lambda nb: nb["cells"][4]["metadata"].update(tags=["bootstrap", "explore"]), "cell 5: `explore` cells belong after the last step"),
     "an explore cell that can fail a run": (lambda nb: nb["cells"][8]["metadata"].update(tags=["bootstrap", "explore"]), "cell 9: an `explore` cell must end with a call"),
@@ -132,26 +132,28 @@ MISTAKES: dict[str, tuple[Edit, str]] = {
 
 
 @pytest.mark.parametrize(("edit", "words"), MISTAKES.values(), ids=MISTAKES)
-def test_a_mistake_is_told(linter: Any, tmp_path: Path, edit: Edit, words: str) -> None:
-    data = good(linter)
+def test_a_mistake_is_reported(linter: Any, tmp_path: Path, edit: Edit, words: str) -> None:
+    data = valid_notebook(linter)
     edit(data)
     reported = "\n".join(map(str, linter.lint(write(tmp_path, data))))
     assert words in reported
     assert "06_create_overlay.ipynb" in reported
 
 
-def test_what_is_no_notebook(linter: Any, tmp_path: Path) -> None:
+def test_a_file_that_is_not_a_known_notebook_is_reported(linter: Any, tmp_path: Path) -> None:
     for text in ("", "[]", "{}", '{"cells": [1]}', '{"cells": [{"cell_type": "code"}]}'):
         path = tmp_path / "06_create_overlay.ipynb"
         path.write_text(text)
         (finding,) = linter.lint(path)
         assert "not a notebook" in str(finding)
-    (finding,) = linter.lint(write(tmp_path, good(linter), "06_overlay.ipynb"))
+    (finding,) = linter.lint(write(tmp_path, valid_notebook(linter), "06_overlay.ipynb"))
     assert "unknown phase" in str(finding)
 
 
-def test_exit_codes(linter: Any, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    data = good(linter)
+def test_the_exit_code_is_1_if_there_are_findings(
+    linter: Any, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    data = valid_notebook(linter)
     assert linter.main([str(write(tmp_path, data))]) == 0
     assert capsys.readouterr().out == ""
     data["cells"][4]["source"] = "!ls"
@@ -162,17 +164,17 @@ def test_exit_codes(linter: Any, tmp_path: Path, capsys: pytest.CaptureFixture[s
 def test_parameters_are_written_from_the_schema(
     linter: Any, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    data = good(linter)
+    data = valid_notebook(linter)
     right = data["cells"][1]["source"]
     data["cells"][1]["source"] = 'cluster: str = "mine"  # an old comment'
     path = write(tmp_path, data)
     assert linter.main([str(path)]) == 1
     assert linter.main(["--parameters", str(path)]) == 0
     data["cells"][1]["source"] = "".join(right)
-    assert json.loads(path.read_text()) == data, "nothing else was touched"
+    assert json.loads(path.read_text()) == data, "nothing else may change"
 
 
-def test_names_as_their_owners_write_them(linter: Any) -> None:
+def test_misspelled_product_names_are_found(linter: Any) -> None:
     assert linter.misspelt("mariadb and DOCKER on debian, by PaperMill") == ["mariadb", "DOCKER", "debian", "PaperMill"]
     for fine in (
         "Btrfs and Papermill begin a sentence",

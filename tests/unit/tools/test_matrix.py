@@ -1,4 +1,4 @@
-"""Every value that the schema offers, with every value of every other parameter: each row is planned, from nothing to 08."""
+"""The pairwise parameter matrix: every row can be planned from an empty cluster through notebook 08."""
 
 from __future__ import annotations
 
@@ -20,23 +20,23 @@ def all_rows():
 
 
 @pytest.mark.long
-def test_every_two_values_stand_together_in_a_row(all_rows) -> None:
+def test_every_pair_of_values_occurs_in_a_row(all_rows) -> None:
     assert 20 < len(all_rows) < 250
-    every = values()
-    assert len(every) > 30
-    plain = {name: choices for name, choices in every.items() if name in Params.model_fields}
-    seen = {
+    all_values = values()
+    assert len(all_values) > 30
+    plain = {name: choices for name, choices in all_values.items() if name in Params.model_fields}
+    covered = {
         (one, repr(row[one]), other, repr(row[other]))
         for row in all_rows
         for one, other in itertools.combinations(plain, 2)
     }
-    wanted = {
+    expected = {
         (one, repr(first), other, repr(second))
         for one, other in itertools.combinations(plain, 2)
         for first in plain[one]
         for second in plain[other]
     }
-    assert wanted <= seen
+    assert expected <= covered
 
 
 def test_the_first_rows_are_planned(from_nothing):
@@ -53,11 +53,17 @@ def test_every_row_is_planned(all_rows, from_nothing):
 def assert_planned(row: dict[str, Any], from_nothing: Callable[..., Plan]) -> None:
     plan = from_nothing(**row)
     assert not [step.unknown for step in plan.steps if step.unknown]
-    acted = {(step.phase, step.step) for step in plan.steps if step.changes}
-    assert {("01", "machines"), ("03", "swarm"), ("04", "Consul"), ("06", "overlay network"), ("07", "Galera")} <= acted
-    made = Params(**row)
+    changing_steps = {(step.phase, step.step) for step in plan.steps if step.changes}
+    assert {
+        ("01", "machines"),
+        ("03", "swarm"),
+        ("04", "Consul"),
+        ("06", "overlay network"),
+        ("07", "Galera"),
+    } <= changing_steps
+    params = Params(**row)
     joined = [change for step in plan.steps for change in step.changes if change.action == "join-swarm"]
-    assert sum(change.things == ("manager",) for change in joined) + 1 == made.swarm_managers
-    # Each notebook takes what it is given.
+    assert sum(change.things == ("manager",) for change in joined) + 1 == params.swarm_managers
+    # Each notebook accepts its parameters.
     for number in ("00", "01", "02", "03", "04", "05", "06", "07", "08"):
-        params_from_namespace(number, {name: getattr(made, name) for name in phase_params(number)})
+        params_from_namespace(number, {name: getattr(params, name) for name in phase_params(number)})

@@ -1,4 +1,4 @@
-"""What a release refuses, and what it writes into the tree; tests/live/test_release.py makes one."""
+"""The release tool's checks and file edits. tests/live/test_release.py makes a real release."""
 
 from __future__ import annotations
 
@@ -12,19 +12,19 @@ CHANGELOG = "# Changelog\n\n## Unreleased\n\n### Added\n- A thing.\n\n## 0.1.0 -
 
 
 @pytest.mark.parametrize(
-    ("wanted", "current", "tags", "version"),
+    ("requested", "current", "tags", "version"),
     [
         ("", "0.1.0", [], "0.1.0"),
         ("0.2", "0.1.0", ["v0.1.0", "vendor"], "0.2"),
         ("1.0.0rc1", "0.1.0", ["v0.9"], "1.0.0rc1"),
     ],
 )
-def test_a_version_that_can_be_released(wanted: str, current: str, tags: list[str], version: str) -> None:
-    assert checked_version(wanted, current, tags) == version
+def test_a_valid_version_is_accepted(requested: str, current: str, tags: list[str], version: str) -> None:
+    assert checked_version(requested, current, tags) == version
 
 
 @pytest.mark.parametrize(
-    ("wanted", "tags", "why"),
+    ("requested", "tags", "why"),
     [
         ("next", [], "next is not a valid version"),
         ("", ["v0.1.0"], "released already"),
@@ -32,21 +32,21 @@ def test_a_version_that_can_be_released(wanted: str, current: str, tags: list[st
         ("0.9", ["v0.1.0", "v0.10.0"], "older than 0.10.0"),
     ],
 )
-def test_a_version_that_cannot(wanted: str, tags: list[str], why: str) -> None:
+def test_an_invalid_released_or_older_version_is_refused(requested: str, tags: list[str], why: str) -> None:
     with pytest.raises(Refused, match=why):
-        checked_version(wanted, "0.1.0", tags)
+        checked_version(requested, "0.1.0", tags)
 
 
-def test_what_was_unreleased_gets_its_version_and_day() -> None:
-    said = dated(CHANGELOG, "0.2.0", "2026-12-19")
-    assert said.startswith("# Changelog\n\n## Unreleased\n\n## 0.2.0 - 2026-12-19\n\n### Added\n- A thing.\n")
+def test_the_unreleased_section_gets_the_version_and_date() -> None:
+    changelog = dated(CHANGELOG, "0.2.0", "2026-12-19")
+    assert changelog.startswith("# Changelog\n\n## Unreleased\n\n## 0.2.0 - 2026-12-19\n\n### Added\n- A thing.\n")
     with pytest.raises(Refused, match="nothing under"):
-        dated(said, "0.3.0", "2026-12-20")
+        dated(changelog, "0.3.0", "2026-12-20")
     with pytest.raises(Refused, match=r"already has a section for 0\.2\.0"):
-        dated(said, "0.2.0", "2026-12-20")
+        dated(changelog, "0.2.0", "2026-12-20")
 
 
-def test_the_version_stands_in_every_place_that_says_it(root: Path, tmp_path: Path) -> None:
+def test_the_version_is_written_to_every_file_that_contains_it(root: Path, tmp_path: Path) -> None:
     (tmp_path / "swarmbook").mkdir()
     for name in ("pyproject.toml", "swarmbook/__init__.py"):
         (tmp_path / name).write_text((root / name).read_text("utf-8"), "utf-8")

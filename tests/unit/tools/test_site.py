@@ -1,4 +1,4 @@
-"""What the documentation's site is made of, before Sphinx sees it, and what is held against it afterwards."""
+"""Staging the documentation site for Sphinx, and checking the built site."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ KEPT = "tests/unit/kept/run-format-2"
 
 @pytest.fixture
 def run(root: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A sealed run in a home that knows who signed it."""
+    """Create a sealed run whose signer is trusted."""
     monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
     monkeypatch.setenv("SWARMBOOK_ALLOWED_SIGNERS", str(root / f"{KEPT}.allowed_signers"))
     folder = tmp_path / "runs/lab/2026-11-25T09-00-00Z"
@@ -27,7 +27,7 @@ def run(root: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def test_a_run_that_holds_is_shown_and_a_changed_one_is_refused(run: Path) -> None:
+def test_an_intact_run_is_shown_and_a_changed_one_is_refused(run: Path) -> None:
     assert audited([run]) == (run,)
     with (run / "summary.json").open("a") as file:
         file.write(" ")
@@ -36,21 +36,21 @@ def test_a_run_that_holds_is_shown_and_a_changed_one_is_refused(run: Path) -> No
     assert "summary.json" in str(refused.value)
 
 
-def test_by_itself_it_takes_no_part_of_the_book(run: Path, tmp_path: Path) -> None:
-    """That run has two of the notebooks, and failed."""
+def test_a_partial_run_is_not_selected_automatically(run: Path, tmp_path: Path) -> None:
+    """The saved run has only two notebooks, and it failed."""
     assert newest(tmp_path / "runs") == ()
     assert newest(tmp_path / "nothing") == ()
 
 
-def test_a_notebook_as_it_was_executed_and_as_it_is(root: Path, run: Path) -> None:
-    there, missing = (root / "notebooks" / name for name in ("03_build_swarm.ipynb", "04_deploy_consul.ipynb"))
-    page = notebook(there, [run])
+def test_a_notebook_page_shows_results_if_a_run_has_them(root: Path, run: Path) -> None:
+    executed, missing = (root / "notebooks" / name for name in ("03_build_swarm.ipynb", "04_deploy_consul.ipynb"))
+    page = notebook(executed, [run])
     assert f"../runs/lab/{run.name}/report.html" in page and "{raw} html" in page and "FAILED" in page
     assert "without results" in notebook(missing, [run]) and "{raw} html" not in notebook(missing, [run])
     assert "```{note}" not in notebook(missing, [])
 
 
-def test_what_it_says_of_a_run_and_gives_along(run: Path, tmp_path: Path) -> None:
+def test_the_run_page_links_to_copied_files_that_pass_the_audit(run: Path, tmp_path: Path) -> None:
     page = run_page([run])
     assert "[02](notebooks/02_post_provision.ipynb)" in page and "failed in" in page and "SHA256:" in page
     assert "make run" in run_page([])
@@ -61,8 +61,10 @@ def test_what_it_says_of_a_run_and_gives_along(run: Path, tmp_path: Path) -> Non
     assert audited([tmp_path / "taken" / run.name])
 
 
-def test_the_whole_book_and_what_came_after(run: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Three runs: the whole book, a check of it, and a notebook of its own."""
+def test_the_newest_full_run_and_later_runs_of_other_notebooks_are_selected(
+    run: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """There are three runs: a full build, a verification of it, and one additional notebook."""
     ran = {"2026-11-25T09-00-00Z": BUILD_PHASES, "2026-11-25T10-00-00Z": {"05", "08"}, "2026-11-25T11-00-00Z": {"09"}}
     for name in sorted(ran)[1:]:
         shutil.copytree(run, run.parent / name)
@@ -71,7 +73,7 @@ def test_the_whole_book_and_what_came_after(run: Path, monkeypatch: pytest.Monke
     assert [each.name for each in newest(run.parents[1])] == ["2026-11-25T09-00-00Z", "2026-11-25T11-00-00Z"]
 
 
-def test_pages_that_stay_the_same_are_not_written_again(tmp_path: Path) -> None:
+def test_unchanged_pages_are_not_rewritten(tmp_path: Path) -> None:
     stage(tmp_path, [])
     first = {path: path.stat().st_mtime_ns for path in tmp_path.rglob("*") if path.is_file()}
     (tmp_path / "docs/gone.md").write_text("of an earlier version")
@@ -95,7 +97,7 @@ def test_pages_that_stay_the_same_are_not_written_again(tmp_path: Path) -> None:
         ('<script src="https://example.org/x.js">', "<script> loads https://example.org/x.js"),
     ],
 )
-def test_links_of_the_built_site(tmp_path: Path, link: str, wrong: str) -> None:
+def test_broken_links_and_external_scripts_are_found(tmp_path: Path, link: str, wrong: str) -> None:
     (tmp_path / "a.html").write_text(link)
     (tmp_path / "b.html").write_text('<p id="here">')
     (tmp_path / "folder").mkdir()
