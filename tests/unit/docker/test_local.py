@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from swarmbook.base.errors import EngineUnavailable, ParameterError, WorldError
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import EngineUnavailable, WorldError
 from swarmbook.book.book import Book
 from swarmbook.cli import main
 from swarmbook.docker import host_engine
@@ -18,6 +19,7 @@ from swarmbook.params import Params, load_params
 from swarmbook.providers.lab import provider as lab
 from swarmbook.providers.lab.provider import LabProvider
 from swarmbook.state.cluster import Cluster
+from swarmbook.testing.errors import raises
 
 NODE = {
     "DOCKER_HOST": "tcp://172.20.0.2:2376",
@@ -103,10 +105,12 @@ def test_a_lab_is_not_created_on_a_cluster_node(provider: LabProvider, monkeypat
     assert provider.doomed() == ["machine sw1"]
 
 
-@pytest.mark.parametrize("text", ["", "# nothing\n", "---\n", "\n\n"])
-def test_an_empty_parameter_file_is_refused(tmp_path: Path, text: str) -> None:
+@pytest.mark.parametrize(
+    ("text", "subject"), [("", "cluster"), ("# nothing\n", "cluster"), ("\n\n", "cluster"), ("---\n", "(file)")]
+)
+def test_an_empty_parameter_file_is_refused(tmp_path: Path, text: str, subject: str) -> None:
     (tmp_path / "empty.yaml").write_text(text)
-    with pytest.raises(ParameterError, match="cluster"):
+    with raises(Code.PARAMETERS_WRONG, "empty.yaml", f"line 1: {subject}:"):
         load_params(tmp_path / "empty.yaml")
 
 

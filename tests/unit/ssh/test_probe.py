@@ -8,12 +8,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmbook.base.codes import Code
 from swarmbook.components.galera.agents import agents_of
 from swarmbook.params import Params
 from swarmbook.phases.scheduled_backups import Report, report_of
 from swarmbook.ssh import probe as probes
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, Refused, read_facts
+from swarmbook.testing.errors import raises
 
 
 def run_probe(probe: Probe[object]) -> object:
@@ -57,7 +59,7 @@ def test_a_line_outside_any_fact_is_refused() -> None:
 @pytest.mark.parametrize("answer", ["", "nothing", "id\n; rm -rf /", "id\n", "id\n ID; id > /tmp/x"])
 def test_an_invalid_node_id_is_refused(answer: str) -> None:
     probe = Probe(sh("true"), lambda facts: probes.node_id("".join(facts["id"])))
-    with pytest.raises(Refused, match="invalid response, which was discarded"):
+    with raises(Code.ANSWER_REFUSED, "sw1"):
         probe.answer(answer, "sw1")
 
 

@@ -9,9 +9,11 @@ from typing import Any
 import pytest
 
 from swarmbook import notebook
-from swarmbook.base.errors import ParameterError, UsageError
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError
 from swarmbook.params import Params, phase_params
 from swarmbook.state.active_params import VARIABLE, follow, followed
+from swarmbook.testing.errors import raises
 
 
 @pytest.fixture
@@ -68,7 +70,7 @@ def test_an_interactive_notebook_uses_the_active_file(
         "cat clusters/two/nodes",
     ]
     monkeypatch.setenv(VARIABLE, "params/none.yaml")
-    with pytest.raises(ParameterError, match="cannot be read"):
+    with raises(Code.PARAMETERS_NOT_READ, "none.yaml"):
         notebook.open_book("08", cell)
 
 
