@@ -10,6 +10,7 @@ from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
+from swarmbook.components.galera.members import service_name
 from swarmbook.components.galera.probe import Member, found_on
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.state import list_nodes
@@ -42,7 +43,7 @@ class Discard(Step[Others, Params]):
 
     Raises:
         UsageError: A name in ``replace`` is not a node.
-        WorldError: The other nodes have no Synced member, or no majority of ready managers.
+        WorldError: The other nodes have no majority of Synced members, or of ready managers.
         ConfirmationMissing: The parameter ``confirm`` is not ``CANCEL``.
     """
 
@@ -103,6 +104,20 @@ class Discard(Step[Others, Params]):
                 wanted=f"more than half of the {len(seen.managers)} managers ready on other nodes",
                 seen=f"ready: {', '.join(ready) or 'none'}",
                 next="replace fewer nodes at a time, or bring the other managers back first; to list them: swarmbook status PARAMS",
+            )
+        synced = [member.wsrep.size for member in seen.members.values() if member.synced and member.wsrep]
+        replaced = [name for name in wanted.replace if name in wanted.members()]
+        # A member whose machine is deleted counts as lost. A member that stops cleanly leaves the quorum.
+        if replaced and len(synced) * 2 <= max(synced):
+            services = " ".join(f"{service_name(wanted, name)}=0" for name in replaced)
+            manager = next((name for name in seen.managers if name not in wanted.replace), "MANAGER")
+            raise WorldError(
+                f"the database would lose quorum without {', '.join(replaced)}; nothing was removed",
+                where=wanted.mariadb_cluster_name,
+                wanted=f"more than half of the {max(synced)} members Synced on other nodes",
+                seen=f"{len(synced)} Synced",
+                next=f"stop the members first: swarmbook ssh {manager} docker service scale {services}; then run again",
+                code=Code.MEMBERS_NOT_SYNCED,
             )
         return [Change(name, Action.REMOVE, (thing,), Word.CANCEL) for name, thing in seen.parts]
 

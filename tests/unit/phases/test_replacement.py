@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
+import pytest
+
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
+from swarmbook.components.galera.probe import Member, Wsrep
 from swarmbook.components.galera.stack import own_secrets
 from swarmbook.components.swarm.stack import secret_base
 from swarmbook.model.node import Node
@@ -59,3 +62,16 @@ def test_more_than_the_parameters_name(node: Callable[..., Node]) -> None:
     assert book.leaving == ["sw2", "sw3"] and [n.name for n in book.nodes] == ["sw1"]
     whole = book.over(["sw1", "sw2"])
     assert [n.name for n in whole.nodes] == ["sw1", "sw2"] and whole.leaving == []
+
+
+@pytest.mark.parametrize(("synced", "size", "refused"), [(1, 2, True), (1, 1, False), (2, 4, True), (2, 3, False)])
+def test_the_remaining_members_must_keep_the_quorum(synced, size, refused):
+    nodes = ["sw1", "sw2", "sw3", "sw4"]
+    member = Member(running=True, healthy=True, wsrep=Wsrep("Synced", "Primary", ready=True, size=size))
+    others = Others((("sw4", "machine sw4"),), dict.fromkeys(nodes[:synced], member), {"sw1": True})
+    params = Params(nodes=nodes, swarm_managers=1, replace=["sw4"])
+    if refused:
+        with raises(Code.MEMBERS_NOT_SYNCED, "docker service scale galera_sw4=0"):
+            discard.plan(params, others)
+    else:
+        assert [change.host for change in discard.plan(params, others)] == ["sw4"]
