@@ -253,7 +253,6 @@ def test_a_staggered_outage_loses_nothing(lab: Lab) -> None:
     assert history(lab, "r2") == before and not forked(lab)
 
 
-@pytest.mark.long
 def test_a_member_with_commits_that_an_operator_gave_up_keeps_them_aside(lab: Lab) -> None:
     """The cluster has passed r1's seqno by the time r1 returns. With the old UUID, Galera would send it only the rest."""
     lab.need()

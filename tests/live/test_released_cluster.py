@@ -1,34 +1,23 @@
 """A cluster, a backup and an archive made by release 0.1.0 keep working, and upgrade in place."""
 
-import shutil
-import subprocess
-from pathlib import Path
-
 import pytest
 
-from .conftest import program, until
+from .conftest import until
+from .releases import Release
 from .test_recovery import MEMBER, NODES, all_serve, as_root, forked, history, states
 from .writer import SQL
 
 pytestmark = pytest.mark.long
 
 RELEASE = "2463755"
-ROOT = Path(__file__).parents[2]
 ROWS = "SET wsrep_sync_wait = 1; SELECT GROUP_CONCAT(id ORDER BY id) FROM app.kept"
 
 
 @pytest.fixture(scope="module")
 def released(make_lab, tmp_path_factory):
     """A lab built by the release, with the release's notebooks, and the GTID at which its table had the rows 1 and 2."""
-    source = tmp_path_factory.mktemp("release")
-    archive = subprocess.run(["git", "archive", RELEASE], cwd=ROOT, stdout=subprocess.PIPE, check=True)
-    subprocess.run(["tar", "-x"], cwd=source, input=archive.stdout, check=True)
     lab = make_lab(NODES, swarm_managers=3, lab_disk_gb=4, mariadb_port=SQL, wait_timeout=240, mariadb_binlog_days=1)
-    shutil.copytree(source / "notebooks", lab.home / "notebooks", dirs_exist_ok=True)
-
-    def book(verb):
-        lab.call([*program("swarmbook"), verb, lab.file()], env={"PYTHONPATH": str(source)}).expect(0)
-
+    book = Release(RELEASE, lab, tmp_path_factory.mktemp("release")).swarmbook
     book("run")
     assert "bash" in lab.machine("r1").sh(f"docker exec {MEMBER} head -n 1 /usr/local/bin/galera-entrypoint")
     as_root(lab, "r1", "CREATE TABLE app.kept (id INT PRIMARY KEY); INSERT INTO app.kept VALUES (1)")

@@ -1,0 +1,76 @@
+"""Operations that delete or overwrite data remove only what they name. The tests share one shrinking lab."""
+
+import pytest
+
+from .conftest import until
+from .production import repository
+from .writer import SQL, ask, written
+
+NODES = ["x1", "x2"]
+DISK = "/dev/disk/by-id/lab-second-disk"
+
+
+@pytest.fixture(scope="module")
+def lab(make_lab):
+    lab = make_lab(NODES, swarm_managers=1, lab_disk_gb=3, mariadb_port=SQL)
+    lab.need()
+    ask(lab, "x1", "CREATE TABLE kept (id INT PRIMARY KEY)")
+    ask(lab, "x1", "INSERT INTO kept VALUES (1), (2)")
+    return lab
+
+
+def kept(lab, node):
+    return [number for (number,) in ask(lab, node, "SELECT id FROM kept ORDER BY id")]
+
+
+def test_a_replaced_node_gets_all_rows_again(lab):
+    before = {node: lab.machine(node).inspect()["Id"] for node in NODES}
+    stop = "docker service scale galera_x2=0"
+    lab.book("replace", "x2", "--yes").refused(3, stop, "swarmbook explain members-not-synced")
+    lab.machine("x1").sh(stop)
+    until(lambda: ask(lab, "x1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "1")
+    lab.book("replace", "x2").expect(2, "CANCEL")
+    assert lab.machine("x2").inspect()["Id"] == before["x2"]
+    with written(lab, NODES, ["x1"]):
+        lab.book("replace", "x2", "--yes").expect(0)
+    assert [lab.machine(node).inspect()["Id"] == before[node] for node in NODES] == [True, False]
+    assert kept(lab, "x2") == [1, 2]
+
+
+def test_removing_a_node_deletes_its_disk_and_keeps_every_commit(lab):
+    lab.book("scale", nodes=["x1"]).expect(2, "CANCEL")
+    assert lab.machine("x2").there
+    with written(lab, ["x1"], ["x1"]):
+        lab.book("scale", "--yes", nodes=["x1"]).expect(0)
+    lab.params["nodes"] = ["x1"]
+    assert [name for name in lab.leftovers() if "-x2" in name] == []
+    assert ask(lab, "x1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "1"
+    assert kept(lab, "x1") == [1, 2]
+
+
+def test_a_converted_table_keeps_its_rows(lab):
+    engine = "SELECT ENGINE FROM information_schema.TABLES WHERE TABLE_NAME = 'old'"
+    ask(lab, "x1", "EXECUTE IMMEDIATE 'CREATE TABLE old (id INT PRIMARY KEY, v TEXT) ENGINE=MyISAM'")
+    ask(lab, "x1", "INSERT INTO old VALUES (1, 'one'), (2, 'two')")
+    assert ask(lab, "x1", engine) == [("MyISAM",)]
+    lab.book("run", "--only", "07", mariadb_convert_tables=True).expect(0)
+    assert ask(lab, "x1", engine) == [("InnoDB",)]
+    assert ask(lab, "x1", "SELECT * FROM old ORDER BY id") == [(1, "one"), (2, "two")]
+
+
+def test_retention_deletes_only_the_oldest_backup(lab):
+    lab.params |= {"backup_repository": str(lab.home / "backups"), "backup_keep": "1 last"}
+    taken = []
+    for _ in range(2):
+        lab.book("backup").expect(0)
+        taken.append([snapshot.id for snapshot in repository(lab).contents().snapshots if snapshot.complete])
+    assert len(taken[0]) == len(taken[1]) == 1 and taken[0] != taken[1]
+
+
+def test_undo_storage_wipes_the_disk_only_after_confirmation(lab):
+    machine = lab.machine("x1")
+    lab.book("destroy", undo_storage=True).expect(2, "DESTROY")
+    assert kept(lab, "x1") == [1, 2]
+    lab.book("destroy", "--yes", undo_storage=True).expect(0)
+    assert machine.try_sh(f"blkid -p $(readlink -f {DISK})") == (2, "")
+    assert "/var/lib/docker" not in machine.sh("cat /etc/fstab /proc/mounts")
