@@ -88,6 +88,8 @@ class ContainerSpec:
     publish: Mapping[int, int | None] = field(default_factory=dict)
     tmpfs: Sequence[str] = ()
     own_system: bool = False
+    entrypoint: Sequence[str] = ()
+    auto_remove: bool = False
 
 
 @dataclass(frozen=True)
@@ -148,6 +150,7 @@ class Containers:
             created = self._api.create_container(
                 spec.image,
                 list(spec.command) or None,
+                entrypoint=list(spec.entrypoint) or None,
                 name=spec.name or None,
                 hostname=spec.hostname or None,
                 labels=dict(spec.labels),
@@ -165,6 +168,8 @@ class Containers:
             tmpfs=dict.fromkeys(spec.tmpfs, "") or None,
             **_privileges(spec.privileges),
         )
+        if spec.auto_remove:
+            config["AutoRemove"] = True
         if spec.own_system:
             config["CgroupnsMode"] = "private"
             # The equivalent of `--security-opt systempaths=unconfined`. The inner engine writes below /proc and /sys.
@@ -243,6 +248,11 @@ class Containers:
         with self._engine.asked(f"docker network create {name}"):
             created = self._api.create_network(name, driver="bridge", labels=dict(labels), ipam=pool)
             return _network(self._api.inspect_network(created["Id"]))
+
+    def connect(self, container: str, network: str, address: str) -> None:
+        """Give a container an interface with a static address in another network."""
+        with self._engine.asked(f"docker network connect {network} {container}"):
+            self._api.connect_container_to_network(container, network, ipv4_address=address)
 
     def remove_network(self, network: Network) -> None:
         """Remove a network."""

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import hashlib
-import io
 import secrets
-import tarfile
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from importlib.resources import files
 
 from swarmbook.base.activity import doing
 from swarmbook.docker.api import Engine
+from swarmbook.docker.archive import tar_of
 from swarmbook.docker.images import (
     build_image,
     labelled_images,
@@ -190,7 +189,7 @@ def _build(
     build_image(
         engine,
         tag,
-        _archive(context),
+        tar_of(context),
         dockerfile,
         arguments=arguments,
         labels=labels,
@@ -203,15 +202,5 @@ def _build(
 def _label(
     engine: Engine, tag: str, labels: Mapping[str, str], report: Callable[[str], None], architecture: str
 ) -> None:
-    context = _archive({"Dockerfile": f"FROM {tag}\n".encode()})
+    context = tar_of({"Dockerfile": f"FROM {tag}\n".encode()})
     build_image(engine, tag, context, "Dockerfile", arguments={}, labels=labels, say=report, architecture=architecture)
-
-
-def _archive(context: Mapping[str, bytes]) -> bytes:
-    stream = io.BytesIO()
-    with tarfile.open(fileobj=stream, mode="w") as tar:
-        for file, content in context.items():
-            entry = tarfile.TarInfo(file)
-            entry.size, entry.mode = len(content), 0o644  # a fixed mode keeps the build cache valid across checkouts
-            tar.addfile(entry, io.BytesIO(content))
-    return stream.getvalue()

@@ -16,6 +16,8 @@ RELEASES = "https://releases.hashicorp.com"
 DEFAULT = "2.0.4"
 #: The version in Debian 11, the last Debian release with a Consul package.
 PACKAGED = "1.8.7"
+#: The source that selects the cloud guest variant of the lab's machine image.
+CLOUD_GUEST = "cloud"
 _TRIES = 3
 
 
@@ -33,13 +35,25 @@ def consul_versions(source: str, version: str) -> tuple[str, ...]:
     return (version,) if version else (DEFAULT, PACKAGED)
 
 
+def licence_notice(source: str, version: str) -> str:
+    """Return the notice to show before Consul is downloaded; empty for Debian's open source version."""
+    chosen = consul_versions(source, version)[0]
+    if chosen == PACKAGED:
+        return ""
+    return (
+        f"note: this command may download Consul from HashiCorp. Its Business Source License is not open source, and\n"
+        f"      restricts competing offerings: https://github.com/hashicorp/consul/blob/v{chosen}/LICENSE\n"
+        f"      For the open source Consul {PACKAGED}, which gets no security updates, set consul_source: debian."
+    )
+
+
 def build_of(name: str, source: str, version: str) -> tuple[str, dict[str, str]]:
     """Return an image's Dockerfile and its build arguments, apart from the base image.
 
     ``source`` and ``version`` are as in :func:`consul_versions`.
     """
     if name != "consul":
-        return "Dockerfile", {}
+        return "Dockerfile.cloud" if source == CLOUD_GUEST else "Dockerfile", {}
     chosen, *fallback = consul_versions(source, version)
     if chosen == PACKAGED or (fallback and not reachable(RELEASES)):
         return "Dockerfile.package", {}

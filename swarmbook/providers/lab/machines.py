@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import io
 import ipaddress
 import random
-import tarfile
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -14,9 +12,11 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.docker.api import Engine
+from swarmbook.docker.archive import tar_of
 from swarmbook.docker.containers import Containers, ContainerSpec, ExecResult
 from swarmbook.model.health import MachineState
 from swarmbook.model.node import Endpoint, Node
+from swarmbook.providers.lab.guests import CloudGuest
 from swarmbook.providers.lab.privileges import wanted_privileges, without_all
 
 CLUSTER_LABEL = "swarmbook.cluster"
@@ -32,13 +32,14 @@ _DISK = "/dev/disk/by-id/lab-second-disk"
 
 @dataclass(frozen=True)
 class Machine:
-    """A lab machine as reported by Docker."""
+    """A lab machine as reported by Docker. ``second_address`` is empty if the machine has only one interface."""
 
     name: str
     id: str
     state: MachineState
     private_address: str
     ports: Mapping[int, int]
+    second_address: str = ""
 
 
 class Machines:
@@ -59,6 +60,10 @@ class Machines:
     def network(self) -> str:
         return f"swarmbook-{self.cluster}"
 
+    @property
+    def second_network(self) -> str:
+        return f"{self.network}-second"
+
     def container(self, name: str) -> str:
         """Return the name of a machine's container; it is also the prefix of its volume."""
         return f"swarmbook-{self.cluster}-{name}"
@@ -73,8 +78,8 @@ class Machines:
         for container in self._containers.all(self._selector, f"{_NODE_LABEL}={name}" if name else _NODE_LABEL):
             self._refuse_foreign(container.labels)
             state = MachineState.read(str(container.state))
-            address = container.addresses.get(self.network, "")
-            found.append(Machine(container.labels[_NODE_LABEL], container.id, state, address, container.ports))
+            first, second = (container.addresses.get(each, "") for each in (self.network, self.second_network))
+            found.append(Machine(container.labels[_NODE_LABEL], container.id, state, first, container.ports, second))
         return sorted(found, key=lambda machine: machine.name)
 
     def _refuse_foreign(self, labels: Mapping[str, str]) -> None:
@@ -116,13 +121,22 @@ class Machines:
             next="check for unused networks with docker network ls, remove them, and run again",
         )
 
+    def ensure_second_network(self, subnet: str) -> ipaddress.IPv4Network:
+        """Create the network of the machines' second interface if it is missing, and return its actual subnet."""
+        existing = self._containers.networks(name=self.second_network)
+        network = existing[0] if existing else self._containers.create_network(self.second_network, self.labels, subnet)
+        return ipaddress.IPv4Network(network.subnet)
+
+    def subnet(self) -> ipaddress.IPv4Network:
+        """Return the subnet of the lab's bridge. Its first address is the gateway."""
+        return ipaddress.IPv4Network(self._containers.networks(name=self.network)[0].subnet)
+
     def addresses(self, names: list[str]) -> dict[str, str]:
         """Assign the lowest free addresses to new machines, starting at the subnet's tenth address."""
-        subnet = ipaddress.ip_network(self._containers.networks(name=self.network)[0].subnet)
         taken = {container.labels.get(_ADDRESS_LABEL) for container in self._containers.all(self._selector)}
         free = (
             str(address)
-            for number, address in enumerate(subnet.hosts(), 1)
+            for number, address in enumerate(self.subnet().hosts(), 1)
             if number >= 10 and str(address) not in taken
         )
         return dict(zip(names, free))
@@ -133,19 +147,19 @@ class Machines:
         address: str,
         image: str,
         disk_gb: int,
-        authorized_key: str,
+        login: str | CloudGuest,
         ports: Mapping[int, int | None],
         *,
-        hostname: str = "",
+        second_address: str = "",
         disk: str = "",
     ) -> None:
         """Create and start a machine.
 
         Args:
             disk_gb: Size of the sparse second disk, in GiB.
-            authorized_key: The public key for root logins.
+            login: The public key for root logins, or the settings that cloud-init applies in a guest image.
             ports: Maps container ports to ports on 127.0.0.1. None selects a free port, which is kept across restarts.
-            hostname: Defaults to ``name``.
+            second_address: The machine's address in :attr:`second_network`; empty for none.
             disk: An additional device path for the second disk.
         """
         volume = f"{self.container(name)}-disk"
@@ -156,7 +170,7 @@ class Machines:
         spec = ContainerSpec(
             image,
             name=self.container(name),
-            hostname=hostname or name,
+            hostname="localhost" if isinstance(login, CloudGuest) else name,
             labels={**self.labels, _NODE_LABEL: name, _ADDRESS_LABEL: address},
             environment=environment,
             volumes={volume: "/lab"},
@@ -167,14 +181,15 @@ class Machines:
             own_system=True,
             privileges=wanted_privileges(),
         )
+        files = tar_of(login.files()) if isinstance(login, CloudGuest) else _root_key(login)
         try:
-            self._create_on_free_ports(spec, authorized_key)
+            self._create_on_free_ports(spec, files, second_address)
         except WorldError as error:
             if error.code is not Code.CAPABILITIES_REFUSED or not spec.privileges.all:
                 raise
-            self._create_on_free_ports(replace(spec, privileges=without_all()), authorized_key)
+            self._create_on_free_ports(replace(spec, privileges=without_all()), files, second_address)
 
-    def _create_on_free_ports(self, spec: ContainerSpec, authorized_key: str) -> None:
+    def _create_on_free_ports(self, spec: ContainerSpec, files: bytes, second_address: str) -> None:
         """Create a container with explicit host ports, because ports that Docker picks change on every start."""
 
         def try_create() -> tuple[bool, str]:
@@ -183,7 +198,7 @@ class Machines:
                 container_port: host_port or next(candidates) for container_port, host_port in spec.publish.items()
             }
             try:
-                self._create(replace(spec, publish=ports), authorized_key)
+                self._create(replace(spec, publish=ports), files, second_address)
             except WorldError as error:
                 if error.code is not Code.LAB_PORT_TAKEN or ports == spec.publish:
                     raise
@@ -198,10 +213,12 @@ class Machines:
             code=Code.LAB_PORT_TAKEN,
         )
 
-    def _create(self, spec: ContainerSpec, authorized_key: str) -> None:
+    def _create(self, spec: ContainerSpec, files: bytes, second_address: str) -> None:
         container_id = self._containers.create(spec)
-        self._containers.put(container_id, "/root", _ssh_folder(authorized_key))
+        self._containers.put(container_id, "/", files)
         try:
+            if second_address:
+                self._containers.connect(container_id, self.second_network, second_address)
             self._containers.start(container_id)
         except WorldError:  # otherwise it would later be mistaken for a stopped machine
             self._containers.remove(container_id)
@@ -209,7 +226,7 @@ class Machines:
 
     def start(self, name: str, authorized_key: str) -> None:
         """Start an existing machine. The key is installed first, in case its creation was interrupted."""
-        self._containers.put(self.container(name), "/root", _ssh_folder(authorized_key))
+        self._containers.put(self.container(name), "/", _root_key(authorized_key))
         self._containers.start(self.container(name))
 
     def power_off(self, name: str) -> None:
@@ -284,7 +301,7 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
             disk=_DISK,
             ports=endpoints,
             # Connections to published ports arrive from the bridge's address, the first of its subnet.
-            near=str(next(ipaddress.ip_network(self._containers.networks(name=self.network)[0].subnet).hosts())),
+            near=str(self.subnet()[1]),
         )
 
     def destroy(self, image: str | None) -> list[str]:
@@ -365,14 +382,5 @@ def _random_ports(count: int) -> list[int]:
     return random.SystemRandom().sample(_PORTS, count)
 
 
-def _ssh_folder(authorized_key: str) -> bytes:
-    buffer = io.BytesIO()
-    with tarfile.open(fileobj=buffer, mode="w") as tar:
-        folder = tarfile.TarInfo(".ssh")
-        folder.type, folder.mode = tarfile.DIRTYPE, 0o700
-        tar.addfile(folder)
-        data = authorized_key.encode()
-        file = tarfile.TarInfo(".ssh/authorized_keys")
-        file.size, file.mode = len(data), 0o600
-        tar.addfile(file, io.BytesIO(data))
-    return buffer.getvalue()
+def _root_key(authorized_key: str) -> bytes:
+    return tar_of({"root/.ssh/authorized_keys": authorized_key}, mode=0o600)

@@ -128,9 +128,9 @@ class SoftLayerProvider:
             found[instance.hostname] = instance
         return found
 
-    def _mark_if_simulated(self, describe: str) -> str:
+    def _mark_if_simulated(self, text: str) -> str:
         """Prefix text with REHEARSAL when using the simulator, so that it cannot be mistaken for real output."""
-        return f"REHEARSAL: {describe}" if self._api.rehearsal else describe
+        return f"REHEARSAL: {text}" if self._api.rehearsal else text
 
     # -- price and plan ----------------------------------------------------------------------------------------
 

@@ -70,6 +70,7 @@ def test_modes_and_times_do_not_count(monkeypatch: pytest.MonkeyPatch, tmp_path:
 @pytest.fixture(autouse=True)
 def _native_nodes(monkeypatch):
     monkeypatch.setattr(delivery, "architecture_to_emulate", lambda *_: "")
+    monkeypatch.setattr(delivery, "ensure_tested", lambda *_: None)
 
 
 class FakeEngine:

@@ -283,7 +283,8 @@ class Cloud:
             keys = tuple(
                 self.keys[key["id"]]["key"] for key in guest.spec.get("sshKeys") or [] if key["id"] in self.keys
             )
-            self.machines.begin(guest.id, guest.hostname, keys, disks[0] if disks else 0)
+            user_data = "".join(str(data["value"]) for data in guest.spec.get("userData") or [])
+            self.machines.begin(guest.id, guest.fqdn, keys, disks[0] if disks else 0, user_data)
             self._created.add(guest.id)
 
     def _forget_removed(self) -> None:

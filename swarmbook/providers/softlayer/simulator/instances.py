@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import ipaddress
+import random
 import threading
 import time
 from collections.abc import Callable
@@ -9,14 +11,17 @@ from pathlib import Path
 
 from swarmbook.docker.api import Engine, local_engine
 from swarmbook.docker.host_engine import ensure_engine
-from swarmbook.images import Recipe, ensure_image, node_image
+from swarmbook.images import node_image
 from swarmbook.model.health import MachineState
+from swarmbook.providers.lab.guests import CloudGuest, guest_image
 from swarmbook.providers.lab.machines import Machine, Machines
 from swarmbook.providers.lab.requirements import require_lab_host
 from swarmbook.providers.softlayer.simulator import Condition
 
 #: Device path of the second disk, the same as on real SoftLayer instances.
 _DISK = "/dev/xvdc"
+#: The networks that SoftLayer instances reach through their private interface.
+_PRIVATE_ROUTES = ("10.0.0.0/8", "161.26.0.0/16")
 #: Seconds to cache the engine's machine list. Listing instances would otherwise query it once per instance.
 _FRESH_S = 0.3
 
@@ -33,7 +38,6 @@ class LabInstances:
         self._base_image = base_image
         self._lock = threading.Lock()
         self._network_lock = threading.Lock()
-        self._keys: dict[int, str] = {}
         self._reserved_addresses: set[str] = set()
         self._workers: dict[int, threading.Thread] = {}
         self._errors: dict[int, Exception] = {}
@@ -43,12 +47,11 @@ class LabInstances:
 
     # -- the protocol ------------------------------------------------------------------------------------------
 
-    def begin(self, id: int, hostname: str, public_keys: tuple[str, ...], second_disk_gb: int) -> None:
-        self._keys[id] = "\n".join(public_keys) + "\n"
-        self._run_in_background(id, lambda: self._create(id, hostname, second_disk_gb))
+    def begin(self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str) -> None:
+        self._run_in_background(id, lambda: self._create(id, fqdn, public_keys, second_disk_gb, user_data))
 
     def power_on(self, id: int) -> None:
-        self._run_in_background(id, lambda: self._machines().start(str(id), self._keys[id]))
+        self._run_in_background(id, lambda: self._machines().power_on(str(id)))
 
     def end(self, id: int) -> None:
         self._cancelled.add(id)
@@ -69,13 +72,14 @@ class LabInstances:
             raise failed
         if machine is None:
             return Condition(transaction="Assign Host")
-        address = machine.private_address
+        # An instance that was created by release 0.2.0 has one address for both purposes.
+        public, private = machine.private_address, machine.second_address or machine.private_address
         if machine.state is MachineState.RUNNING:
-            return Condition(True, "", address, address)
+            return Condition(True, "", public, private)
         return (
-            Condition(False, "Power On", address, address)
+            Condition(False, "Power On", public, private)
             if working
-            else Condition(False, "", address, address, halted=True)
+            else Condition(False, "", public, private, halted=True)
         )
 
     # -- helpers -----------------------------------------------------------------------------------------------
@@ -112,22 +116,27 @@ class LabInstances:
             self._cached_at = time.monotonic()
         return self._cache
 
-    def _create(self, id: int, hostname: str, second_disk_gb: int) -> None:
+    def _create(self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str) -> None:
         machines, name = self._machines(), str(id)
-        for machine in machines.all():
-            if machine.name == name:
-                if machine.state is MachineState.CREATED:  # the creating process was killed
-                    machines.start(name, self._keys[id])
+        for machine in machines.all(name):
+            if machine.state is not MachineState.CREATED:
                 return
+            machines.remove(name, None)  # the creating process was killed
         require_lab_host(machines.engine)
-        image, _ = ensure_image(machines.engine, Recipe("node", self._base_image))
+        image = guest_image(machines.engine, self._base_image)
         with self._network_lock:
             machines.ensure_network()
+            # A small random subnet is unlikely to hide a network that this computer uses.
+            vlan = machines.ensure_second_network("10.{}.{}.0/24".format(*random.sample(range(64, 192), 2)))
             # Docker only knows the addresses of existing machines, so track those of machines being created.
             free = machines.addresses([*map(str, range(len(self._reserved_addresses))), name]).values()
-            address = next(address for address in free if address not in self._reserved_addresses)
-            self._reserved_addresses.add(address)
-        machines.create(name, address, image, second_disk_gb, self._keys[id], {}, hostname=hostname, disk=_DISK)
+            public = next(address for address in free if address not in self._reserved_addresses)
+            self._reserved_addresses.add(public)
+        subnet = machines.subnet()
+        private = str(vlan[int(ipaddress.IPv4Address(public)) - int(subnet[0])])
+        routes = [f"default via {subnet[1]}", *(f"{network} via {vlan[1]}" for network in _PRIVATE_ROUTES)]
+        guest = CloudGuest(name, fqdn, public_keys, "root", {private: "eth0", public: "eth1"}, routes, user_data)
+        machines.create(name, public, image, second_disk_gb, guest, {}, second_address=private, disk=_DISK)
 
     def _remove(self, id: int) -> None:
         engine = local_engine()

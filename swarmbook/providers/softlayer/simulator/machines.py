@@ -34,7 +34,7 @@ class Machines(Protocol):
     Calls come from several threads and must not block. Machines start in the background.
     """
 
-    def begin(self, id: int, hostname: str, public_keys: tuple[str, ...], second_disk_gb: int) -> None:
+    def begin(self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str) -> None:
         """Start creating a machine that accepts these keys for root. A ``second_disk_gb`` of 0 means no second disk.
 
         Does nothing if any process has already started creating the machine.
@@ -68,10 +68,10 @@ class MemoryMachines:
         self._halted: set[int] = set()
         self.made: dict[int, tuple[str, tuple[str, ...], int]] = {}
 
-    def begin(self, id: int, hostname: str, public_keys: tuple[str, ...], second_disk_gb: int) -> None:
+    def begin(self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str) -> None:
         with self._lock:
             self._created_at[id] = self._clock()
-            self.made[id] = (hostname, public_keys, second_disk_gb)
+            self.made[id] = (fqdn.partition(".")[0], public_keys, second_disk_gb)
 
     def power_on(self, id: int) -> None:
         with self._lock:

@@ -794,6 +794,7 @@ def steps(
     """Books whose steps get a provider that does not pause for long; its machines have no sshd that would let anyone in."""
     monkeypatch.setattr(provision, "_prove", lambda book, nodes: None)
     monkeypatch.setattr(provision, "provider_for", lambda book: provider(book=book))
+    monkeypatch.setattr(provision, "build_and_test", lambda book, architecture: None)
 
     def make(phase: str = "01", **other: Any) -> Book:
         return Book(phase, params(**other), cluster=Cluster("lab", home))

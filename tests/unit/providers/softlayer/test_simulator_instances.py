@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
@@ -25,19 +26,25 @@ class Engine:
     def __call__(self, client: Any, name: str, folder: Path) -> Engine:
         return self
 
-    def all(self) -> list[Machine]:
-        return list(self.there.values())
+    def all(self, name=""):
+        return [machine for machine in self.there.values() if name in ("", machine.name)]
 
     def ensure_network(self) -> None:
         pass
 
+    def ensure_second_network(self, subnet):
+        return IPv4Network("10.64.0.0/24")
+
+    def subnet(self):
+        return IPv4Network("10.0.0.0/24")
+
     def addresses(self, names: list[str]) -> dict[str, str]:
         return {name: f"10.0.0.{at}" for at, name in enumerate(names, 10)}
 
-    def create(self, name: str, address: str, *_: Any, **__: Any) -> None:
+    def create(self, name: str, address: str, *_: Any, second_address: str, **__: Any) -> None:
         if self.troubles:
             raise self.troubles.pop(0)
-        self.there[name] = Machine(name, "abc", MachineState.RUNNING, address, {})
+        self.there[name] = Machine(name, "abc", MachineState.RUNNING, address, {}, second_address)
 
     def remove(self, name: str, image: str | None) -> None:
         if self.troubles:
@@ -54,7 +61,7 @@ def engine(monkeypatch: pytest.MonkeyPatch) -> Engine:
     monkeypatch.setattr(instances, "Machines", engine)
     monkeypatch.setattr(instances, "local_engine", lambda: engine.engine)
     monkeypatch.setattr(instances, "ensure_engine", lambda: engine.engine)
-    monkeypatch.setattr(instances, "ensure_image", lambda *_: ("node", False))
+    monkeypatch.setattr(instances, "guest_image", lambda *_: "node")
     monkeypatch.setattr(instances, "require_lab_host", lambda _: None)
     monkeypatch.setattr(instances, "node_image", lambda _: None)
     monkeypatch.setattr(instances, "_FRESH_S", 0.0)
@@ -74,8 +81,8 @@ def until(lab: LabInstances, id: int, wanted: str) -> list[Condition]:
 
 def test_ending_is_tried_again_and_says_what_was_in_the_way(engine: Engine, tmp_path: Path) -> None:
     lab = LabInstances("rehearsal", tmp_path, "debian")
-    lab.begin(1, "sw1", ("ssh-ed25519 A",), 10)
-    assert until(lab, 1, "running")[-1].private_address == "10.0.0.10"
+    lab.begin(1, "sw1", ("ssh-ed25519 A",), 10, "")
+    assert until(lab, 1, "running")[-1].private_address == "10.64.0.10"
     engine.troubles = [RuntimeError("the engine is busy")]
     lab.end(1)
     seen = until(lab, 1, "gone")
@@ -85,7 +92,7 @@ def test_ending_is_tried_again_and_says_what_was_in_the_way(engine: Engine, tmp_
 def test_a_machine_that_cannot_be_made_is_told(engine: Engine, tmp_path: Path) -> None:
     engine.troubles = [RuntimeError("no room")]
     lab = LabInstances("rehearsal", tmp_path, "debian")
-    lab.begin(1, "sw1", (), 10)
+    lab.begin(1, "sw1", (), 10, "")
     with pytest.raises(RuntimeError, match="no room"):
         until(lab, 1, "running")
     lab.end(1)
@@ -95,14 +102,14 @@ def test_a_machine_that_cannot_be_made_is_told(engine: Engine, tmp_path: Path) -
 def test_addresses_of_machines_that_are_being_made_are_taken(engine: Engine, tmp_path: Path) -> None:
     lab = LabInstances("rehearsal", tmp_path, "debian")
     for id in (1, 2, 3):
-        lab.begin(id, f"sw{id}", (), 10)
+        lab.begin(id, f"sw{id}", (), 10, "")
     addresses = {until(lab, id, "running")[-1].private_address for id in (1, 2, 3)}
     assert len(addresses) == 3
 
 
 def test_one_that_was_made_by_another_process_is_found(engine: Engine, tmp_path: Path) -> None:
-    LabInstances("rehearsal", tmp_path, "debian").begin(1, "sw1", (), 10)
+    LabInstances("rehearsal", tmp_path, "debian").begin(1, "sw1", (), 10, "")
     other = LabInstances("rehearsal", tmp_path, "debian")
     until(other, 1, "running")
-    other.begin(1, "sw1", (), 10)
+    other.begin(1, "sw1", (), 10, "")
     assert until(other, 1, "running") and len(engine.there) == 1
