@@ -42,6 +42,8 @@ RUN set -eu; \
     mariadbd --version | sed 's/.*Ver \([0-9]*\.[0-9]*\)\..*/\1/' > /usr/share/swarmbook/series; \
     mariadbd --version; mariadb-backup --version; mariadb-dump --version; mariadb-admin --version; mariadb-check --version; mariadb-binlog --version
 
+# The next four steps patch the SST script. The self-test below fails the build if one of them did not match.
+#
 # The donor's SST script sleeps for ten seconds between its two connections to the joiner (the position, then the
 # backup), and no setting disables that. The sleep covers a race: the joiner's second socat listens only after the first
 # has exited, and a donor that connects in between is refused, which fails the transfer. The supervisor sets `[sst]
@@ -49,40 +51,23 @@ RUN set -eu; \
 # Percona fixed the race in the same way (percona/percona-xtradb-cluster pull 479).
 #
 # The donor cannot reach the first listener twice: with TLS, its first connection ends only after the joiner's socat has
-# accepted it, and socat closes its listening socket on accept. If the pattern does not match, transfers are slower but
-# still correct.
-RUN set -eu; \
-    script=/usr/bin/wsrep_sst_mariabackup; \
-    sed -i '/Sleeping before data transfer for SST/{n;s/^\( *\)sleep 10$/\1case "${sockopt:-}" in *retry=*) ;; *) sleep 10 ;; esac/}' "$script"; \
-    bash -n "$script"; \
-    grep -n 'retry=' "$script" || echo "note: the sleep in $script was not found: transfers take ten seconds more"
+# accepted it, and socat closes its listening socket on accept.
+RUN sed -i '/Sleeping before data transfer for SST/{n;s/^\( *\)sleep 10$/\1case "${sockopt:-}" in *retry=*) ;; *) sleep 10 ;; esac/}' /usr/bin/wsrep_sst_mariabackup
 
 # socat copies 8 KiB at a time, half a TLS record, and `[sst]` has no setting for that. With a buffer the size of a
 # pipe, 2 GB take 25 s instead of 36 s (measured on two cores; 1 MiB gains little more).
-RUN set -eu; \
-    script=/usr/bin/wsrep_sst_mariabackup; \
-    sed -i 's/tcmd="socat -u /tcmd="socat -b 65536 -u /' "$script"; \
-    grep -n 'socat -b' "$script" || echo "note: socat was not found in $script: transfers are slower"
+RUN sed -i 's/tcmd="socat -u /tcmd="socat -b 65536 -u /' /usr/bin/wsrep_sst_mariabackup
 
 # A joiner whose transfer fails leaves the group immediately. If its donor was killed, both members disappear before the
 # group has evicted the donor. One member of three has no quorum, so the database stays down (observed in a drill). This
 # patch makes the joiner wait GALERA_STAY_S seconds, until the donor is evicted. A normal stop (status 3) is not
 # delayed.
-RUN set -eu; \
-    script=/usr/bin/wsrep_sst_mariabackup; \
-    sed -i '/wsrep_log_error "Cleanup after exit with status/a\        [ "$WSREP_SST_OPT_ROLE" != joiner ] || [ "$estatus" -eq 3 ] || sleep "${GALERA_STAY_S:-0}"' "$script"; \
-    bash -n "$script"; \
-    grep -n 'GALERA_STAY_S' "$script" || echo "note: the end of $script was not found: a joiner that lost its donor leaves at once"
+RUN sed -i '/wsrep_log_error "Cleanup after exit with status/a\        [ "$WSREP_SST_OPT_ROLE" != joiner ] || [ "$estatus" -eq 3 ] || sleep "${GALERA_STAY_S:-0}"' /usr/bin/wsrep_sst_mariabackup
 
 # The joiner's script does not sync, and the server syncs only InnoDB's files. A power cut soon after a transfer was
 # observed to leave the system tables and all table definitions empty. Until the script exits, Galera's state file marks
-# the data as invalid, so syncing here is safe. This patch is needed for correctness, so the build fails if the pattern
-# does not match.
-RUN set -eu; \
-    script=/usr/bin/wsrep_sst_mariabackup; \
-    sed -i 's/^\( *\)DATA="$TDATA"$/&; sync -f "$DATA" || exit 22/' "$script"; \
-    bash -n "$script"; \
-    grep -n 'sync -f' "$script" || { echo "the end of the joiner's move was not found in $script" >&2; exit 1; }
+# the data as invalid, so syncing here is safe.
+RUN sed -i 's/^\( *\)DATA="$TDATA"$/&; sync -f "$DATA" || exit 22/' /usr/bin/wsrep_sst_mariabackup
 
 # Build the plugin and the time zone script, and remove the tools that they need. See docs/decisions/applications.md.
 COPY prefer_innodb.c /usr/share/swarmbook/
@@ -115,6 +100,9 @@ RUN set -eu; \
 # the server's certificate. An expired certificate would lock out root, the agent and the health check, and the swarm
 # would then kill the member.
 RUN printf '[client]\nloose_skip_ssl\n' > /etc/mysql/conf.d/swarmbook.cnf && mariadb --print-defaults | grep skip_ssl
+COPY self-test /usr/share/swarmbook/
+RUN bash /usr/share/swarmbook/self-test
+
 COPY galera-command /usr/local/bin/
 COPY agent/ /usr/local/lib/swarmbook/swarmbook/agent/
 RUN set -eu; \
