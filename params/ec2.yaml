@@ -7,16 +7,19 @@ provider: ec2
 
 nodes: [sw1, sw2, sw3]
 ec2_region: eu-central-1
-# Replace this placeholder with the ID of the Debian 13 (amd64) image in your region: https://wiki.debian.org/Cloud/AmazonEC2Image
-ec2_image: ami-0123456789abcdef0
+# Debian's current image. The cluster keeps that image for the nodes that you add or replace later.
+ec2_image: debian-13
 ec2_user: admin
 ec2_type: t3.medium
 ec2_os_disk: 20
 ec2_docker_disk: 100
 
-# By default, the instances are spread over the zones of the default VPC and use its default security group.
-# To use your own network, list one subnet for each zone.
-# The security group must allow SSH from this computer, and all traffic between the instances.
+# Fill in this computer's public address (curl https://checkip.amazonaws.com). swarmbook creates a security group that
+# admits SSH only from there, and all traffic between the instances.
+# ec2_ssh_from: [203.0.113.7/32]
+
+# By default, the instances are spread over the zones of the default VPC.
+# To use your own network, list one subnet for each zone. Your own security groups can take the place of ec2_ssh_from.
 # ec2_subnets: [subnet-0123456789abcdef0, subnet-0123456789abcdef1, subnet-0123456789abcdef2]
 # ec2_security_groups: [sg-0123456789abcdef0]
 

@@ -6,7 +6,7 @@
 cluster: own
 provider: generic
 
-# NAME=[USER@]ADDRESS[:PORT]. Each name must match the host's hostname (hostnamectl).
+# NAME=[USER@]ADDRESS[:PORT]. A name need not be the host's hostname.
 nodes: [sw1, sw2, sw3]
 hosts:
   - sw1=deploy@127.0.0.1:2201
@@ -22,7 +22,7 @@ private_addresses: []
 # An optional jump host: [USER@]ADDRESS[:PORT].
 ssh_jump: ""
 
-# The second disk, which must be empty.
+# The second disk, which must be empty. Remove this line to use the only empty disk, or else the system disk.
 docker_disk: /dev/disk/by-id/lab-second-disk
 
 swarm_managers: 3

@@ -22,6 +22,7 @@ package() {
         qemu-aarch64-static) echo qemu-user-static ;;  # builds images for another CPU architecture
         update-binfmts) echo binfmt-support ;;
         ip) echo iproute2 ;;
+        nft) echo nftables ;;                    # enforces the security groups of simulated EC2 instances
         patchelf) echo patchelf ;;               # runs Debian 13's User-Mode Linux kernel on another release
         systemd-analyze) echo systemd ;;         # reads the units that are written; runs nothing
         sysbench | mydumper) echo "$1" ;;        # third-party clients of the endpoint

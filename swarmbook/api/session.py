@@ -32,6 +32,7 @@ from swarmbook.params import Params
 from swarmbook.params.accounts import parse_user, password_name
 from swarmbook.params.own import own_notebook
 from swarmbook.render.changes import summary
+from swarmbook.state.billing import billing_notice, forget_orders
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -127,9 +128,15 @@ class Session:
         result = self._execute(cluster, list(chapters.values()), plan, approvals, signatures)
         if not self.on_change or _differs_from_last_run(result):
             self._show(cluster, result)
+            if result.exit_code and not self._only_verifies and (cost := billing_notice(cluster)):
+                say(cost, err=True)
             for line in call(hooks, result, self.params.cluster, self.what, self.params.wait_timeout):
                 say(line, err=True)
         return Run(result.folder, result.exit_code)
+
+    @property
+    def _only_verifies(self) -> bool:
+        return self.checks_only or all(phase_of(number).verifies for number in self.numbers)
 
     def _chapter(self, number: str, cluster: Cluster) -> Chapter:
         from swarmbook.model.results import Chapter
@@ -220,10 +227,12 @@ class Session:
                 plan=plan,
                 approvals=approvals,
                 on_failure=_log_collector(self.params, folder, console),
-                go_on=self.checks_only or all(phase_of(number).verifies for number in self.numbers),
+                go_on=self._only_verifies,
             )
             if result.exit_code == 0:
                 cluster.note_generated()
+                if any(phase_of(number).serves for number in self.numbers):
+                    forget_orders(cluster)
             if address := self.params.runs_store:
                 from swarmbook.record.store import copied
 
@@ -302,6 +311,11 @@ def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
         for name in names if number in numbers else ():
             if getattr(params, name).startswith(("env:", "file:")):
                 cluster.secret(name, getattr(params, name))
+    if {"01", "03", "04"} & set(numbers):
+        from swarmbook.images.pins import download_notice
+
+        if notice := download_notice(cluster.folder, params):
+            say(notice, err=True)
     if "07" in numbers and params.mariadb_init_scripts:
         from swarmbook.components.galera.scripts import initial_scripts
 

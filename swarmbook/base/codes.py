@@ -105,6 +105,8 @@ class Code(str, Enum):
     FORWARDING_REFUSED = "forwarding-refused"
     HOST_KEY_NOT_PINNED = "host-key-not-pinned"
     HOST_OFF = "host-off"
+    IMAGE_SELF_TEST_FAILED = "image-self-test-failed"
+    SECURITY_GROUP_CLOSED = "security-group-closed"
     INSTANCE_TWICE = "instance-twice"
     INSTANCE_SILENT = "instance-silent"
     INVENTORY_NOT_READ = "inventory-not-read"

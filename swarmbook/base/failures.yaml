@@ -423,10 +423,26 @@ provider-says-no:
 name-differs:
   title: A machine's hostname does not match its node name
   codes: [name-differs]
-  means: Docker Swarm, Consul and Galera identify a machine by its hostname, so the hostname must match the name in `nodes`. Nothing was installed.
+  means: The run was made by release 0.2.0 or earlier, which required each hostname to match the name in `nodes`.
   fix: |
-    Run `hostnamectl set-hostname NAME` on the machine, or put its current hostname in `nodes`.
-  test: tests/live/test_preflight.py::test_a_name_that_differs
+    Run the command again with this release, which accepts any hostname.
+  test: tests/unit/base/test_catalog.py::test_the_code_of_an_earlier_release_is_still_explained
+
+security-group-closed:
+  title: The security groups would block the cluster
+  codes: [security-group-closed]
+  means: The EC2 security groups do not admit SSH from the control host, or the cluster's traffic between the nodes. Nothing was ordered.
+  fix: |
+    Set `ec2_ssh_from` to the control host's address, such as `[203.0.113.7/32]`, and swarmbook creates a suitable group. Alternatively, add the missing rules to your own groups.
+  test: tests/live/test_cloud_samples.py::test_the_ec2_file_builds_and_cancels_one_node
+
+image-self-test-failed:
+  title: The Consul image failed its self-test
+  codes: [image-self-test-failed]
+  means: This Consul release rejected swarmbook's configuration, or gave an unexpected response to the request that the error names. The image was not deployed.
+  fix: |
+    Set `consul_version` to another release. For a new cluster, you can instead set `consul_source: debian` to use the tested Consul 1.8.7, which receives no security updates.
+  test: tests/live/test_image_self_tests.py::test_a_changed_reply_stops_the_run_before_anything_is_ordered
 
 clocks-differ:
   title: A node's clock is wrong
@@ -533,9 +549,9 @@ subnet-taken:
   title: The overlay subnet is in use
   codes: [subnet-taken]
   foreign: ['pool overlaps with', 'networks have overlapping IPv[46]']
-  means: A node already has a route to this subnet, so traffic for the members would be misrouted.
+  means: The subnet overlaps a node's own network, or contains a route, gateway, name server or client network. Containers could not reach those addresses. A wider route, such as 10.0.0.0/8, is not a conflict.
   fix: |
-    List the node's routes with `swarmbook ssh NODE ip route`. Set `overlay_subnet` or `swarm_address_pool` to a range that no node uses.
+    Set `overlay_subnet` or `swarm_address_pool` to the free range that the error names. To list a node's routes, run `swarmbook ssh NODE ip route`.
   test: tests/live/test_hardship.py::test_overlay_on_a_network_of_the_nodes
 
 lab-port-taken:

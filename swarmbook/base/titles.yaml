@@ -169,7 +169,6 @@ value:
   "{count} that the book is built on": "{count} required"
   one that the book knows, with systemd: supported, with systemd
   one of its own: assigned to this node
-  theirs, or unknown: correct, or not resolvable
   "{correct} theirs, {unknown} unknown": "{correct} correct, {unknown} not resolvable"
   free, or the book's own: free, or used by swarmbook
   "{size} bytes pass whole": "{size} bytes without fragmentation"
@@ -226,7 +225,6 @@ value:
   "not there: apt-get install openssh-client": "not installed; run: apt-get install openssh-client"
   nothing is known to be missing: no missing features detected
   to the engine's API and Consul's: to the Docker API and the Consul API
-  no other node's machine id, address or host key: unique machine ID, address and host key
   shared with none of {nodes...}: unique, compared with {nodes}
   "{names...} asked, each answered within {seconds} s": "{names} looked up, each with a response within {seconds} s"
   within {seconds} s of the others': within {seconds} s of the other nodes

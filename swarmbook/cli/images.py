@@ -35,9 +35,12 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
     from swarmbook.components.images.delivery import image_of
     from swarmbook.components.images.refresh import images_of, refresh_images
     from swarmbook.docker.host_engine import engine_there
+    from swarmbook.images.pins import download_notice
 
     book = open_book(params)
     if refresh:
+        if notice := download_notice(book.cluster.folder, params):
+            say(notice, err=True)
         # Without a cluster there is nothing to lock, and the lock would create its folder.
         with book.cluster.lock("images") if book.cluster.exists() else nullcontext():
             tags = refresh_images(book)

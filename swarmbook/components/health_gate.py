@@ -51,7 +51,7 @@ def wait_until_whole(book: Book, where: str) -> None:
         managers.clear()
         managers.update(node.labels.get("name") for node in swarm if node.role is Role.MANAGER)
         not_ready = [
-            f"{node.hostname}: {node.state} {node.availability}"
+            f"{node.name}: {node.state} {node.availability}"
             for node in swarm
             if late(node) or node.availability != "active"
         ]

@@ -13,6 +13,7 @@ from swarmbook.base.text import typed
 from swarmbook.docker.api import Engine
 from swarmbook.images import Recipe, carries
 from swarmbook.images.labels import CONSUL_VERSION
+from swarmbook.images.releases import licence_notice
 from swarmbook.params import Params
 
 #: The images that every cluster needs.
@@ -80,3 +81,9 @@ def pin(folder: Path, tags: Mapping[str, str]) -> None:
     """Pin tags, by image name, in the cluster's folder. The caller must hold the cluster's lock."""
     images = dict(sorted({**_read_pins(folder), **tags}.items()))
     write_atomic(folder / _FILE, json.dumps({"images": images}, indent=1) + "\n")
+
+
+def download_notice(folder: Path, params: Params) -> str:
+    """Return the notice about Consul's licence if the cluster has no Consul image for these parameters yet."""
+    recipe = recipe_of(params, "consul")
+    return "" if recipe.made(current_tag(folder, "consul")) else licence_notice(recipe.source, recipe.version)

@@ -41,6 +41,8 @@ class Action(str, Enum):
     AWAIT_MACHINE = "await-machine"
     START_MACHINE = "start-machine"
     PUT_KEY = "put-key"
+    SECURITY_GROUP = "security-group"  # the address ranges that may use SSH
+    JOIN_SECURITY_GROUP = "join-security-group"
     TAG = "tag"  # tags
     INVENTORY = "inventory"
     PIN = "pin"

@@ -200,16 +200,13 @@ def cross_checks(p: Params, bad: set[str]) -> Iterator[Mistake]:
             f"{p.overlay_subnet} overlaps swarm_address_pool {p.swarm_address_pool}",
             "choose ranges that do not overlap",
         )
-    for network in p.mariadb_clients:
-        try:
-            ipaddress.IPv4Network(network)
-        except ValueError as error:
-            yield Mistake(
-                0,
-                "mariadb_clients",
-                str(error),
-                "use IPv4 networks such as [10.1.0.0/16]; for a single address, use /32",
-            )
+    for key in ("mariadb_clients", "ec2_ssh_from"):
+        for network in getattr(p, key):
+            try:
+                ipaddress.IPv4Network(network)
+            except ValueError as error:
+                fix = "use IPv4 networks such as [10.1.0.0/16]; for a single address, use /32"
+                yield Mistake(0, key, str(error), fix)
     if p.overlay_encrypted == "always" and p.overlay_mtu % 4:
         yield Mistake(
             0,
@@ -307,8 +304,8 @@ def _check_ec2(p: Params, bad: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "ec2_image",
-            "the ec2 provider requires an image ID",
-            "find the Debian image for your region at https://wiki.debian.org/Cloud/AmazonEC2Image",
+            "the ec2 provider requires an image",
+            "set ec2_image: debian-13",
         )
     if p.ec2_subnet and p.ec2_subnets:
         yield Mistake(0, "ec2_subnets", "ec2_subnet is set as well", "move its value into ec2_subnets")

@@ -10,6 +10,7 @@ from pydantic import BaseModel
 _READS = {
     "managers": "swarm_managers",
     "members": "galera_nodes",
+    "subnets": "overlay_subnet",
     "walled": "firewall",
     "packages_go": "undo_packages",
 }

@@ -185,7 +185,9 @@ DatabaseOrTable = Annotated[
         129,
     ),
 ]
-MachineImage = Annotated[str, kind("^(ami-[0-9a-f]{8,17})?$", "the id of an image such as ami-0123456789abcdef0", 21)]
+MachineImage = Annotated[
+    str, kind("^(ami-[0-9a-f]{8,17}|debian-[0-9]{2})?$", "debian-13, or an image ID such as ami-0123456789abcdef0", 21)
+]
 Subnet = Annotated[
     str, kind("^(subnet-[0-9a-f]{8,17})?$", "the id of a subnet such as subnet-0123456789abcdef0, or empty", 24)
 ]

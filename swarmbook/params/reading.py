@@ -134,7 +134,7 @@ def params_from_namespace(phase: str, namespace: Mapping[str, Any], file: Params
     values = {name: namespace[name] for name in names if name in namespace}
     if file is not None:
         values = {name: getattr(file, name) for name in names} | changed_in(phase, namespace)
-    params, mistakes = _validate(values, names)
+    params, mistakes = _validate(values, values)
     _raise(mistakes, f"the parameters cell of {PHASES[phase].file}")
     assert params is not None
     return params

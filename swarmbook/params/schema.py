@@ -114,7 +114,7 @@ class Params(BaseModel):
     sl_wait_timeout: int = _p(1800, "01 21 22 23 91", "timeout for provisioning, tagging or cancelling an instance, in seconds", ge=10, le=14400)
     ec2_endpoint: ServiceUrl = _p("", "01 21 22 23 91", "URL of an EC2-compatible API; empty: Amazon's endpoint for ec2_region")
     ec2_region: Name = _p("us-east-1", "01 21 22 23 91", "AWS region of the instances")
-    ec2_image: MachineImage = _p("", "01", "ID of a Debian or Ubuntu image (AMI) in ec2_region")
+    ec2_image: MachineImage = _p("", "01", "debian-13 for Debian's current image, which the cluster then keeps; or the ID of a Debian or Ubuntu image (AMI) in ec2_region")
     ec2_user: SystemUser = _p("admin", "01 22", "SSH user with sudo rights: admin on Debian, ubuntu on Ubuntu")
     ec2_type: MachineType = _p("t3.medium", "01", "instance type; must match the image's CPU architecture")
     ec2_os_disk: int = _p(20, "01", "size of the system disk, in GB", ge=8, le=16384)
@@ -124,6 +124,7 @@ class Params(BaseModel):
     ec2_subnet: Subnet = _p("", "01", "ID of a single subnet for all new instances; empty: use ec2_subnets")
     ec2_subnets: list[SubnetId] = _p([], "01", "IDs of subnets in one VPC to spread new instances over; empty: the region's default subnets")
     ec2_security_groups: list[SecurityGroup] = _p([], "01", "IDs of existing security groups for the instances (requires ec2_subnets or ec2_subnet); empty: the VPC's default group")
+    ec2_ssh_from: list[Network] = _p([], "01 91", "address ranges that may use SSH; if set, swarmbook creates a security group for the cluster")
     ec2_ssh_interface: Literal["public", "private"] = _p("public", "01 22", "address used for SSH connections to the instances: public or private")
     # fmt: on
     system_update: bool = _p(False, "02", "upgrade the system's packages before installing anything")
@@ -136,7 +137,7 @@ class Params(BaseModel):
     docker_disk: DiskDevice = _p(
         "auto",
         "02 90",
-        "device of the second disk on every node; auto: the device that the provider attached, or else the only empty disk",
+        "device of the second disk on every node; auto: the device that the provider attached, or else the only empty disk, if there is one",
     )
     wipe_disks: list[Name] = _p([], "02", "nodes whose second disk may be erased even if it contains other data")
     firewall: Literal["auto", "always", "never"] = _p(
@@ -154,8 +155,8 @@ class Params(BaseModel):
         "01 03",
         "Docker storage driver; devicemapper is refused, because Docker 25 removed it",
     )
-    dns_primary: Address = _p("", "03 04", "upstream DNS server; empty: the node's own DNS servers")
-    dns_secondary: Address = _p("", "03 04", "optional second upstream DNS server")
+    dns_primary: Address = _p("", "01 03 04", "upstream DNS server; empty: the node's own DNS servers")
+    dns_secondary: Address = _p("", "01 03 04", "optional second upstream DNS server")
     dns_search_domain: Domain = _p("service.consul", "03", "DNS search domain of the containers; empty: none")
     log_max_size: Size = _p("10m", "03", "size at which a container's log file is rotated")
     log_max_files: int = _p(3, "03", "maximum number of log files per container", ge=1, le=100)
@@ -172,7 +173,9 @@ class Params(BaseModel):
         "03 05 22 25 27 29",
         "require an unlock key whenever Docker starts on a manager; the key is stored in the cluster directory",
     )
-    swarm_address_pool: Network = _p("10.201.0.0/16", "03", "address pool for swarm networks that specify no subnet")
+    swarm_address_pool: Network = _p(
+        "10.201.0.0/16", "01 03 06", "address pool for swarm networks that specify no subnet"
+    )
     certificate_days: int = _p(365, "03 04 05 07 08", "validity of new certificates, in days", ge=1, le=365)
     certificate_renew_days: int = _p(
         30, "03 04 05 07 08 24", "number of days before expiry at which a certificate is renewed", ge=0
@@ -195,7 +198,7 @@ class Params(BaseModel):
         "Consul version to run; empty: an existing cluster keeps its version, and a new cluster gets 2.0.4",
     )
     overlay_network: Name = _p("backend", "06 07 11 20 24 90", "name of the overlay network")
-    overlay_subnet: Network = _p("10.200.0.0/24", "06 07 24", "subnet of the overlay network")
+    overlay_subnet: Network = _p("10.200.0.0/24", "01 03 06 07 24", "subnet of the overlay network")
     overlay_mtu: int = _p(
         0,
         "01 06",
@@ -205,7 +208,7 @@ class Params(BaseModel):
     )
     overlay_encrypted: Literal["auto", "always", "never"] = _p(
         "auto",
-        "06",
+        "01 06",
         "encrypt the overlay network with IPsec ESP: always, never, or auto (encrypt a new network if every kernel supports ESP)",
     )
     mariadb_cluster_name: Name = _p(
@@ -502,6 +505,10 @@ class Params(BaseModel):
             *(getattr(self, key) for key in ("cluster", "overlay_network", "mariadb_cluster_name", "mariadb_database", "mariadb_user", "mariadb_admin")),
             *fields,
         ]  # fmt: skip
+
+    def subnets(self) -> dict[str, str]:
+        """Return the ranges from which containers get their addresses, by parameter."""
+        return {"overlay_subnet": self.overlay_subnet, "swarm_address_pool": self.swarm_address_pool}
 
     def walled(self) -> bool:
         """Tell whether the nodes get swarmbook's firewall."""

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check
 from swarmbook.model.health import MachineState
 from swarmbook.model.node import Node
 
-__all__ = ["Found", "Offer", "Provider"]
+__all__ = ["Found", "NetworkPlanner", "Offer", "Provider"]
 
 
 @dataclass(frozen=True)
@@ -105,3 +105,16 @@ class Provider(Protocol):
 
     def destroy(self) -> list[str]:
         """Remove machines, disks, keys and networks; return their names."""
+
+
+@runtime_checkable
+class NetworkPlanner(Protocol):
+    """The optional interface of a provider that checks or configures the machines' network."""
+
+    def plan_network(self, changes: Sequence[Change], ports: Sequence[tuple[str, int]]) -> list[Change]:
+        """Refuse a network in which the cluster could not be built, or plan the changes that the network needs.
+
+        Args:
+            changes: The result of :meth:`Provider.plan`. :meth:`Provider.provision` receives both lists of changes.
+            ports: The protocols and ports that the nodes use between each other.
+        """

@@ -133,6 +133,10 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.AWAIT_MACHINE: _with_reason("wait for the machine"),
     Action.START_MACHINE: _with_reason("machine started"),
     Action.PUT_KEY: _template("cluster SSH key installed"),
+    Action.SECURITY_GROUP: lambda change: (
+        f"security group set to admit SSH from {', '.join(change.things)}, and all traffic between the nodes"
+    ),
+    Action.JOIN_SECURITY_GROUP: _template("added to the cluster's security group"),
     Action.TAG: lambda change: f"tagged {', '.join(change.things)}",
     Action.INVENTORY: _template("written to the inventory"),
     Action.PIN: _template("host key pinned"),

@@ -29,6 +29,7 @@ from swarmbook.model.results import Chapter, ChapterRecord, RunResult
 from swarmbook.model.rundir import RunFolder
 from swarmbook.params import Params
 from swarmbook.params.names import for_cluster
+from swarmbook.params.schema import phase_params
 from swarmbook.record.evidence import Evidence
 from swarmbook.record.notebooks import (
     PARAMETER_TAGS,
@@ -252,7 +253,8 @@ def _execute(
     since = time.time()
     try:
         nb = read_notebook(chapter.path)
-        known = parameter_names(nb, chapter.path)
+        # A notebook from an earlier release does not declare the parameters that its phase has gained since.
+        known = {*parameter_names(nb, chapter.path), *(() if chapter.own else phase_params(chapter.number))}
         parameters = {key: plain(value) for key, value in chapter.parameters.items() if key in known}
         if chapter.own is not None:
             fields = Params.model_fields

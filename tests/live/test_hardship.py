@@ -319,8 +319,7 @@ def test_overlay_on_a_network_of_the_nodes(lab: Lab) -> None:
     lab.book("run", "--only", "06", overlay_subnet=route).refused(
         2,
         f"overlay_subnet {route}",
-        f"n1 has a route to {route}",
-        "choose another overlay_subnet",
+        "set overlay_subnet: 10.200.0.0/24",
         "swarmbook explain subnet-taken",
     )
     assert lab.machine("n1").try_sh("docker network inspect backend")[0] != 0

@@ -28,17 +28,12 @@ def fails(lab: Lab, *parts: str, **changes: object) -> None:
         )
 
 
-def test_a_name_that_differs(lab: Lab) -> None:
+def test_a_real_subnet_conflict_names_a_free_subnet(lab: Lab) -> None:
     p2 = lab.machine("p2")
-    p2.sh("hostname other")
-    fails(
-        lab,
-        "p2: hostname: expected p2, actual other",
-        "hostnamectl set-hostname p2, or set nodes: [p1, other]",
-        "swarmbook explain name-differs",
-    )
-    p2.sh("hostname p2")
-    lab.book("run", "--only", "01").expect(0)
+    p2.sh("ip route add 10.200.0.128/25 dev eth0")
+    fails(lab, "10.200.0.128/25", "overlay_subnet: 10.200.1.0/24", "swarmbook explain subnet-taken")
+    lab.book("run", "--only", "01", overlay_subnet="10.200.1.0/24").expect(0)
+    p2.sh("ip route del 10.200.0.128/25")
 
 
 @pytest.mark.long
@@ -86,15 +81,6 @@ def test_a_link_that_is_narrower_than_it_says(lab: Lab) -> None:
     p2.sh("iptables -D INPUT -p icmp -m length --length 1451:65535 -j DROP")
 
 
-def test_names_that_lead_elsewhere(lab: Lab) -> None:
-    p1 = lab.machine("p1")
-    p1.sh("cp /etc/hosts /root/; echo 192.0.2.77 p2 >> /etc/hosts")
-    fails(
-        lab, "p1: addresses that other nodes' names resolve to", "actual p2 resolves to 192.0.2.77; correct /etc/hosts"
-    )
-    p1.sh("cat /root/hosts > /etc/hosts")
-
-
 @pytest.mark.long
 def test_a_clock_that_is_off(lab: Lab) -> None:
     """The machines of a lab share one clock, so it is what reads it that is put off on one of them."""
@@ -110,16 +96,6 @@ def test_a_clock_that_is_off(lab: Lab) -> None:
         "swarmbook explain clocks-differ",
     )
     p2.sh("rm /usr/local/bin/date")
-    lab.book("run", "--only", "01").expect(0)
-
-
-@pytest.mark.long
-def test_two_entries_for_one_machine(lab: Lab) -> None:
-    p1, p2 = lab.machine("p1"), lab.machine("p2")
-    own = p2.sh("cat /etc/machine-id")
-    p2.sh(f"echo {p1.sh('cat /etc/machine-id')} > /etc/machine-id")
-    fails(lab, "p1: unique machine identity", "the same as p2", "p2: unique machine identity", "the same as p1")
-    p2.sh(f"echo {own} > /etc/machine-id")
     lab.book("run", "--only", "01").expect(0)
 
 

@@ -71,6 +71,12 @@ def test_what_the_service_refuses_is_told_in_its_words(lab: Lab) -> None:
 
 
 @pytest.mark.long
+def test_a_failure_after_the_order_states_the_cost(lab: Lab) -> None:
+    lab.book("run", "--yes", docker_disk="/dev/absent", wait_timeout=120).refused(3, "0.180", "swarmbook cancel PARAMS")
+    assert lab.summary()["chapters"][0]["status"] == "completed"
+
+
+@pytest.mark.long
 def test_the_whole_book(lab: Lab) -> None:
     done = lab.book("run", "--yes", env={"SL_USERNAME": "someone", "SL_API_KEY": "a-real-key-that-stays-here"}).expect(
         0, "REHEARSAL: cloud machines are simulated"

@@ -11,7 +11,7 @@ import pytest
 from .conftest import Lab, until
 from .writer import SQL, ask, written
 
-#: In CI, test_book.py adds a node; what goes, and when, is planned in tests/unit.
+#: In CI, test_destructive.py replaces and removes a node.
 pytestmark = pytest.mark.long
 FIVE = ["sw1", "sw2", "sw3", "sw4", "sw5"]
 THREE = FIVE[:3]

@@ -275,8 +275,9 @@ def account(aws: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Accoun
     """An empty account of EC2's; credentials are in the environment."""
     import requests
 
-    from .ec2 import Account
+    from .ec2 import Account, report_interface_groups
 
+    report_interface_groups(monkeypatch)
     for name in ("AWS_SESSION_TOKEN", "AWS_PROFILE", "AWS_ENDPOINT_URL"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(tmp_path / "no-credentials"))

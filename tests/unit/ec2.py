@@ -7,6 +7,10 @@ from pathlib import Path
 from typing import Any
 
 import boto3
+from moto.core import DEFAULT_ACCOUNT_ID
+from moto.ec2.models import EC2Backend, ec2_backends
+from moto.ec2.models.amis import Ami
+from moto.ec2.utils import random_ami_id
 
 from swarmbook.book.book import Book
 from swarmbook.model.node import Endpoint
@@ -18,6 +22,29 @@ from swarmbook.state.cluster import Cluster
 #: One that moto brings along; its first disk is /dev/sda1.
 IMAGE = "ami-785db401"
 REGION = "eu-central-1"
+
+
+def publish_image(name, owner="136693071363", architecture="x86_64"):
+    """Add a public image to the moto server in this process, by default as Debian's account. Return its ID."""
+    backend = ec2_backends[DEFAULT_ACCOUNT_ID][REGION]
+    options = {"public": True, "architecture": architecture, "root_device_type": "ebs", "root_device_name": "/dev/xvda"}
+    image = Ami(backend, random_ami_id(), name=name, owner_id=owner, **options)
+    backend.amis[image.id] = image
+    return image.id
+
+
+def report_interface_groups(patch):
+    """Make moto report the groups of an instance's interface as the instance's groups, as EC2 does."""
+    original = EC2Backend.run_instances
+
+    def run_instances(*arguments, **options):
+        reservation = original(*arguments, **options)
+        for instance in reservation.instances:
+            interface = instance.nics[0]
+            instance.security_groups, interface._group_set = list(interface.group_set), []
+        return reservation
+
+    patch.setattr(EC2Backend, "run_instances", run_instances)
 
 
 class Account:

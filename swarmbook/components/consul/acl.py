@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 
 from swarmbook.base import secrets
 from swarmbook.base.secrets import Secret
@@ -54,18 +55,10 @@ def begin(book: Book, server: str) -> str:
         response = consul.request_bootstrap_token()
         if not response.ok:
             # For a moment after the election a new cluster answers "the ACL system is currently in legacy mode".
-            if reset_index := _RESET_INDEX.search(response.text):
-                _reset_bootstrap(book, leader, reset_index[1])
+            if index := reset_index(response.text):
+                _reset_bootstrap(book, leader, index)
             return False, f"{response.status_code} {response.text.strip()[:200]}"
-        bootstrap_token = response.json()
-        secrets.register(bootstrap_token["SecretID"])
-        management_token = {
-            "SecretID": token.reveal(),
-            "Description": _MANAGEMENT_DESCRIPTION,
-            "Policies": [{"ID": _GLOBAL_MANAGEMENT}],
-        }
-        consul.holding(Secret("consul-first-token", bootstrap_token["SecretID"])).put("acl/token", management_token)
-        _delete_other_management_tokens(consul)
+        replace_bootstrap_token(consul, response.json(), token)
         return True, ""
 
     wait_for(
@@ -76,6 +69,21 @@ def begin(book: Book, server: str) -> str:
         next=f"swarmbook ssh {server} docker service logs --tail 30 {STACK}_server",
     )
     return leader_node
+
+
+def reset_index(error: str) -> str | None:
+    """Return the index with which a second bootstrap can be allowed, if Consul's error message has one."""
+    match = _RESET_INDEX.search(error)
+    return match[1] if match else None
+
+
+def replace_bootstrap_token(consul: ConsulApi, bootstrap_token: Mapping[str, str], token: Secret) -> None:
+    """Use the bootstrap token to create the management token, and then delete the bootstrap token."""
+    secrets.register(bootstrap_token["SecretID"])
+    policies = [{"ID": _GLOBAL_MANAGEMENT}]
+    management_token = {"SecretID": token.reveal(), "Description": _MANAGEMENT_DESCRIPTION, "Policies": policies}
+    consul.holding(Secret("consul-first-token", bootstrap_token["SecretID"])).put("acl/token", management_token)
+    _delete_other_management_tokens(consul)
 
 
 def let_in(consul: ConsulApi) -> bool:

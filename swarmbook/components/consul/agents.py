@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import Any
 
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -103,3 +104,9 @@ def wait_for_updates(book: Book, manager: str, services: Sequence[str]) -> None:
             where=manager,
             next=f"swarmbook ssh {manager} docker service ps {services[0]}",
         )
+
+
+def verifies_servers(debug_config: Mapping[str, Any]) -> bool:
+    """Tell whether an agent verifies the servers' hostnames. Consul 1.12 moved this setting."""
+    internal = (debug_config.get("TLS") or {}).get("InternalRPC") or {}
+    return bool(internal.get("VerifyServerHostname") or debug_config.get("VerifyServerHostname"))

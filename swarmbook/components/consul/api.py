@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import requests
+from requests.adapters import BaseAdapter
 
 from swarmbook.base import secrets
 from swarmbook.base.errors import WorldError
@@ -43,17 +44,20 @@ class ConsulApi:
         endpoint: The address at which this computer reaches the HTTPS API.
         ca: The CA file against which the agent's certificate is verified.
         token: The ACL token for all requests.
+        adapter: Sends the requests, instead of a direct TLS connection.
     """
 
-    def __init__(self, name: str, endpoint: Endpoint, ca: Path, token: Secret) -> None:
-        self.name, self._endpoint, self._ca = name, endpoint, ca
+    def __init__(
+        self, name: str, endpoint: Endpoint, ca: Path, token: Secret, adapter: BaseAdapter | None = None
+    ) -> None:
+        self.name, self._endpoint, self._ca, self._adapter = name, endpoint, ca, adapter
         self._base = f"https://{endpoint}/v1"
         self._session = requests.Session()
         bound(self._session)
         self._session.trust_env = False  # REQUESTS_CA_BUNDLE in the environment would replace our CA
         self._session.verify = str(ca)
         with border(f"the Consul CA cannot be loaded to connect to {name}", next="swarmbook run PARAMS --only 04"):
-            self._session.mount("https://", NamedAdapter(NamedContext.of(name, ca.read_bytes())))
+            self._session.mount("https://", adapter or NamedAdapter(NamedContext.of(name, ca.read_bytes())))
         self._session.headers[_HEADER] = token.reveal()
 
     def request(self, method: str, path: str, body: Any = None, **query: str) -> requests.Response:
@@ -66,7 +70,7 @@ class ConsulApi:
 
     def holding(self, token: Secret) -> ConsulApi:
         """Return a client for the same agent that uses another token."""
-        return ConsulApi(self.name, self._endpoint, self._ca, token)
+        return ConsulApi(self.name, self._endpoint, self._ca, token, self._adapter)
 
     def request_bootstrap_token(self) -> requests.Response:
         """Request the bootstrap token, which Consul issues only once."""

@@ -47,6 +47,8 @@ class Disk:
         others: Descriptions of the disks that were considered when none was configured.
         under: The type and source of the file system that currently holds the mount point.
         absent: The node's error message if the configured disk does not exist.
+        dispensable: Whether no disk was configured, and Docker's data should stay where it is: the host has no empty
+            disk, or its Docker already has a data directory.
     """
 
     device: str = ""
@@ -68,6 +70,7 @@ class Disk:
     others: tuple[str, ...] = ()
     under: str = ""
     absent: str = ""
+    dispensable: bool = False
 
 
 # Device mapper counts as usable only outside containers. Its names are kernel-wide, so two containers could not both
@@ -153,7 +156,7 @@ def read_disk(facts: Facts, device: str) -> Disk:
     }
     if device:
         return next(iter(parsed.values()), common)
-    return _choose(parsed, disks, common)
+    return _choose(parsed, disks, common, in_use=common.occupied or any(sections["mount"]))
 
 
 def _is_device(path: str) -> bool:
@@ -163,7 +166,7 @@ def _is_device(path: str) -> bool:
         return False
 
 
-def _choose(parsed: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], common: Disk) -> Disk:
+def _choose(parsed: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], common: Disk, *, in_use: bool) -> Disk:
     """Choose the disk with a swarmbook layout, or else the only empty disk. Otherwise list the candidates."""
     managed = [disk for disk in parsed.values() if layouts.matching(disk.content)]
     fixed = {disk["name"] for disk in raw if not disk["ro"] and not disk["rm"] and disk["type"] != "loop"}
@@ -173,10 +176,13 @@ def _choose(parsed: Mapping[str, Disk], raw: Sequence[Mapping[str, Any]], common
         if name in fixed and not disk.content and not disk.mounts and disk.size >= SMALLEST
     ]
     chosen = managed or empty
+    # The drop-in shows that the node had a data disk, even if that disk is missing now.
+    dispensable = not managed and not common.guard and (in_use or not empty)
     if len(chosen) == 1:
-        return chosen[0]
+        return replace(chosen[0], dispensable=dispensable)
     return replace(
         common,
+        dispensable=dispensable,
         others=tuple(sorted(f"{disk.device} ({gib(disk.size)}, {_describe(disk)})" for disk in parsed.values())),
     )
 

@@ -9,6 +9,7 @@ from dataclasses import replace
 from swarmbook.base.activity import doing
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
+from swarmbook.components.consul.self_test import ensure_tested
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.components.images.relay import relay
 from swarmbook.components.preconditions import require_swarm
@@ -88,6 +89,26 @@ def images_to_build(book: Book) -> bool:
     return book.params.provider != "lab" and not all(current_tag(book.cluster.folder, name) for name in ALWAYS)
 
 
+def build_and_test(book: Book, architecture: str) -> None:
+    """Build and test the first images for nodes of an architecture that do not exist yet. Nothing is pinned."""
+    engine = ensure_engine()
+    emulated = foreign_architecture(engine.about(), architecture)
+
+    def build(name: str) -> None:
+        tag, _ = ensure_image(engine, replace(recipe_of(book.params, name), architecture=emulated))
+        if name == "consul":
+            ensure_tested(engine, tag, book.params.wait_timeout)
+
+    fan_out(build, {name: name for name in ALWAYS})
+
+
+def check_lab_images(book: Book) -> None:
+    """Test the Consul image that the lab provider has built, and may have preloaded into the machines."""
+    engine, tag = ensure_engine(), image_of(book, "consul")
+    if carries(engine, tag):
+        ensure_tested(engine, tag, book.params.wait_timeout)
+
+
 def architecture_to_emulate(book: Book, builder: Engine) -> str:
     """Return the nodes' CPU architecture if it differs from the building engine's; otherwise an empty string.
 
@@ -124,6 +145,8 @@ def _sources(book: Book, names: Iterable[str], engines: Mapping[str, Engine]) ->
 
         built = fan_out(build, to_build)
         sources |= {name: (tag, local) for name, tag in built.items()}
+    if "consul" in sources and not any(sources["consul"][1] is engine for engine in engines.values()):
+        ensure_tested(sources["consul"][1], sources["consul"][0], book.params.wait_timeout)
     pin(book.cluster.folder, {name: tag for name, (tag, _) in sources.items()})
     return sources
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from swarmbook.book.book import Book
+from swarmbook.components.consul.self_test import ensure_tested
 from swarmbook.components.images.delivery import architecture_to_emulate
 from swarmbook.docker.api import Engine
 from swarmbook.docker.host_engine import ensure_engine
@@ -36,6 +37,7 @@ def refresh_images(book: Book) -> dict[str, str]:
     }
     architecture = architecture_to_emulate(book, local)
     tags = rebuild_images(local, {name: replace(recipe, architecture=architecture) for name, recipe in recipes.items()})
+    ensure_tested(local, tags["consul"], book.params.wait_timeout)
     if book.cluster.exists():
         pin(book.cluster.folder, {name: tag for name, tag in tags.items() if name != "node"})
     return tags

@@ -28,7 +28,7 @@ class Local:
         autolock: Whether the node reports that autolock is on.
         heartbeat_s: The swarm's heartbeat period in seconds; 0 if the node does not know it.
         error: The swarm error that its engine reports.
-        routes: The networks that it has routes to.
+        routes: The networks of its interfaces.
         answers: Whether its engine responded.
         silence: The state of an unresponsive engine: ``stopped``, ``not installed``, or its systemd state.
         foreign: Whether its swarm is one that swarmbook did not create.
@@ -86,7 +86,7 @@ LOCAL: Probe[Local] = Probe(
         "docker info --format '{{json .Swarm}}' 2>&1 | as swarm; "
         "systemctl show -p LoadState -p ActiveState docker.service 2>/dev/null | as unit; "
         "@!{ownership}; "
-        "ip -4 -o route show scope link | cut -d' ' -f1 | as routes",
+        "ip -4 -o route show proto kernel | cut -d' ' -f1 | as routes",
         ownership=SWARM_OWNERSHIP,
     ),
     _parse_local,

@@ -13,6 +13,7 @@ LABEL swarmbook.image=consul-release
 FROM ${BASE}
 ARG CONSUL_VERSION
 COPY --from=release /usr/local/bin/consul /usr/local/bin/consul
+COPY --from=release /usr/local/bin/LICENSE.txt /usr/share/licenses/consul/
 RUN set -eu; \
     apt-get update; \
     DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ca-certificates iproute2 iputils-ping; \

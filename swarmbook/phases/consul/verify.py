@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from swarmbook.book.book import Book
 from swarmbook.book.shared_probes import ask_lately
 from swarmbook.book.step import look
-from swarmbook.components.consul.agents import wait_for_agents
+from swarmbook.components.consul.agents import verifies_servers, wait_for_agents
 from swarmbook.components.consul.api import api, patiently
 from swarmbook.components.consul.probe import NodeState, on_node
 from swarmbook.components.preconditions import require_consul, require_swarm
@@ -83,7 +83,7 @@ def prove(book: Book) -> CheckTable:
                 name,
                 "TLS to servers, verify_server_hostname",
                 "true",
-                str(_verifies_server_hostname(answer.own)).lower(),
+                str(verifies_servers(answer.own)).lower(),
             ),
             equal(name, "a stranger reads KV", 403, answer.stranger),
             equal(name, "DNS listens on", f"{address}:53", listens),
@@ -98,8 +98,3 @@ def _describe_member(member: Mapping[str, Any] | None) -> str:
         return "not alive no member"
     role = {"consul": "server", "node": "client"}.get(member["Tags"].get("role", ""), "?")
     return f"{'alive' if member['Status'] == 1 else 'not alive'} {role}"
-
-
-def _verifies_server_hostname(config: Mapping[str, Any]) -> bool:
-    modern = (config.get("TLS") or {}).get("InternalRPC") or {}
-    return bool(modern.get("VerifyServerHostname") or config.get("VerifyServerHostname"))

@@ -8,16 +8,18 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.shared_probes import ask_lately
 from swarmbook.book.step import Step
 from swarmbook.components.host.esp import HAS_ESP, incompatible_engines
+from swarmbook.components.host.routes import ROUTES, read_routes
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
+from swarmbook.model.subnets import Networks, refuse_conflict
 from swarmbook.params import Params
 from swarmbook.phases.overlay.endpoints import anchor_stack
 from swarmbook.ssh.commands import sh
@@ -57,31 +59,30 @@ class Overlay:
     """The observed state of the overlay and of the nodes' links.
 
     Args:
-        routes: The networks that each node has routes to.
+        routes: The networks that each node uses.
         mtu: The MTU of the interface that carries each node's private address, in bytes.
         network: The overlay network; None if it does not exist.
         esp: Whether each node's kernel can encrypt an overlay.
         engines: Each node's Docker version.
     """
 
-    routes: Mapping[str, tuple[str, ...]]
+    routes: Mapping[str, Networks]
     mtu: Mapping[str, int]
     network: Network | None = None
     esp: Mapping[str, bool] = field(default_factory=dict)
     engines: Mapping[str, str] = field(default_factory=dict)
 
 
-_LINKS = sh("ip -j -4 route | as routes; ip -j -4 addr | as addresses; { @!{esp} && echo yes; } | as esp", esp=HAS_ESP)
+_LINKS = sh("@!{routes}; ip -j -4 addr | as addresses; { @!{esp} && echo yes; } | as esp", routes=ROUTES, esp=HAS_ESP)
 
 
-def links(address: str) -> Probe[tuple[tuple[str, ...], int, bool]]:
+def links(address: str) -> Probe[tuple[Networks, int, bool]]:
     """Build a probe for a node's routed networks, the MTU of the interface with ``address``, and ESP support."""
 
-    def read(facts: Facts) -> tuple[tuple[str, ...], int, bool]:
-        routes, interfaces = (json.loads("".join(facts[name])) for name in ("routes", "addresses"))
+    def read(facts: Facts) -> tuple[Networks, int, bool]:
+        interfaces = json.loads("".join(facts["addresses"]))
         mtu = next(i["mtu"] for i in interfaces if any(a.get("local") == address for a in i["addr_info"]))
-        nets = tuple(network(r["dst"]) for r in routes if r["dst"] != "default")
-        return nets, number(mtu, 1 << 20), any(facts["esp"])
+        return read_routes(facts), number(mtu, 1 << 20), any(facts["esp"])
 
     return Probe(_LINKS, read)
 
@@ -123,7 +124,7 @@ class Create(Step[Overlay, Network]):
     """Create the overlay network.
 
     Raises:
-        UsageError: The subnet overlaps one of a node's networks.
+        UsageError: The subnet conflicts with a network that a node uses.
         WorldError: The network exists with a different subnet or MTU, or encryption is required and a kernel lacks ESP.
     """
 
@@ -181,18 +182,6 @@ class Create(Step[Overlay, Network]):
                 seen="ip xfrm state add or iptables failed",
                 next="run modprobe -a esp4 xt_policy xt_bpf, or install a kernel with these modules; or set overlay_encrypted: auto",
             )
-        subnet = ipaddress.ip_network(wanted.subnet)
-        for name, routes in seen.routes.items():
-            for route in routes:
-                if subnet.overlaps(ipaddress.ip_network(route, strict=False)):
-                    raise UsageError(
-                        "the overlay subnet overlaps one of a node's networks",
-                        where=name,
-                        wanted="networks that do not overlap",
-                        seen=f"overlay_subnet {wanted.subnet}, and {name} has a route to {route}",
-                        next="choose another overlay_subnet in the parameters",
-                        code=Code.SUBNET_TAKEN,
-                    )
         encrypted = (_ENCRYPTED_OPTION,) if wanted.encrypted else ()
         return [Change("cluster", Action.CREATE_NETWORK, (wanted.name, wanted.subnet, str(wanted.mtu), *encrypted))]
 
@@ -236,6 +225,8 @@ def desired_network(params: Params, observed: Overlay) -> Network:
     The default MTU is the smallest node MTU minus the overhead. With ``overlay_encrypted: auto``, an existing network
     keeps its setting, and a new network is encrypted if every node supports it.
     """
+    if observed.network is None:
+        refuse_conflict("overlay_subnet", params.subnets(), observed.routes)
     if params.overlay_encrypted == "auto":
         encrypted = (
             observed.network.encrypted if observed.network else bool(observed.esp) and all(observed.esp.values())

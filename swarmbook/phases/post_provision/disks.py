@@ -137,9 +137,15 @@ def wanted_disks(params: Params, disks: Mapping[str, Disk]) -> DesiredDisks:
         WorldError: A disk is missing or cannot be identified, or the kernel or engine does not support the layout.
         ForeignData: A disk holds foreign data, and its node is not in ``wipe_disks``.
     """
-    if params.storage_layout == "existing":
-        return DesiredDisks(params)
-    return DesiredDisks(params, {name: _target(params, name, disk) for name, disk in disks.items()})
+    managed = {name: disk for name, disk in disks.items() if not left_alone(params, name, disk)}
+    return DesiredDisks(params, {name: _target(params, name, disk) for name, disk in managed.items()})
+
+
+def left_alone(params: Params, name: str, disk: Disk) -> bool:
+    """Tell whether Docker's data stays on the file system that the node already has."""
+    if params.storage_layout == "auto":
+        return disk.dispensable and name not in params.wipe_disks
+    return params.storage_layout == "existing"
 
 
 def _target(params: Params, name: str, disk: Disk) -> Target:

@@ -16,6 +16,7 @@ from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.deployed import Kind, Material, found
 from swarmbook.params import Params
+from swarmbook.phases.post_provision.disks import left_alone
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
@@ -86,7 +87,7 @@ def desired_software(params: Params, systems: Mapping[str, System]) -> DesiredSo
             dict.fromkeys(
                 [
                     *family.packages(
-                        [*_disk_tools(params, systems[host].disk), *_firewall_packages(params), "certificates"]
+                        [*_disk_tools(params, host, systems[host].disk), *_firewall_packages(params), "certificates"]
                     ),
                     *params.packages,
                 ]
@@ -101,8 +102,8 @@ def _firewall_packages(params: Params) -> tuple[str, ...]:
     return ("wall",) if params.walled() else ()
 
 
-def _disk_tools(params: Params, disk: Disk) -> tuple[str, ...]:
-    if params.storage_layout == "existing":
+def _disk_tools(params: Params, host: str, disk: Disk) -> tuple[str, ...]:
+    if left_alone(params, host, disk):
         return ()
     all_features: set[str] = set().union(*(layout.needs for layout in layouts.LAYOUTS.values()))
     kernel = tuple(all_features) if disk.kernel is None else disk.kernel

@@ -20,8 +20,8 @@ from swarmbook.components.images.delivery import images_to_build
 from swarmbook.images.builder import require_builder
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.node import Node
+from swarmbook.model.subnets import Networks, subnet_advice
 from swarmbook.params import Params
-from swarmbook.params.kinds import near_name
 from swarmbook.phases.provision.link_results import LinkResults
 from swarmbook.phases.provision.links import check_links
 from swarmbook.phases.provision.netfilter import netfilter_problems
@@ -71,6 +71,7 @@ def preflight_checks(
         rows += _system_checks(node, all_facts[node.name])
         rows += _platform_checks(params, node, all_facts[node.name], all_facts[nodes[0].name].architecture)
         rows += _peer_checks(node, nodes, all_facts)
+        rows += _subnet_checks(params, node, all_facts)
         rows += _port_checks(params, node, all_facts[node.name])
         not_yet_admitted = {
             other.name
@@ -215,8 +216,6 @@ def _system_checks(node: Node, facts: Facts) -> list[Check]:
 
 def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Facts]) -> list[Check]:
     facts, others = all_facts[node.name], [other for other in nodes if other.name != node.name]
-    short = facts.hostname.split(".")[0]
-    named = ", ".join(near_name(all_facts[n.name].hostname) for n in nodes)
     barred = ", ".join(f"{port} ({why})" for port, why in facts.barred)
     forwarded = [
         _row(
@@ -230,14 +229,9 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Fact
             code=Code.FORWARDING_REFUSED,
         )
     ]
-    duplicates = [
-        o.name
-        for o in others
-        if all_facts[o.name].machine == facts.machine
-        or o.private_address == node.private_address
-        or o.host_key == node.host_key
-    ]
-    wrong = {
+    duplicates = [o.name for o in others if o.private_address == node.private_address or o.host_key == node.host_key]
+    # The nodes use each other's addresses, so a name that belongs to another host is harmless.
+    elsewhere = {
         name: address
         for name, address in facts.names.items()
         if address not in _addresses_of(name, nodes, all_facts) and not address.startswith("127.")
@@ -252,25 +246,16 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Fact
     }
     return [
         *(forwarded if node.tunnel else []),
-        _row(
-            node,
-            "hostname",
-            node.name,
-            short,
-            near_name(facts.hostname) == node.name,
-            f"run hostnamectl set-hostname {node.name}, or set nodes: [{named}]",
-            code=Code.NAME_DIFFERS,
-        ),
+        Check(node.name, "hostname", "-", facts.hostname.split(".")[0], True),
         _row(
             node,
             "a machine of its own",
-            "no other node's machine id, address or host key",
+            "unique address and host key",
             f"the same as {', '.join(duplicates)}"
             if duplicates
             else f"shared with none of {many(len(others), 'node')}",
             not duplicates,
-            "check whether the host is listed twice; if it is a clone: rm /etc/machine-id /etc/ssh/ssh_host_*; "
-            "systemd-machine-id-setup; ssh-keygen -A",
+            "check whether the host is listed twice; if it is a clone: rm /etc/ssh/ssh_host_*; ssh-keygen -A",
         ),
         _row(
             node,
@@ -282,14 +267,13 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Fact
             node.private_address in facts.addresses,
             f"private_addresses: [{node.name}=ADDRESS]",
         ),
-        _row(
-            node,
+        Check(
+            node.name,
             "names of the others",
-            "theirs, or unknown",
-            ", ".join(f"{name} resolves to {address}" for name, address in wrong.items())
+            "-",
+            ", ".join(f"{name} resolves to {address}" for name, address in elsewhere.items())
             or f"{len(facts.names)} theirs, {len(others) - len(facts.names)} unknown",
-            not wrong,
-            "correct /etc/hosts or the DNS records",
+            True,
         ),
         Check(
             node.name,
@@ -344,6 +328,22 @@ def _describe_skew(clock: tuple[float, float]) -> str:
 def _addresses_of(name: str, nodes: Sequence[Node], all_facts: Mapping[str, Facts]) -> set[str]:
     node = next(node for node in nodes if node.name == name)
     return {node.private_address, node.public_address, *all_facts[name].addresses}
+
+
+def _subnet_checks(params: Params, node: Node, all_facts: Mapping[str, Facts]) -> list[Check]:
+    """Check the subnets of a new cluster. Those of an existing cluster cannot be changed."""
+    if any(facts.ours for facts in all_facts.values()):
+        return []
+    configured = (*params.mariadb_clients, params.dns_primary, params.dns_secondary)
+    outside = Networks(remote=tuple(each for each in configured if each and ":" not in each))
+    everywhere, subnets = [outside, *(facts.networks for facts in all_facts.values())], params.subnets()
+    rows = []
+    for parameter, subnet in subnets.items():
+        conflict = all_facts[node.name].networks.conflict(subnet) or outside.conflict(subnet)
+        actual = f"{subnet} conflicts with {conflict}" if conflict else f"{subnet} is free"
+        advice = subnet_advice(parameter, subnets, everywhere) if conflict else ""
+        rows.append(_row(node, parameter, "not used by other hosts", actual, not conflict, advice, Code.SUBNET_TAKEN))
+    return rows
 
 
 def _port_checks(params: Params, node: Node, facts: Facts) -> list[Check]:

@@ -14,7 +14,10 @@ from swarmbook.components.host.engine_data import INSTALLED_VERSION, candidate_v
 from swarmbook.components.host.esp import HAS_ESP
 from swarmbook.components.host.ownership import OWNER
 from swarmbook.components.host.readiness import USERS_OF_PACKAGES, USERS_SCRIPT
+from swarmbook.components.host.resolver import RESOLV_CONF, nameservers
+from swarmbook.components.host.routes import ROUTES, read_routes
 from swarmbook.docker.types import docker_architecture
+from swarmbook.model.subnets import Networks
 from swarmbook.phases.provision.links import CLEAR
 from swarmbook.phases.provision.netfilter import NETFILTER
 from swarmbook.ssh.commands import lines, sh
@@ -32,7 +35,6 @@ for dir in /run/swarmbook-preflight-*; do [ ! -d "$dir" ] || { @!{clear}
 }; done
 cat /proc/1/comm | as init
 cat /proc/sys/kernel/hostname | as hostname
-cat /etc/machine-id 2>/dev/null | as machine
 cat /proc/sys/kernel/random/boot_id | as boot
 df --output=avail -B1 / | tail -n 1 | as free
 { [ ! -e /etc/swarmbook ] || echo yes; } | as ours
@@ -81,7 +83,6 @@ class Facts:
         release: The contents of its os-release file.
         init: The name of process 1.
         hostname: Its hostname.
-        machine: Its machine ID.
         boot: Its kernel's boot ID.
         free: Free bytes on the root disk.
         addresses: Interface names, by IPv4 address.
@@ -101,12 +102,12 @@ class Facts:
         candidate: The version of the system's Docker package in its package lists; empty if unknown or installed.
         owner: The cluster that it belongs to; empty if there is no record.
         host_firewall: The active firewall manager, ufw or firewalld; empty if there is none.
+        networks: The networks that it uses, including its name servers.
     """
 
     release: Mapping[str, str] = field(default_factory=dict)
     init: str = ""
     hostname: str = ""
-    machine: str = ""
     boot: str = ""
     free: int = 0
     addresses: Mapping[str, str] = field(default_factory=dict)
@@ -126,6 +127,7 @@ class Facts:
     candidate: str = ""
     owner: str = ""
     host_firewall: str = ""
+    networks: Networks = field(default_factory=Networks)
 
 
 def read_facts(output: Answer, began: float, ended: float) -> Facts:
@@ -152,11 +154,12 @@ def read_facts(output: Answer, began: float, ended: float) -> Facts:
         name = process[0].split('"')[1] if process and '"' in process[0] else ""
         address_part = address_part.partition("%")[0].strip("[]")
         listeners.append(Listener(word(protocol), address_part[:60], number(port, 65535), name[:60]))
+    routes = read_routes(output)
+    resolvers = [server for server in nameservers(output) if ":" not in server]
     return Facts(
         release=read_os_release(output["os"]),
         init=word(single("init")),
         hostname=word(single("hostname")),
-        machine=word(single("machine")),
         boot=word(single("boot")),
         free=number(single("free") or "0"),
         addresses={address(found): word(interface) for interface, found in pairs("addresses")},
@@ -176,6 +179,7 @@ def read_facts(output: Answer, began: float, ended: float) -> Facts:
         candidate=word(single("candidate")),
         owner=word(single("owner")),
         host_firewall=word(single("host_firewall")),
+        networks=Networks(routes.attached, (*routes.remote, *resolvers)),
     )
 
 
@@ -205,5 +209,7 @@ def about_node(others: Sequence[str], clock: Callable[[], float] = time.time) ->
             packages=USERS_SCRIPT,
         ),
         OS_RELEASE,
+        ROUTES,
+        RESOLV_CONF,
     )
     return Probe(script, lambda output: read_facts(output, began, clock()))

@@ -9,21 +9,32 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import ForeignData, HostUnreachable, PlanMismatch, UsageError
+from swarmbook.base.errors import (
+    ForeignData,
+    HostUnreachable,
+    OrderUncertain,
+    PlanMismatch,
+    SwarmbookError,
+    UsageError,
+    WaitTimeout,
+)
 from swarmbook.base.text import many
+from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
 from swarmbook.components.backup.repository import PASSWORD, used_by
+from swarmbook.components.firewall.ports import Users, wanted_ports
 from swarmbook.components.host.distros import lacks_engine_package, release_named
 from swarmbook.components.host.engine_data import OLDEST_ENGINE
-from swarmbook.components.images.delivery import images_to_build
+from swarmbook.components.images.delivery import build_and_test, check_lab_images, images_to_build
 from swarmbook.images.builder import require_builder
 from swarmbook.model.change import NEW_NODE, Action, Change, Todo, Word
 from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.model.node import Node
+from swarmbook.params import Params
 from swarmbook.providers import costs_money, provider_for
-from swarmbook.providers.base import Found, Provider
+from swarmbook.providers.base import Found, NetworkPlanner, Provider
 from swarmbook.providers.generic.keys import key_checks
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import HOSTS_AT_ONCE, fan_out
@@ -38,7 +49,13 @@ from swarmbook.ssh.keys import (
     usable,
 )
 from swarmbook.ssh.probe import Probe, line, word
+from swarmbook.state.billing import record_orders
 from swarmbook.state.cluster import Cluster
+
+#: The IP protocol of an encrypted overlay.
+_ESP = "50"
+#: How long a new cloud instance may refuse logins although its SSH server runs, in seconds.
+_FIRST_LOGIN_S = 60
 
 
 @dataclass(frozen=True)
@@ -201,6 +218,8 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
     def want(self, book: Book, seen: Machines) -> DesiredMachines:
         provider = provider_for(book)
         changes = provider.plan(book.params.nodes, seen.found)
+        if isinstance(provider, NetworkPlanner):
+            changes = [*provider.plan_network(changes, _traffic_between_nodes(book.params)), *changes]
         if costs_money(book.params) and any(change.action in NEW_NODE for change in changes):
             prices = {offer.name: offer.price for offer in provider.offers(book.params.nodes)}
             changes = [
@@ -227,7 +246,9 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
         provider = provider_for(book)
         if any(change.action in NEW_NODE for change in changes):
             _require_usable(book, provider)
-        provider.provision([c for c in changes if c.action not in (Action.INVENTORY, Action.PIN)])
+        _provision(book, provider, [c for c in changes if c.action not in (Action.INVENTORY, Action.PIN)])
+        if book.params.provider == "lab":  # before the inventory is written, so that the next run repeats a failed test
+            check_lab_images(book)
         nodes = provider.wait(book.params.nodes)
         if not provider.logs_in:  # do not overwrite the inventory with machines that refuse the login
             _prove(book, [node for node in nodes if node not in seen.inventory])
@@ -244,7 +265,8 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
 
     def forecast(self, ahead: Forecast, seen: Machines, changes: list[Change]) -> None:
         ahead.absent |= {change.host for change in changes if change.action in NEW_NODE}
-        pending = [change.host for change in changes if change.action not in NEW_NODE]
+        first_order = not seen.found and any(change.action in NEW_NODE for change in changes)
+        pending = [] if first_order else [change.host for change in changes if change.action not in NEW_NODE]
         if pending:
             ahead.unknown = (
                 f"{', '.join(pending)} cannot be inspected until notebook 01 has run (swarmbook run PARAMS --only 01)"
@@ -254,12 +276,34 @@ class ProvideMachines(Step[Machines, DesiredMachines]):
 machines = ProvideMachines()
 
 
+def _traffic_between_nodes(params: Params) -> list[tuple[str, int]]:
+    if len(params.nodes) == 1:
+        return []
+    ports = [(port.protocol, port.number) for port in wanted_ports(params) if Users.NODES in port.users]
+    return ports if params.overlay_encrypted == "never" else [*ports, (_ESP, 0)]
+
+
+def _provision(book: Book, provider: Provider, changes: list[Change]) -> None:
+    """Apply the provider's changes, and record the prices of the machines that may be billed afterwards."""
+    ordered = [change.host for change in changes if change.word is Word.ORDER]
+    if ordered:
+        prices = {offer.name: (offer.hourly_cost, offer.monthly_cost) for offer in provider.offers(ordered)}
+        record_orders(book.cluster, prices, book.params.nodes)
+    try:
+        provider.provision(changes)
+    except SwarmbookError as error:
+        if ordered and not isinstance(error, OrderUncertain):
+            with contextlib.suppress(SwarmbookError):
+                record_orders(book.cluster, {}, [machine.name for machine in provider.machines()])
+        raise
+
+
 def _require_usable(book: Book, provider: Provider) -> None:
     """Refuse to order machines on which the cluster could not be built.
 
     Raises:
         UsageError: Their system has no supported Docker package.
-        WorldError: This computer cannot build their images.
+        WorldError: This computer cannot build their images, or an image fails its self-test.
     """
     # A provider that was written for version 0.1.0 lacks both methods.
     system, architecture = (getattr(provider, method, str)() for method in ("system", "architecture"))
@@ -271,6 +315,8 @@ def _require_usable(book: Book, provider: Provider) -> None:
         )
     if images_to_build(book):
         require_builder(architecture)
+        if costs_money(book.params):
+            build_and_test(book, architecture)
 
 
 def _prove(book: Book, nodes: Sequence[Node]) -> None:
@@ -291,7 +337,26 @@ def _prove(book: Book, nodes: Sequence[Node]) -> None:
             with contextlib.closing(Host(node, book.cluster, book.transcript, Path(pins.name))) as host:
                 host.ask(_USER_AND_KERNEL, quiet=True)
 
-    fan_out(log_in, {node.name: node for node in nodes}, HOSTS_AT_ONCE)
+    def log_in_after_boot(node: Node) -> None:
+        def accepted() -> tuple[bool, str]:
+            try:
+                log_in(node)
+            except HostUnreachable as error:
+                return False, error.seen or error.what
+            return True, ""
+
+        # Until a machine has booted, pam_nologin rejects every user but root.
+        try:
+            timeout_s = scaled(_FIRST_LOGIN_S, book.params.wait_timeout)
+            wait_for(f"{node.name} accepts the login", accepted, timeout_s=timeout_s, first_s=2, slowest_s=10)
+        except WaitTimeout:
+            log_in(node)  # raises the error that explains the failure
+
+    fan_out(
+        log_in if book.params.provider == "lab" else log_in_after_boot,
+        {node.name: node for node in nodes},
+        HOSTS_AT_ONCE,
+    )
 
 
 #: The login user and the kernel of a node.

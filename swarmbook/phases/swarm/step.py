@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import ipaddress
 import time
 from collections.abc import Mapping
 from dataclasses import replace
 
 from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import EngineUnavailable, ForeignData, UsageError, WaitTimeout, WorldError
+from swarmbook.base.errors import EngineUnavailable, ForeignData, WaitTimeout, WorldError
 from swarmbook.base.secrets import register
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -23,6 +22,7 @@ from swarmbook.components.swarm.state import NEW_JOIN_TOKENS, Swarm, is_excluded
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
 from swarmbook.model.health import Role
+from swarmbook.model.subnets import Networks, refuse_conflict
 from swarmbook.params import Params
 from swarmbook.phases.swarm.verify import swarm_checks
 from swarmbook.ssh.commands import Script, lines, sh
@@ -59,7 +59,8 @@ class Form(Step[Swarm, Params]):
         changes = []
         managers = wanted.managers()
         if not seen.id:
-            _refuse_overlap(wanted, seen)
+            networks = {name: Networks(local.routes) for name, local in seen.local.items()}
+            refuse_conflict("swarm_address_pool", wanted.subnets(), networks)
             changes.append(Change(managers[0], Action.INIT_SWARM))
         for name in wanted.nodes:
             role = Role.MANAGER if name in managers else Role.WORKER
@@ -85,7 +86,7 @@ class Form(Step[Swarm, Params]):
                 )
             if node.labels.get("name") != name:
                 if seen.local[name].foreign:
-                    raise _foreign_swarm_error(name)
+                    raise _foreign_swarm_error(name, node.id)
                 changes.append(label)
             if seen.local[name].foreign or seen.local[name].unrecorded:
                 changes.append(Change(name, Action.RECORD_SWARM))
@@ -186,30 +187,16 @@ class Form(Step[Swarm, Params]):
 form = Form()
 
 
-def _foreign_swarm_error(name: str) -> ForeignData:
+def _foreign_swarm_error(name: str, node_id: str) -> ForeignData:
     return ForeignData(
         f"{name} is in a swarm that swarmbook did not create; the swarm was not changed",
         where=name,
         wanted=f"no swarm, or a swarm in which the node has the label name={name}",
         seen="a swarm without that label",
         next=f"to leave that swarm: swarmbook ssh {name} docker swarm leave --force; to dedicate it to this cluster, "
-        f"run on a manager: docker node update --label-add name={name} {name}",
+        f"run on a manager: docker node update --label-add name={name} {node_id}",
         code=Code.ENGINE_IN_A_SWARM,
     )
-
-
-def _refuse_overlap(params: Params, swarm: Swarm) -> None:
-    pool = ipaddress.ip_network(params.swarm_address_pool)
-    for name, local in swarm.local.items():
-        clash = next((r for r in local.routes if pool.overlaps(ipaddress.ip_network(r, strict=False))), None)
-        if clash:
-            raise UsageError(
-                "the swarm's address pool overlaps one of a node's networks",
-                where=name,
-                wanted="networks that do not overlap",
-                seen=f"swarm_address_pool {pool}, {name} has a route to {clash}",
-                next="choose another swarm_address_pool in the parameters",
-            )
 
 
 def _plan_stale_node_removal(params: Params, swarm: Swarm) -> list[Change]:
@@ -316,7 +303,7 @@ def _wait_until_ready(book: Book) -> Swarm:
     def check() -> tuple[bool, Swarm | str]:
         swarm = observe(book, fresh=True)
         missing = [
-            f"{node.hostname}: {node.state} {node.manager}"
+            f"{node.name}: {node.state} {node.manager}"
             for node in swarm.nodes.values()
             if not is_excluded(book.params, node) and late(node)
         ]

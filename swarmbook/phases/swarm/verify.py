@@ -36,7 +36,7 @@ def swarm_checks(params: Params, swarm: Swarm) -> list[Check]:
         if role == "manager":
             healthy = node.manager in IN_RAFT
             rows.append(Check(name, "manager status", "leader or reachable", node.manager, healthy))
-    leaders = [node.hostname for node in swarm.nodes.values() if node.manager == "leader"]
+    leaders = [node.name for node in swarm.nodes.values() if node.manager == "leader"]
     rows.append(equal("cluster", "leaders", 1, len(leaders)))
     included = [node for node in swarm.nodes.values() if not is_excluded(params, node)]
     rows.append(equal("cluster", "nodes in the swarm", len(params.nodes), len(included)))

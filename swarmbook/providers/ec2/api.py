@@ -10,8 +10,8 @@ import base64
 import contextlib
 import re
 import time
-from collections.abc import Callable, Iterator, Sequence
-from functools import cache
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from functools import cache, partial
 from types import SimpleNamespace
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
@@ -22,8 +22,8 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.translate import foreign
 from swarmbook.net.http import bound
 from swarmbook.providers.ec2.credentials import credentials
-from swarmbook.providers.ec2.types import CLUSTER, Image, Instance, InstanceType, Spec, Subnet
-from swarmbook.ssh.probe import device, line, name, number, understood
+from swarmbook.providers.ec2.types import CLUSTER, Image, Instance, InstanceType, Rule, SecurityGroup, Spec, Subnet
+from swarmbook.ssh.probe import device, line, name, network, number, understood
 
 T = TypeVar("T")
 _PAUSES_S = (0.5, 1.0, 2.0, 4.0, 8.0)
@@ -64,6 +64,16 @@ def installed() -> str:
             next="pip install 'swarmbook[ec2]'",
         ) from None
     return str(libcloud.__version__)
+
+
+def list_price(type: str, region: str) -> float:
+    """Return the hourly on-demand price in US dollars from libcloud's list, or 0 if the type is not listed.
+
+    The EC2 API reports no prices.
+    """
+    from libcloud.pricing import get_size_price
+
+    return float(get_size_price("compute", "ec2_linux", type, region) or 0)
 
 
 class Ec2Api:
@@ -134,12 +144,24 @@ class Ec2Api:
         """Look up an image, or raise ProviderError if the region does not have it."""
         field = self._describe_one(f"the image {id}", "DescribeImages", {"ImageId.1": id}, "imagesSet/item")
         with self._parsing():
-            return Image(
-                name(field("imageId")),
-                line(field("name")),
-                device(field("rootDeviceName")),
-                line(field("architecture")),
-            )
+            return _image(field)
+
+    def images(self, owner: str, pattern: str) -> list[Image]:
+        """List an account's available images whose names match a pattern."""
+        params = {"Owner.1": owner, **_filters({"name": [pattern], "state": ["available"]})}
+        found = self._items(f"the images {pattern}", "DescribeImages", params, "imagesSet/item")
+        with self._parsing():
+            return [_image(partial(_text, each)) for each in found]
+
+    def security_groups(self, filters: Mapping[str, Sequence[str]], *, optional: bool) -> list[SecurityGroup]:
+        """List security groups. The result of an ``optional`` call is empty if the call is not allowed."""
+        action, path = "DescribeSecurityGroups", "securityGroupInfo/item"
+        found = self._items("the security groups", action, _filters(filters), path, optional=optional)
+        with self._parsing():
+            return [
+                SecurityGroup(name(_text(each, "groupId")), line(_text(each, "groupName")), frozenset(_rules(each)))
+                for each in found
+            ]
 
     def kind(self, type: str) -> InstanceType:
         """Look up an instance type, or raise ProviderError if the region does not have it."""
@@ -151,7 +173,7 @@ class Ec2Api:
             architectures = line(field("processorInfo/supportedArchitectures/item")).split()
             return InstanceType(name(field("instanceType")), cpus, memory, nvme, tuple(architectures))
 
-    def subnets(self, ids: Sequence[str]) -> list[Subnet]:
+    def subnets(self, ids: Sequence[str], *, optional: bool = False) -> list[Subnet]:
         """Look up subnets by ID; without IDs, list the default subnets of the region.
 
         The default subnets are optional: the list is empty if the credentials or the service do not allow the call.
@@ -159,11 +181,17 @@ class Ec2Api:
         Raises:
             ProviderError: The region lacks one of the IDs.
         """
-        params = {f"SubnetId.{place}": id for place, id in enumerate(ids, 1)} or _filter("default-for-az", "true")
-        found = self._items("the subnets", "DescribeSubnets", params, "subnetSet/item", optional=not ids)
+        params = {f"SubnetId.{place}": id for place, id in enumerate(ids, 1)} or _filters({"default-for-az": ["true"]})
+        found = self._items("the subnets", "DescribeSubnets", params, "subnetSet/item", optional=optional or not ids)
         with self._parsing():
             return [
-                Subnet(*(name(_text(each, key)) for key in ("subnetId", "availabilityZone", "vpcId"))) for each in found
+                Subnet(
+                    name(_text(each, "subnetId")),
+                    name(_text(each, "availabilityZone")),
+                    name(_text(each, "vpcId")),
+                    network(_text(each, "cidrBlock")),
+                )
+                for each in found
             ]
 
     def zones(self, type: str) -> set[str]:
@@ -171,7 +199,7 @@ class Ec2Api:
 
         The result is empty if the credentials or the service do not allow the call.
         """
-        params = {"LocationType": "availability-zone", **_filter("instance-type", type)}
+        params = {"LocationType": "availability-zone", **_filters({"instance-type": [type]})}
         action, path = "DescribeInstanceTypeOfferings", "instanceTypeOfferingSet/item"
         return {
             _text(each, "location") for each in self._items(f"the zones of {type}", action, params, path, optional=True)
@@ -243,6 +271,44 @@ class Ec2Api:
         """Delete a registered key pair."""
         key = SimpleNamespace(name=label)
         self._call(f"removing the SSH key {label}", lambda ec2: ec2.delete_key_pair(key))
+
+    def create_security_group(self, label: str, description: str, vpc: str) -> None:
+        """Create a security group without inbound rules."""
+        params = {"GroupName": label, "GroupDescription": description, "VpcId": vpc}
+        self._write(f"creating the security group {label}", "CreateSecurityGroup", params, "InvalidGroup.Duplicate")
+
+    def change_rules(self, verb: str, group: str, rules: Collection[Rule]) -> None:
+        """``Authorize`` or ``Revoke`` inbound rules."""
+        for rule in rules:
+            fields = {"IpProtocol": rule.protocol}
+            fields |= {"FromPort": str(rule.first), "ToPort": str(rule.last)} if rule.last else {}
+            fields["IpRanges.1.CidrIp" if rule.is_range else "Groups.1.GroupId"] = rule.source
+            params = {"GroupId": group, **{f"IpPermissions.1.{key}": value for key, value in fields.items()}}
+            done = "InvalidPermission.Duplicate" if verb == "Authorize" else "InvalidPermission.NotFound"
+            self._write(f"changing the rules of {group}", f"{verb}SecurityGroupIngress", params, done)
+
+    def set_security_groups(self, id: str, groups: Sequence[str]) -> None:
+        """Replace an instance's security groups."""
+        params = {"InstanceId": id, **{f"GroupId.{place}": group for place, group in enumerate(groups, 1)}}
+        self._write(f"setting the security groups of {id}", "ModifyInstanceAttribute", params)
+
+    def delete_security_group(self, id: str) -> None:
+        """Delete a security group."""
+        self._write(
+            f"deleting the security group {id}", "DeleteSecurityGroup", {"GroupId": id}, "InvalidGroup.NotFound"
+        )
+
+    def _write(self, what: str, action: str, params: dict[str, str], done: str | None = None) -> None:
+        """Call an action. The error code ``done`` means that an earlier attempt succeeded."""
+
+        def write(ec2: Any) -> None:
+            try:
+                ec2.connection.request(ec2.path, params={"Action": action, **params})
+            except Exception as error:
+                if _code(error) != done:
+                    raise
+
+        self._call(what, write)
 
     def start(self, id: str) -> None:
         """Start a stopped instance."""
@@ -374,8 +440,29 @@ def _path(path: str) -> str:
     return "/".join(f"{{*}}{part}" for part in path.split("/"))
 
 
-def _filter(key: str, value: str) -> dict[str, str]:
-    return {"Filter.1.Name": key, "Filter.1.Value.1": value}
+def _filters(filters: Mapping[str, Sequence[str]]) -> dict[str, str]:
+    params = {}
+    for place, (key, values) in enumerate(filters.items(), 1):
+        params[f"Filter.{place}.Name"] = key
+        params |= {f"Filter.{place}.Value.{index}": value for index, value in enumerate(values, 1)}
+    return params
+
+
+def _image(field: Callable[[str], str]) -> Image:
+    return Image(
+        name(field("imageId")), line(field("name")), device(field("rootDeviceName")), line(field("architecture"))
+    )
+
+
+def _rules(group: Any) -> Iterator[Rule]:
+    for permission in group.findall(_path("ipPermissions/item")):
+        protocol = line(_text(permission, "ipProtocol"))
+        first, last = (
+            number(_text(permission, key)) if protocol in ("tcp", "udp") else 0 for key in ("fromPort", "toPort")
+        )
+        ranges = map(network, _text(permission, "ipRanges/item/cidrIp").split())
+        ids = f"{_text(permission, 'groups/item/groupId')} {_text(permission, 'prefixListIds/item/prefixListId')}"
+        yield from (Rule(protocol, first, last, source) for source in (*ranges, *map(name, ids.split())))
 
 
 def _text(element: Any, field: str) -> str:

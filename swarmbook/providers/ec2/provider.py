@@ -1,8 +1,8 @@
 """The ec2 provider, for Amazon EC2 and compatible services.
 
 An instance belongs to the cluster if it has the cluster's tag and swarmbook ordered it with the cluster's SSH key. The
-order includes the tags, so they are never missing. The provider never creates or changes security groups, networks or
-their rules.
+order includes the tags, so they are never missing. The provider changes no network, and no security group except
+the cluster's own.
 """
 
 from __future__ import annotations
@@ -31,11 +31,14 @@ from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
 from swarmbook.model.health import MachineState
 from swarmbook.model.node import Endpoint, Node
+from swarmbook.model.subnets import Networks, refuse_conflict
 from swarmbook.providers.base import Found, Offer
-from swarmbook.providers.ec2.api import Ec2Api, installed
+from swarmbook.providers.ec2.api import Ec2Api, installed, list_price
 from swarmbook.providers.ec2.credentials import credentials
+from swarmbook.providers.ec2.images import ImageChoice
 from swarmbook.providers.ec2.orders import Orders
-from swarmbook.providers.ec2.types import CLUSTER, Image, Instance, InstanceType, Spec, Subnet
+from swarmbook.providers.ec2.security_groups import ClusterGroup, refuse_closed
+from swarmbook.providers.ec2.types import CLUSTER, Instance, InstanceType, Spec, Subnet
 from swarmbook.providers.readiness import wait_for_host_key, wait_until_running
 from swarmbook.render.progress import Progress
 from swarmbook.ssh.fleet import fan_out
@@ -47,6 +50,7 @@ _HOST_KEYS = re.compile(r"-----BEGIN SSH HOST KEY KEYS-----(.*?)-----END SSH HOS
 #: The client token of swarmbook's orders, or none on a service that does not report tokens. Other tools use other
 #: formats.
 _TOKEN = re.compile("([0-9a-f]{32})?")
+_GROUP_ACTIONS = (Action.SECURITY_GROUP, Action.JOIN_SECURITY_GROUP)
 #: Docker's names for EC2's architectures.
 _ARCHITECTURES = {"x86_64": "amd64", "arm64": "arm64"}
 
@@ -80,11 +84,20 @@ class Ec2Provider:
         self._console_s, self._settle_s = console_s, settle_s
         self._wait_for: Callable[..., Any] = partial(wait_for, first_s=first_s, slowest_s=slowest_s)
         self._kind: Callable[[str], InstanceType] = cache(lambda name: self._api.kind(name))
-        self._image: Callable[[str], Image] = cache(lambda id: self._api.image(id))
 
     @cached_property
     def _api(self) -> Ec2Api:
         return Ec2Api(self._book.params.ec2_region, self._book.params.ec2_endpoint)
+
+    @cached_property
+    def _image_choice(self) -> ImageChoice:
+        params = self._book.params
+        architecture = "arm64" if "arm64" in self._kind(params.ec2_type).architectures else "amd64"
+        return ImageChoice(self._api, params.ec2_image, architecture, self._book.cluster.folder)
+
+    @property
+    def _group(self) -> ClusterGroup:
+        return ClusterGroup(self._api, self._key_name, self._book.params)
 
     @property
     def _orders(self) -> Orders:
@@ -183,7 +196,7 @@ class Ec2Provider:
             UsageError: The instance type cannot run the image.
         """
         params = self._book.params
-        kind, image = self._kind(params.ec2_type), self._image(params.ec2_image)
+        kind, image = self._kind(params.ec2_type), self._image_choice.image
         if kind.architectures and image.architecture and image.architecture not in kind.architectures:
             raise UsageError(
                 f"the instance type {kind.name} cannot run the image {image.id}; nothing was ordered",
@@ -195,7 +208,7 @@ class Ec2Provider:
         return _ARCHITECTURES.get(image.architecture, image.architecture)
 
     def system(self) -> str:
-        return self._image(self._book.params.ec2_image).name
+        return self._image_choice.image.name
 
     @cached_property
     def _subnets(self) -> list[Subnet]:
@@ -227,13 +240,14 @@ class Ec2Provider:
         zones = (
             many(len({subnet.zone for subnet in self._subnets}), "zone") if self._subnets else "not spread over zones"
         )
-        kind, image = self._kind(params.ec2_type), self._image(params.ec2_image)
+        kind, image = self._kind(params.ec2_type), self._image_choice.image
         what = (
             f"{kind.name}: {kind.cpus} cores, {kind.memory_mb} MB, {params.ec2_os_disk} + {params.ec2_docker_disk} GB {params.ec2_disk_type}, "
             f"{image.name or image.id}, {params.ec2_region} ({zones})"
         )
-        # The EC2 API returns no prices. libcloud's price list is outdated and has zeros for paid types.
-        return [Offer(name, what, 0.0, priced=False) for name in names]
+        price = list_price(kind.name, params.ec2_region)
+        what += "; Amazon's list price in USD, without disks, addresses and traffic" if price else ""
+        return [Offer(name, what, price, priced=bool(price)) for name in names]
 
     def machines(self) -> list[Found]:
         self._refuse_foreign_instances()
@@ -268,28 +282,65 @@ class Ec2Provider:
                 changes.append(Change(name, Action.AWAIT_MACHINE, because="ordered before"))
         return changes
 
+    def plan_network(self, changes: Sequence[Change], ports: Sequence[tuple[str, int]]) -> list[Change]:
+        params, ordering = self._book.params, any(change.action is Action.ORDER for change in changes)
+        if ordering and not self._book.cluster.nodes:
+            networks = {subnet.id: Networks((subnet.cidr,)) for subnet in self._known_subnets}
+            for parameter in params.subnets():
+                refuse_conflict(parameter, params.subnets(), networks)
+        if params.ec2_ssh_from:
+            self._vpc()
+            return self._group.plan(self._active_instances())
+        if ordering and ((ids := self._groups()) or self._known_subnets):
+            default = {"group-name": ["default"], "vpc-id": [subnet.vpc for subnet in self._known_subnets]}
+            if groups := self._api.security_groups({"group-id": ids} if ids else default, optional=True):
+                refuse_closed(groups, [subnet.cidr for subnet in self._known_subnets], ports, params)
+        return []
+
+    @cached_property
+    def _known_subnets(self) -> list[Subnet]:
+        """The subnets of new instances, as far as the credentials may read them."""
+        single = self._book.params.ec2_subnet
+        return self._api.subnets([single], optional=True) if single else self._subnets
+
+    def _vpc(self) -> str:
+        """Return the VPC for the cluster's security group."""
+        if not self._known_subnets:
+            raise UsageError(
+                "the VPC for the security group is not known; nothing was ordered",
+                where="ec2_ssh_from",
+                seen="the region has no default subnets, or the credentials may not list the subnets",
+                next="set ec2_subnets, or grant the permission ec2:DescribeSubnets; then run again",
+            )
+        return self._known_subnets[0].vpc
+
+    def _groups(self) -> list[str]:
+        """List the security groups of new instances; empty for the VPC's default group."""
+        own = self._group.find()
+        return [*self._book.params.ec2_security_groups, *([own.id] if own else [])]
+
     # -- ordering ----------------------------------------------------------------------------------------------
 
     def _specs(self, names: Sequence[str], existing: Iterable[Instance]) -> dict[str, Spec]:
         """Describe the new instances, placing each in the zone with the fewest of the cluster's instances."""
         used = Counter(instance.zone for instance in existing)
-        specs = {}
+        specs, groups = {}, self._groups() if names else []
         for name in names:
             subnet = min(self._subnets, key=lambda each: used[each.zone], default=None)
             used.update([subnet.zone] if subnet else [])
-            specs[name] = self._spec(name, subnet.id if subnet else self._book.params.ec2_subnet)
+            specs[name] = self._spec(name, subnet.id if subnet else self._book.params.ec2_subnet, groups)
         return specs
 
-    def _spec(self, name: str, subnet: str) -> Spec:
+    def _spec(self, name: str, subnet: str, groups: Sequence[str]) -> Spec:
         params = self._book.params
         return Spec(
             cluster=self._book.cluster.name,
             node=name,
-            image=self._image(params.ec2_image),
+            image=self._image_choice.image,
             kind=params.ec2_type,
             key=self._key_name,
             subnet=subnet,
-            groups=tuple(params.ec2_security_groups),
+            groups=tuple(groups),
             public=bool(subnet) and params.ec2_ssh_interface == "public",
             disks_gb=(params.ec2_os_disk, params.ec2_docker_disk),
             disk_type=params.ec2_disk_type,
@@ -307,10 +358,14 @@ class Ec2Provider:
 
     def provision(self, changes: Sequence[Change]) -> None:
         existing = self._instances_by_name() if changes else {}
+        if group_changes := [change for change in changes if change.action in _GROUP_ACTIONS]:
+            self._group.apply(group_changes, list(existing.values()), self._vpc(), self._wait_for)
+        changes = [change for change in changes if change.action not in _GROUP_ACTIONS]
         new = [change.host for change in changes if change.action is Action.ORDER and change.host not in existing]
         specs = self._specs(new, existing.values())
         if specs:
             self.architecture()
+            self._image_choice.pin()
             self._register_key()
 
         def apply(change: Change) -> None:
@@ -451,6 +506,8 @@ class Ec2Provider:
     def doomed(self) -> list[str]:
         self._refuse_foreign_instances()
         found = [description for _, description in self.parts([each.node for each in self._active_instances()])]
+        if group := self._group.find():
+            found.append(f"security group {group.name} ({group.id})")
         return found + ([f"SSH key {self._key_name} in the account"] if self._api.has_key(self._key_name) else [])
 
     def parts(self, names: Sequence[str]) -> list[tuple[str, str]]:
@@ -469,6 +526,7 @@ class Ec2Provider:
     def destroy(self) -> list[str]:
         removed = self.doomed()
         self.remove([each.node for each in self._active_instances()])
+        self._group.delete(self._wait_for)
         if self._api.has_key(self._key_name):
             self._api.remove_key(self._key_name)
         return removed

@@ -13,6 +13,7 @@ from swarmbook.ssh.probe import address, line, name, word
 CLUSTER, NODE = "swarmbook-cluster", "swarmbook-node"
 #: Device name of the second disk in an order. For its path inside the instance, see :meth:`Instance.second_disk`.
 SECOND_DISK = "/dev/sdf"
+ALL_PROTOCOLS = "-1"
 
 
 @dataclass(frozen=True)
@@ -46,11 +47,48 @@ class Image:
 
 @dataclass(frozen=True)
 class Subnet:
-    """A subnet, with its availability zone and its VPC."""
+    """A subnet, with its availability zone, its VPC and its address range."""
 
     id: str
     zone: str
     vpc: str
+    cidr: str
+
+
+@dataclass(frozen=True)
+class Rule:
+    """An inbound rule of a security group.
+
+    Args:
+        protocol: ``tcp``, ``udp``, ``icmp``, a protocol number, or ``ALL_PROTOCOLS``.
+        first: The first port; 0 for protocols other than TCP and UDP.
+        source: An IPv4 range, or the ID of a group or of a prefix list.
+    """
+
+    protocol: str
+    first: int
+    last: int
+    source: str
+
+    @property
+    def is_range(self) -> bool:
+        return "/" in self.source
+
+    @property
+    def is_prefix_list(self) -> bool:
+        return self.source.startswith("pl-")
+
+    def covers(self, protocol: str, port: int) -> bool:
+        return self.protocol == ALL_PROTOCOLS or (self.protocol == protocol and self.first <= port <= self.last)
+
+
+@dataclass(frozen=True)
+class SecurityGroup:
+    """A security group with its inbound rules."""
+
+    id: str
+    name: str
+    rules: frozenset[Rule]
 
 
 @dataclass(frozen=True)
@@ -131,6 +169,7 @@ class Instance:
         token: Client token of its order.
         node: Node name, from its tag.
         volume: Volume ID of the second disk, or empty if none is attached yet.
+        groups: Security group IDs.
     """
 
     id: str
@@ -143,6 +182,7 @@ class Instance:
     private_address: str
     volume: str
     zone: str
+    groups: tuple[str, ...]
 
     @classmethod
     def from_libcloud(cls, libcloud_node: Any) -> Instance:
@@ -160,6 +200,7 @@ class Instance:
             private_address=next((address(each) for each in libcloud_node.private_ips), ""),
             volume=name(volumes[SECOND_DISK]) if volumes.get(SECOND_DISK) else "",
             zone=line(extra["availability"] or ""),
+            groups=tuple(name(group["group_id"]) for group in extra["groups"]),
         )
 
     @property

@@ -93,3 +93,8 @@ def test_a_section_is_printed() -> None:
     assert FAILURES["somebody-works-on-it"].title in run(main, ["explain", "lock-held"]).output
     done = run(main, ["explain", "disk-not-emtpy"])
     assert done.exit_code == UsageError.exit_code and "did you mean disk-not-empty?" in done.output
+
+
+def test_the_code_of_an_earlier_release_is_still_explained():
+    done = CliRunner().invoke(main, "swarmbook explain name-differs".split()[1:])  # noqa: SIM905
+    assert done.exit_code == 0 and FAILURES["name-differs"].title in done.output

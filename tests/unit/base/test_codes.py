@@ -26,7 +26,8 @@ def modules(root: Path) -> Iterator[tuple[Path, ast.Module]]:
         yield path, ast.parse(path.read_text())
 
 
-@pytest.mark.parametrize("code", Code)
+# Only the records of earlier releases contain NAME_DIFFERS.
+@pytest.mark.parametrize("code", [code for code in Code if code is not Code.NAME_DIFFERS])
 def test_every_code_is_given_to_an_error(root: Path, code: Code) -> None:
     classes = [
         value for value in vars(errors).values() if isinstance(value, type) and issubclass(value, SwarmbookError)

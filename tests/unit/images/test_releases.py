@@ -18,6 +18,7 @@ from types import SimpleNamespace
 import pytest
 
 from swarmbook.images import releases
+from swarmbook.images.pins import download_notice, pin, recipe_of
 from swarmbook.images.releases import DEFAULT, build_of, reachable
 from swarmbook.params import Params
 
@@ -80,7 +81,7 @@ def site(tmp_path: Path, signers: tuple[Signer, Signer]) -> Path:
     archive = release / f"consul_{VERSION}_linux_{architecture}.zip"
     with zipfile.ZipFile(archive, "w") as made:
         made.writestr("consul", BINARY)
-        made.writestr("LICENSE.txt", "")
+        made.writestr("LICENSE.txt", "the licence")
     digest = hashlib.sha256(archive.read_bytes()).hexdigest()
     (release / SUMS).write_text(f"{'0' * 64}  consul_{VERSION}_darwin_amd64.zip\n{digest}  {archive.name}\n")
     sign(signers[0], release)
@@ -176,6 +177,7 @@ def test_the_key_comes_from_the_second_source_if_the_first_fails(
     (site / "stranger").write_text(signers[1].gpg("--armor", "--export"))
     refused(install(keys=(first, "stranger")), tmp_path, f"/{first} ", signers[1].fingerprint)
     done = install(keys=(first, "key"))
+    assert (tmp_path / "bin" / "LICENSE.txt").read_text() == "the licence"
     assert done.returncode == 0, done.stderr
     assert (tmp_path / "bin" / "consul").read_bytes() == BINARY
 
@@ -203,6 +205,14 @@ def test_which_consul_is_built(
     expected = ("Dockerfile", {"CONSUL_VERSION": release}) if release else ("Dockerfile.package", {})
     assert build_of("consul", source, version) == expected
     assert build_of("galera", "", "") == ("Dockerfile", {})
+
+
+def test_the_licence_is_shown_until_the_cluster_has_its_image(tmp_path):
+    assert download_notice(tmp_path, Params(consul_source="debian")) == ""
+    assert f"consul/blob/v{DEFAULT}/LICENSE" in download_notice(tmp_path, Params())
+    pin(tmp_path, {"consul": f"{recipe_of(Params(), 'consul').tag}-0123456789ab"})
+    assert download_notice(tmp_path, Params()) == ""
+    assert "v2.1.0" in download_notice(tmp_path, Params(consul_version="2.1.0"))
 
 
 def test_the_parameter_names_the_default_version() -> None:
@@ -258,6 +268,8 @@ def publish(folder: Path, signer: Signer) -> Path:
     (tree / "DEBIAN").chmod(0o755)
     (tree / "DEBIAN" / "control").write_text(control)
     (tree / "usr" / "bin" / "consul").write_bytes(BINARY)
+    (tree / "usr/share/doc/consul").mkdir(parents=True)
+    (tree / "usr/share/doc/consul/copyright").write_text("the licence")
     subprocess.run(["dpkg-deb", "--build", str(tree), str(package)], check=True, capture_output=True)
     content = package.read_bytes()
     index = f"{control}Filename: {package.name}\nSize: {len(content)}\nSHA256: {hashlib.sha256(content).hexdigest()}\n"
@@ -291,6 +303,7 @@ def test_the_package_comes_from_the_archive_once_it_has_left_the_mirror(
     if archive == "signed":
         assert (done.returncode, done.stdout) == (0, "1.8.7\n"), done.stderr
         assert (tmp_path / "consul").read_bytes() == BINARY
+        assert (tmp_path / "LICENSE.txt").read_text() == "the licence"
     else:
         assert done.returncode == 1 and "set consul_source: hashicorp" in done.stderr
         assert not (tmp_path / "consul").exists()

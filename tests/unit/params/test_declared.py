@@ -27,6 +27,8 @@ EXCUSED = {
     "source_of": {"mariadb_binlog_days", "mariadb_port", "with_endpoint"},
     "found_on": {"mariadb_port"},
 }
+#: This function creates a book with parameters of its own.
+OWN_PARAMETERS = "swarmbook.components.consul.self_test.ensure_tested"
 
 #: For each name of a module: its definition, or the full name of what was imported under it.
 Scope = Mapping[str, ast.AST | str]
@@ -53,6 +55,8 @@ def module(name: str) -> Scope:
 def reads(code: ast.AST | str | None, scope: Scope, seen: set[ast.AST | str]) -> Iterator[str]:
     """Yield what this code, and all that it names, takes from something called ``params``."""
     if code is None or code in seen:
+        return
+    if code == OWN_PARAMETERS:
         return
     seen.add(code)
     if isinstance(code, str):

@@ -103,7 +103,7 @@ MISTAKES = {
     "half a user": ("mariadb_user: ''", 1, "must be set together", "set both"),
     "a size": ("mariadb_buffer_pool: lots", 1, "mariadb_buffer_pool", "innodb_buffer_pool_size"),
     "rented machines without a domain": ("provider: softlayer", 1, "requires a domain for its instances", "example.com"),
-    "EC2 without an image": ("provider: ec2", 1, "requires an image ID", "wiki.debian.org"),
+    "EC2 without an image": ("provider: ec2", 1, "ec2_image", "debian-13"),
     "EC2's groups without their network": (
         "provider: ec2\nec2_image: ami-0123456789abcdef0\nec2_security_groups: [sg-0123456789abcdef0]", 3, "security groups require a subnet", "describe-subnets",
     ),

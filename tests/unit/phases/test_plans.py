@@ -38,6 +38,7 @@ from swarmbook.docker.types import SwarmNode
 from swarmbook.model.change import Change
 from swarmbook.model.health import EngineBefore, Role, SwarmState
 from swarmbook.model.node import Endpoint, Node
+from swarmbook.model.subnets import Networks
 from swarmbook.params import Params
 from swarmbook.phases import destroy, endpoint, galera, monitoring
 from swarmbook.phases.consul import step as consul
@@ -330,8 +331,9 @@ def test_overlay(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         observed = dict(case["observed"])
         there = overlay.Network(params.overlay_network, **observed.pop("network")) if "network" in observed else None
-        seen = overlay.Overlay(**observed, network=there)
-        return partial(overlay.create.plan, overlay.desired_network(params, seen), seen)
+        routes = {name: Networks(remote=tuple(found)) for name, found in observed.pop("routes").items()}
+        seen = overlay.Overlay(routes, **observed, network=there)
+        return lambda: overlay.create.plan(overlay.desired_network(params, seen), seen)
 
     check(file, "06", prepare)
 

@@ -34,7 +34,7 @@ from swarmbook.model.plan import read_plan
 from swarmbook.params.reading import mistakes_in
 from swarmbook.phases.planner import make_plan
 from swarmbook.providers import costs_money
-from swarmbook.providers.ec2.api import Ec2Api
+from swarmbook.providers.ec2.api import Ec2Api, list_price
 from swarmbook.providers.ec2.credentials import credentials
 from swarmbook.providers.ec2.provider import Ec2Provider
 from swarmbook.render.changes import plan_text
@@ -247,10 +247,10 @@ def test_credentials_that_cannot_list_subnets_still_order(account: Account, monk
     def refuse(*_: Any, **__: Any) -> None:
         raise ServiceException("UnauthorizedOperation", "You are not authorized to perform this operation.")
 
-    assert account.provider().offers(["n1"])[0].what.endswith("(3 zones)")
+    assert "(3 zones)" in account.provider().offers(["n1"])[0].what
     monkeypatch.setattr("moto.ec2.responses.subnets.Subnets.describe_subnets", refuse)
     monkeypatch.setattr(EC2Backend, "describe_instance_type_offerings", refuse)
-    assert account.provider().offers(["n1"])[0].what.endswith("(not spread over zones)")
+    assert "(not spread over zones)" in account.provider().offers(["n1"])[0].what
     assert len(grow(account, "n1")) == 1
 
 
@@ -376,7 +376,7 @@ def test_a_copy_of_a_node_and_an_attached_volume_are_never_removed(account: Acco
 def test_two_instances_of_one_name(account: Account) -> None:
     provider = account.provider()
     provider.provision(ORDER)
-    provider._api.order(provider._spec("n1", ""), "0" * 32)
+    provider._api.order(provider._spec("n1", "", []), "0" * 32)
     with raises(Code.INSTANCE_TWICE):
         provider.machines()
     assert len(provider.doomed()) == 3 and len(provider.destroy()) == 3 and provider.doomed() == []
@@ -479,25 +479,29 @@ def test_an_instance_without_a_public_address(account: Account) -> None:
         provider.wait(["n1"])
 
 
-def test_no_price_is_made_up(account: Account) -> None:
+def test_the_price_is_the_list_price_or_unknown(account: Account) -> None:
+    assert list_price("t3.medium", "xx-1") == 0
     (offer,) = account.provider().offers(["n1"])
-    assert offer.price == "price not known" and costs_money(account.params())
+    assert offer.price == "0.048 an hour" and costs_money(account.params())
     assert offer.what.startswith("t3.medium: 2 cores, 4096 MB, 20 + 100 GB gp3, ubuntu/")
 
 
 def test_order_is_asked_for_without_a_price(
-    account: Account, home: Path, root: Path, capsys: pytest.CaptureFixture[str]
+    account: Account, home: Path, root: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (home / "notebooks").symlink_to(root / "notebooks")
     cluster = Cluster("one", home)
-    plan = make_plan(account.params(), ["01"], cluster)
+    monkeypatch.setattr("swarmbook.providers.ec2.provider.list_price", lambda *_: 0.0)
+    params = account.params(ec2_ssh_from=["203.0.113.7/32"])
+    plan = make_plan(params, ["01"], cluster)
     text = plan_text(plan)
+    assert "203.0.113.7/32" in text
     assert text.count("not known") == 1 + 3 + 2 and "0.000" not in text, "of the order, of each machine, and of all"
     assert len(plan.words()["ORDER"]) == 3
     plan.save(home / "plan.json")
     assert read_plan(home / "plan.json") == plan
     with pytest.raises(ConfirmationMissing):
-        Session(account.params(), ["01"], "run").approved(cluster)
+        Session(params, ["01"], "run").approved(cluster)
     assert "3 machines, price not known" in capsys.readouterr().out
     assert account.instances() == [] and not cluster.folder.exists()
 

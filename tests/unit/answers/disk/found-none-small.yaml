@@ -5,3 +5,4 @@ answer: "kernel\n btrfs\n xfs\n dm\n thin\ndisks\n {\n  \"blockdevices\": [\n   
 gives:
   device: ''
   others: ['/dev/sda (20 GiB, system disk)', '/dev/sdb (1 GiB, empty, below 4 GiB)']
+  dispensable: true

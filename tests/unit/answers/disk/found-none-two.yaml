@@ -5,3 +5,4 @@ answer: "kernel\n btrfs\n xfs\n dm\n thin\ndisks\n {\n  \"blockdevices\": [\n   
 gives:
   device: ''
   others: ['/dev/sda (20 GiB, system disk)', '/dev/sdb (10 GiB, empty)', '/dev/sdc (10 GiB, empty)']
+  dispensable: false

@@ -50,6 +50,7 @@ def book(cluster: Cluster) -> Book:
 @pytest.fixture(autouse=True)
 def _native_nodes(monkeypatch):
     monkeypatch.setattr(refresh, "architecture_to_emulate", lambda *_: "")
+    monkeypatch.setattr(refresh, "ensure_tested", lambda *_: None)
 
 
 @pytest.fixture

@@ -11,6 +11,7 @@ from swarmbook.base.codes import Code
 from swarmbook.components.firewall.ports import Port, Users, wanted_ports
 from swarmbook.model.checks import Check
 from swarmbook.model.node import Endpoint, Node
+from swarmbook.model.subnets import Networks
 from swarmbook.params import Params
 from swarmbook.phases.provision.link_results import LinkResults
 from swarmbook.phases.provision.preflight_checks import preflight_checks
@@ -25,10 +26,7 @@ NODES = [
 FINE = Facts(
     release={"ID": "debian", "VERSION_ID": "13", "PRETTY_NAME": "Debian 13"}, init="systemd", free=2**40, kernel=frozenset({"overlay", "VXLAN", "IPVS"}),
 )  # fmt: skip
-SEEN = {
-    node.name: replace(FINE, hostname=node.name, machine=f"m{node.name}", addresses={node.private_address: "eth0"})
-    for node in NODES
-}
+SEEN = {node.name: replace(FINE, hostname=node.name, addresses={node.private_address: "eth0"}) for node in NODES}
 PARAMS = Params(nodes=["s1", "s2"], swarm_managers=1)
 ALL = sum(Users.NODES in port.users for port in wanted_ports(PARAMS.view("01")))
 HEARD = {
@@ -73,14 +71,21 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
     "no nftables for IPv4": ({"netfilter": frozenset({"iptables-nft"})}, "packet filtering", "iptables-legacy"),
     "a node of another cluster": ({"owner": "shop"}, "cluster on this host", "shop"),
     "a full disk": ({"free": 2**29}, "free disk", "0.5 GiB; free some disk space"),
-    "another name": ({"hostname": "db-a.example.com"}, "hostname", "nodes: [db-a, s2]"),
-    "a clone": ({"machine": "ms2"}, "a machine of its own", "the same as s2"),
+    "an interface in the overlay": (
+        {"networks": Networks(("10.200.0.0/22",))},
+        "overlay_subnet",
+        "set overlay_subnet: 10.200.4.0/24",
+    ),
+    "a name server in the pool": (
+        {"networks": Networks(remote=("10.201.7.53",))},
+        "swarm_address_pool",
+        "set swarm_address_pool: 10.202.0.0/16",
+    ),
     "another address": (
         {"addresses": {"192.168.1.5": "eth0"}},
         "address among the nodes",
         "private_addresses: [s1=ADDRESS]",
     ),
-    "a wrong name": ({"names": {"s2": "10.9.9.9"}}, "names of the others", "s2 resolves to 10.9.9.9"),
     "a clock ahead": ({"clock": (7.5, 0.1)}, "clock", "7.5 s ahead of s2; run timedatectl"),
     "a clock behind": ({"clock": (-7.5, 0.1)}, "clock", "7.5 s behind s2"),
     "a port on all addresses": (
@@ -118,6 +123,11 @@ FINE_CASES: dict[str, dict[str, Any]] = {
     "Debian 12 with a newer engine": {"release": {"ID": "debian", "VERSION_ID": "12"}, "engine": "28.5.2"},
     "no inet tables, and no firewall": {"netfilter": frozenset({"nftables"})},
     "a hostname in capitals, with a domain": {"hostname": "S1.Example.COM"},
+    "EC2's hostname": {"hostname": "ip-172-31-1-5"},
+    "another node's name as its hostname": {"hostname": "s2"},
+    "a node's name that belongs to another host": {"names": {"s2": "10.9.9.9"}},
+    "a route for the company's network": {"networks": Networks(("10.0.0.0/24",), ("10.0.0.0/8",))},
+    "a conflict in a cluster that exists": {"ours": True, "networks": Networks(remote=("10.200.0.53",))},
     "systemd-resolved": {"listeners": (Listener("udp", "127.0.0.53", 53, "systemd-resolve"),)},
     "another address of the node": {"listeners": (Listener("tcp", "10.8.0.1", 2377, "vpn"),)},
     "a clock that could not be read better": {"clock": (2.6, 1.0)},
@@ -237,6 +247,7 @@ def test_an_answer_is_read() -> None:
     )
     assert facts.listeners[2] == Listener("udp", "0.0.0.0", 4789, "") and facts.release["ID"] == "ubuntu"
     assert facts.admits == {"10.0.0.1", "10.0.0.2"} and facts.unanswered == ("s3",)
+    assert facts.networks == Networks(("10.0.0.0/24",), ("10.0.0.0/8", "10.0.0.254", "10.0.80.11"))
     assert facts.packages == "unattended-upgr (process 431)"
     assert (facts.netfilter, facts.architecture, facts.host_firewall) == ({"nftables"}, "arm64", "ufw")
 
@@ -247,8 +258,6 @@ init
  systemd
 hostname
  s1
-machine
- 0123456789abcdef
 boot
  5c5e9f4e-0d0b-4b5c-9b0e-3f1d2c4b5a69
 free
@@ -283,6 +292,11 @@ admits
 names
  s2 10.0.0.2
  s3 -
+routes
+ [{"dst":"10.0.0.0/24","protocol":"kernel"},{"dst":"10.0.0.0/8","gateway":"10.0.0.254"}]
+resolver
+ nameserver 10.0.80.11
+ nameserver ::1
 users
  431 unattended-upgr
 os
@@ -321,6 +335,17 @@ def test_ports_that_ufw_closes_pass_only_if_swarmbook_will_open_them(firewall, p
     heard = {**HEARD, "s2": replace(HEARD["s2"], closed={"s1": (Port("tcp", 2377, "swarm"),)})}
     checks = rows(heard, PARAMS.model_copy(update={"firewall": firewall}), host_firewall="ufw")
     assert all(check.ok for check in checks) is passes
+
+
+def test_a_shared_host_key_is_refused():
+    clones = [replace(node, host_key="ssh-ed25519 K") for node in NODES]
+    failed = {check.name for check in preflight_checks(PARAMS.view("01"), clones, SEEN, HEARD) if not check.ok}
+    assert failed == {"a machine of its own"}
+
+
+def test_clients_inside_the_overlay_are_a_conflict():
+    checks = rows(params=PARAMS.model_copy(update={"mariadb_clients": ["10.200.0.128/25"]}))
+    assert {(check.name, check.code) for check in checks if not check.ok} == {("overlay_subnet", Code.SUBNET_TAKEN)}
 
 
 def test_one_node_alone() -> None:

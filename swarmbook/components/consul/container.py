@@ -1,0 +1,85 @@
+"""A temporary Consul container, reached through ``docker exec`` so that its engine may be remote."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+import requests
+from requests.adapters import BaseAdapter
+
+from swarmbook.base.errors import WorldError
+from swarmbook.base.secrets import Secret
+from swarmbook.components.consul.api import ConsulApi
+from swarmbook.components.consul.config import FOLDER
+from swarmbook.docker.api import Engine
+from swarmbook.docker.archive import tar_of
+from swarmbook.docker.containers import Containers, ContainerSpec, Privileges
+from swarmbook.model.node import Endpoint
+
+#: The container removes itself after this many seconds, in case this process is killed.
+_LIFETIME_S = 1800
+_SEND = (
+    'printf %s "$1" | timeout 30 openssl s_client -quiet -verify_quiet -connect "$2" -CAfile "$3" '
+    '-verify_return_error -verify_hostname "$4" 2> /dev/null'
+)
+
+
+class ConsulContainer(BaseAdapter):
+    """A container with an agent's files. It is also the transport adapter for that agent's API.
+
+    Attributes:
+        last_request: The most recent command or API request.
+    """
+
+    def __init__(self, engine: Engine, image: str, files: Mapping[str, str | bytes], node: str) -> None:
+        super().__init__()
+        self._containers, self._node = Containers(engine), node
+        self.last_request = ""
+        self._id = self._containers.create(
+            ContainerSpec(image, {}, {}, Privileges(), entrypoint=["sleep", str(_LIFETIME_S)], auto_remove=True)
+        )
+        self._containers.put(self._id, "/", tar_of(files))
+        self._containers.start(self._id)
+
+    def run(self, script: str) -> str:
+        """Run a shell script and return its output. Raise WorldError if the script fails."""
+        self.last_request = script
+        result = self._containers.run(self._id, ["sh", "-c", script])
+        if not result.ok:
+            raise WorldError(f"exit code {result.exit}", seen=result.output.strip()[-1000:])
+        return result.output
+
+    def start(self, command: str) -> None:
+        """Start a server in the background."""
+        self.run(f"(log=$(mktemp); {command} > $log 2>&1; tail -n 5 $log >> /tmp/exited) > /dev/null 2>&1 &")
+
+    def require_running(self) -> None:
+        """Raise WorldError with the end of its log if a server has exited."""
+        self.run("! cat /tmp/exited 2> /dev/null # consul agent")
+
+    def api(self, port: int, ca: Path, token: Secret) -> ConsulApi:
+        """Return a client for the agent's HTTPS API."""
+        return ConsulApi(self._node, Endpoint("127.0.0.1", port), ca, token, adapter=self)
+
+    def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
+        self.last_request = f"{request.method} {request.path_url}"
+        # HTTP/1.0 rules out chunked responses, and closes the connection after one response.
+        headers = {**request.headers, "Host": self._node, "Accept-Encoding": "identity", "Connection": "close"}
+        body = request.body.decode() if isinstance(request.body, bytes) else str(request.body or "")
+        lines = [f"{self.last_request} HTTP/1.0", *(f"{name}: {value}" for name, value in headers.items()), "", body]
+        arguments = ["\r\n".join(lines), urlsplit(str(request.url)).netloc, f"{FOLDER}/ca.pem", self._node]
+        output = self._containers.run(self._id, ["sh", "-c", _SEND, "sh", *arguments]).output
+        if not output.startswith("HTTP/"):
+            raise requests.ConnectionError("no HTTP response")
+        response = requests.Response()
+        response.status_code, response.encoding = int(output.split()[1]), "utf-8"
+        response.raw = io.BytesIO(output.partition("\r\n\r\n")[2].encode())
+        return response
+
+    def close(self) -> None:
+        """Remove the container."""
+        self._containers.remove(self._id)

@@ -1,0 +1,75 @@
+"""Find conflicts between the cluster's subnets and the networks that the nodes use. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from ipaddress import IPv4Network
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError
+
+#: Where to look for a free subnet. Docker takes its bridges from the rest of 172.16.0.0/12 and from 192.168.0.0/16.
+_CANDIDATES = ("10.200.0.0/13", "172.16.0.0/16", "198.18.0.0/15", "100.64.0.0/10")
+_PARAMETERS = ("overlay_subnet", "swarm_address_pool")
+
+
+@dataclass(frozen=True)
+class Networks:
+    """The IPv4 networks that a node uses.
+
+    Args:
+        attached: The networks of its own interfaces.
+        remote: Its other destinations: routed networks, gateways and name servers.
+    """
+
+    attached: tuple[str, ...] = ()
+    remote: tuple[str, ...] = ()
+
+    def conflict(self, subnet: str) -> str:
+        """Return a network that a container in ``subnet`` could not reach; empty if there is none.
+
+        A route that merely covers the subnet, such as 10.0.0.0/8, does not show that any host uses the subnet.
+
+        Example:
+            >>> networks = Networks(attached=("10.9.0.0/24",), remote=("10.0.0.0/8", "10.7.0.53"))
+            >>> [networks.conflict(subnet) for subnet in ("10.200.0.0/24", "10.9.0.128/25", "10.7.0.0/24")]
+            ['', '10.9.0.0/24', '10.7.0.53']
+        """
+        own = IPv4Network(subnet)
+        overlapping = (each for each in self.attached if IPv4Network(each, strict=False).overlaps(own))
+        contained = (each for each in self.remote if IPv4Network(each, strict=False).subnet_of(own))
+        return next(overlapping, "") or next(contained, "")
+
+
+def subnet_advice(parameter: str, subnets: Mapping[str, str], networks: Iterable[Networks]) -> str:
+    """Suggest a free subnet of the same size for a parameter.
+
+    Args:
+        parameter: ``overlay_subnet`` or ``swarm_address_pool``.
+        subnets: The values of both parameters.
+        networks: The networks of all nodes.
+    """
+    used = [*networks, Networks(tuple(subnets.values()))]
+    # The overlay subnet's suggestion comes first, so that both suggestions can be followed together.
+    for name in _PARAMETERS[: _PARAMETERS.index(parameter) + 1]:
+        size = IPv4Network(subnets[name]).prefixlen
+        ranges = (each for each in map(IPv4Network, _CANDIDATES) if each.prefixlen <= size)
+        candidates = (str(subnet) for each in ranges for subnet in each.subnets(new_prefix=size))
+        free = next((subnet for subnet in candidates if not any(each.conflict(subnet) for each in used)), "")
+        used.append(Networks((free,) if free else ()))
+    return f"set {parameter}: {free}" if free else f"set {parameter} to a range that no node uses"
+
+
+def refuse_conflict(parameter: str, subnets: Mapping[str, str], networks: Mapping[str, Networks]) -> None:
+    """Raise a UsageError that names a free subnet if a parameter conflicts with the networks of a node."""
+    for name, each in networks.items():
+        if conflict := each.conflict(subnets[parameter]):
+            raise UsageError(
+                f"{parameter} conflicts with a network that {name} uses",
+                where=name,
+                wanted="networks that do not overlap",
+                seen=f"{parameter} {subnets[parameter]}, and {name} uses {conflict}",
+                next=subnet_advice(parameter, subnets, networks.values()),
+                code=Code.SUBNET_TAKEN,
+            )

@@ -1,0 +1,57 @@
+"""Remember the machines that were ordered since the last complete run, so that a failed run can state their cost."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Mapping
+
+from swarmbook.base.files import write_atomic
+from swarmbook.state.cluster import Cluster
+
+_FILE = "ordered.json"
+_HOURS_PER_MONTH = 730
+
+
+def _read(cluster: Cluster) -> dict[str, tuple[float, float]]:
+    try:
+        return {
+            name: (hourly, monthly)
+            for name, (hourly, monthly) in json.loads((cluster.folder / _FILE).read_bytes()).items()
+        }
+    except (OSError, ValueError, TypeError, AttributeError):  # the notice must not hide the run's own error
+        return {}
+
+
+def record_orders(cluster: Cluster, prices: Mapping[str, tuple[float, float]], existing: Collection[str]) -> None:
+    """Add hourly and monthly prices by node, and drop the nodes that are not in ``existing``. Zero means unknown."""
+    orders = {name: price for name, price in {**_read(cluster), **prices}.items() if name in existing}
+    write_atomic(cluster.folder / _FILE, json.dumps(orders) + "\n")
+
+
+def forget_orders(cluster: Cluster) -> None:
+    """Forget the orders, because their machines are in use."""
+    (cluster.folder / _FILE).unlink(missing_ok=True)
+
+
+def billing_notice(cluster: Cluster) -> str:
+    """Describe the cost of the recorded orders and how to end it; empty if there are none."""
+    orders = _read(cluster)
+    if not orders:
+        return ""
+    hourly, monthly = (sum(column) for column in zip(*orders.values()))
+    if monthly:
+        cost = f"{monthly:.2f} a month ({monthly / _HOURS_PER_MONTH:.3f} an hour)"
+    else:
+        cost = f"{hourly:.3f} an hour" if hourly else "by the hour, at a price that swarmbook cannot look up"
+    inventory = {node.name for node in cluster.nodes}
+    # `cancel` would also delete the nodes that were there before.
+    if inventory <= orders.keys():
+        end = "swarmbook cancel PARAMS"
+    elif orders.keys() <= inventory:
+        end = "remove them from `nodes`, then: swarmbook scale PARAMS"
+    else:
+        end = "aws ec2 terminate-instances --instance-ids ID, or: slcli vs cancel ID"
+    return (
+        f"billing: the machines ordered for {', '.join(orders)} are billed {cost}.\n"
+        f"  The next run continues with them. To delete them and end the charges: {end}"
+    )

@@ -1,0 +1,121 @@
+"""An image that would not work fails its self-test on the control host, before anything is ordered."""
+
+import io
+import secrets
+from pathlib import Path
+
+import pytest
+
+from swarmbook.base.errors import WorldError
+from swarmbook.components.consul.self_test import ensure_tested
+from swarmbook.docker.archive import tar_of
+from swarmbook.docker.host_engine import ensure_engine
+from swarmbook.images import Recipe, ensure_image
+from swarmbook.images.labels import CONSUL_VERSION, RECIPE
+from swarmbook.params import Params
+
+BASE = Params().lab_base_image
+WRAPPER = Path(__file__).with_name("consul_wrapper.py")
+
+
+@pytest.fixture
+def release(docker_engine):
+    """Return a function that builds a "release" of Consul: the real one, with one text replaced in one reply."""
+    engine, built = ensure_engine(), []
+    real, _ = ensure_image(engine, Recipe("consul", BASE, "debian"))
+
+    def build(path, old, new, *, wrapped=True):
+        version = f"2.{50 + secrets.randbelow(50)}.{secrets.randbelow(100)}"
+        recipe = Recipe("consul", BASE, "hashicorp", version)
+        wrapper = f"""RUN apt-get update && apt-get install -y --no-install-recommends python3
+            COPY wrapper /usr/local/bin/wrapper
+            RUN mv /usr/local/bin/consul /usr/local/bin/consul.real && install /usr/local/bin/wrapper /usr/local/bin/consul
+            ENV REPLY_PATH='{path}' REPLY_OLD='{old}' REPLY_NEW='{new}'"""
+        dockerfile = f"FROM {real}\n{wrapper if wrapped else ''}\nRUN echo {version} > /version"
+        context = io.BytesIO(tar_of({"Dockerfile": dockerfile, "wrapper": WRAPPER.read_text()}))
+        labels = {RECIPE: recipe.hash, CONSUL_VERSION: version}
+        image, _ = docker_engine.images.build(fileobj=context, custom_context=True, labels=labels, rm=True)
+        built.append(image.id)
+        tag = f"{recipe.tag}-{engine.image_content(image.id)[:12]}"
+        image.tag(*tag.rsplit(":", 1))
+        return version, tag
+
+    yield build
+    for image in built:
+        docker_engine.api.remove_image(image, force=True, noprune=True)
+
+
+def test_a_changed_reply_stops_the_run_before_anything_is_ordered(release, make_lab):
+    version, _ = release("/v1/catalog/service/galera", "ServiceAddress", "Service_Address")
+    lab = make_lab(
+        ["n1"],
+        provider="softlayer",
+        sl_endpoint="rehearsal",
+        sl_domain="example.com",
+        swarm_managers=1,
+        consul_source="hashicorp",
+        consul_version=version,
+    )
+    done = lab.book("run", "--yes").refused(
+        3, "GET /v1/catalog/service/galera", "consul_source: debian", "swarmbook explain image-self-test-failed"
+    )
+    assert f"consul/blob/v{version}/LICENSE" in done.err and "swarmbook cancel" not in done.err
+    assert not lab.leftovers() and not (lab.home / "rehearsal" / "account.json").exists()
+
+
+@pytest.mark.long
+def test_unchanged_replies_pass_and_the_result_is_cached(release, docker_engine, monkeypatch):
+    _, tag = release("/nothing", "a", "b")
+    ensure_tested(ensure_engine(), tag, 120)
+    monkeypatch.delattr("swarmbook.components.consul.self_test.ConsulContainer")
+    ensure_tested(ensure_engine(), tag, 120)
+    assert docker_engine.api.containers(all=True, filters={"ancestor": tag}) == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("path", "old", "new"),
+    [
+        ("/v1/acl/bootstrap", "SecretID", "Secret"),
+        ("/v1/agent/self", "DNSAddrs", "DNSAddresses"),
+        ("/v1/health/service/galera", "passing", "healthy"),
+        ("/v1/operator/keyring", "Keys", "KeyRing"),
+    ],
+)
+def test_the_failed_request_is_named(release, path, old, new):
+    _, tag = release(path, old, new)
+    with pytest.raises(WorldError) as caught:
+        ensure_tested(ensure_engine(), tag, 120)
+    assert caught.value.code.value == "image-self-test-failed" and path in caught.value.where
+
+
+@pytest.mark.long
+def test_a_rejected_configuration_is_named(release):
+    """Consul 1.8.7 does not know the settings that swarmbook writes for version 2."""
+    _, tag = release("", "", "", wrapped=False)
+    with pytest.raises(WorldError) as caught:
+        ensure_tested(ensure_engine(), tag, 120)
+    assert caught.value.where.startswith("consul validate") and "tls" in caught.value.seen
+
+
+def test_the_consul_image_has_its_licence(docker_engine):
+    tag, _ = ensure_image(ensure_engine(), Recipe("consul", BASE, "debian"))
+    command = ["cat", "/usr/share/licenses/consul/LICENSE.txt"]
+    assert b"MPL-2.0" in docker_engine.containers.run(tag, entrypoint=command, remove=True)
+
+
+@pytest.mark.parametrize(
+    ("damage", "named"),
+    [
+        ("true", ""),
+        ("rm /usr/lib/mysql/plugin/prefer_innodb.so", "prefer_innodb"),
+        ("sed -i s/MyISAM/MyOTHR/ /usr/lib/mysql/plugin/prefer_innodb.so", "ENGINE=MyISAM created MyISAM"),
+        ("sed -i /GALERA_STAY_S/d /usr/bin/wsrep_sst_mariabackup", "GALERA_STAY_S"),
+    ],
+    ids=["intact", "missing plugin", "ineffective plugin", "missing patch"],
+)
+def test_the_mariadb_self_test_finds_damage(docker_engine, damage, named):
+    tag, _ = ensure_image(ensure_engine(), Recipe("galera", BASE))
+    script = f"{damage} && bash /usr/share/swarmbook/self-test 2>&1 | tail -n 1; echo ${{PIPESTATUS[0]}}"
+    *message, status = docker_engine.containers.run(tag, entrypoint=["bash", "-c", script], remove=True).splitlines()
+    assert int(status) == bool(named) and named.encode() in b"".join(message)

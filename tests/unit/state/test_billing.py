@@ -1,0 +1,36 @@
+"""A failed run states what its machines cost, and never suggests `cancel` for machines that it did not order."""
+
+import pytest
+
+from swarmbook.state.billing import billing_notice, forget_orders, record_orders
+from swarmbook.state.cluster import Cluster
+
+NODES = ["sw1", "sw2"]
+
+
+@pytest.mark.parametrize(
+    ("prices", "inventory", "parts"),
+    [
+        ({"sw1": (0.09, 0), "sw2": (0.09, 0)}, [], ["0.180", "swarmbook cancel"]),
+        ({"sw1": (0, 73), "sw2": (0, 73)}, NODES, ["146.00", "0.200", "swarmbook cancel"]),
+        ({"sw2": (0.09, 0)}, NODES, ["0.090", "swarmbook scale"]),
+        ({"sw2": (0.09, 0)}, ["sw1"], ["0.090", "terminate-instances"]),
+        ({"sw1": (0.09, 0)}, [], ["0.090", "swarmbook cancel"]),
+    ],
+)
+def test_the_notice_has_the_cost_and_the_command(tmp_path, node, prices, inventory, parts):
+    cluster = Cluster("lab", tmp_path)
+    cluster.save_nodes([node(name) for name in inventory], "ec2")
+    record_orders(cluster, prices, NODES)
+    notice = billing_notice(cluster)
+    assert all(part in notice for part in parts)
+    assert ("swarmbook cancel" in notice) == ("swarmbook cancel" in parts)
+    forget_orders(cluster)
+    assert billing_notice(cluster) == ""
+
+
+def test_refused_orders_are_not_reported(tmp_path):
+    cluster = Cluster("lab", tmp_path)
+    record_orders(cluster, {"sw1": (0.09, 0), "sw2": (0.09, 0)}, NODES)
+    record_orders(cluster, {}, [])
+    assert billing_notice(cluster) == ""
