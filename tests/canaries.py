@@ -1,4 +1,4 @@
-"""Values that must not show, and a search for them in every clothes they may come in; shared by all tests that search."""
+"""Search for secret test values in all the encodings in which they could leak."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pathlib import Path
 
 
 def clothes(value: str) -> list[str]:
-    """A value as it is, and in hex, base64 (at each of three places), URL-, HTML- and JSON-escaped once and twice."""
+    """Return a value as is, in hex, in base64 at three alignments, and escaped for URLs, HTML and JSON (twice)."""
     data = value.encode()
     found = [
         value,
@@ -28,13 +28,13 @@ def clothes(value: str) -> list[str]:
 
 
 def search(canaries: Iterable[str], places: Mapping[str, bytes]) -> set[tuple[str, str]]:
-    """Which canaries stand in which places, by their bytes."""
+    """Return a (canary, place) pair for every canary that occurs in a place's content."""
     forms = [(canary, form.encode()) for canary in canaries for form in clothes(canary)]
     return {(canary, place) for place, content in places.items() for canary, form in forms if form in content}
 
 
 def files_below(folder: Path) -> dict[str, bytes]:
-    """Every byte of every file below a folder, by relative path."""
+    """Return the content of every file under a folder, by relative path."""
     return {
         path.relative_to(folder).as_posix(): path.read_bytes() for path in sorted(folder.rglob("*")) if path.is_file()
     }

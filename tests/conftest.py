@@ -1,4 +1,4 @@
-"""What all tests share."""
+"""Configuration for all tests."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from collections.abc import Generator
 import pytest
 from hypothesis import HealthCheck, settings
 
-# A shell gives a job in the background an ignored SIGINT, which every process that a test starts would inherit, and not end by it.
+# A shell makes background jobs ignore SIGINT. The tests' subprocesses would inherit that, and could not be interrupted.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
-# Bounded by count, not by time: a busy machine must not turn a slow example into a failure.
+# Limit the number of examples instead of their time, so that a busy machine causes no failures.
 settings.register_profile(
     "swarmbook",
     deadline=None,
@@ -25,7 +25,7 @@ settings.register_profile(
 settings.load_profile("swarmbook")
 
 
-#: Set by make and CI, which see to it first that all is there: a test that is skipped has seen nothing, and must not look as if it had.
+#: Turns skips into failures. make and CI set this, because they install all prerequisites first.
 NO_SKIPS = os.environ.get("SWARMBOOK_NO_SKIPS") == "1"
 
 
@@ -40,7 +40,7 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
-def _forbid(report: pytest.TestReport | pytest.CollectReport) -> None:
+def _fail_if_skipped(report: pytest.TestReport | pytest.CollectReport) -> None:
     if NO_SKIPS and report.skipped and not hasattr(report, "wasxfail"):
         reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
         report.outcome = "failed"
@@ -50,12 +50,12 @@ def _forbid(report: pytest.TestReport | pytest.CollectReport) -> None:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
-    _forbid(report)
+    _fail_if_skipped(report)
     return report
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_make_collect_report() -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
     report = yield
-    _forbid(report)
+    _fail_if_skipped(report)
     return report

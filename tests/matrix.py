@@ -1,8 +1,8 @@
-"""A matrix of parameters: every two values of every two parameters stand together in one of its rows at least.
+"""A pairwise parameter matrix: every pair of values of any two parameters occurs in at least one row.
 
-The values follow from the schema: all of a list of words, both of a yes or no, the ends and the default of a number, and for texts
-the examples below, without which a new parameter fails. What depends on another parameter is written as what it means (``all of the
-nodes``), so that no row contradicts itself.
+The values come from the schema: every choice of a literal, both booleans, and a number's default and bounds. Strings
+and lists use the examples below, and a new parameter without an example fails. A value that depends on another
+parameter is symbolic (such as ``all`` nodes), so that no row contradicts itself.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ from swarmbook.params import Params
 
 Row = dict[str, Any]
 
-#: Parameters that are set together, or mean something in one provider only; each value sets several.
-TOGETHER: dict[str, list[Row]] = {
+#: Groups of parameters that depend on each other. Each value sets the whole group.
+GROUPS: dict[str, list[Row]] = {
     "machines": [{"nodes": [f"sw{n}" for n in range(1, count + 1)]} for count in (1, 2, 3, 5, 7)],
     "managers": [{"swarm_managers": count} for count in (1, 3, 5, 7)],
     "members": [{"galera_nodes": which} for which in ("all", "first", "last two, the last first")],
@@ -44,7 +44,7 @@ TOGETHER: dict[str, list[Row]] = {
     ],
 }  # fmt: skip
 
-#: Examples of texts and lists; the default comes first.
+#: Example values for strings and lists. The default comes first.
 EXAMPLES: dict[str, list[Any]] = {
     "cluster": ["lab", "a1", "a-cluster-of-thirty-two-letters0"],
     "lab_base_image": ["debian:trixie-slim", "registry.example:5000/debian/base@sha256:" + "0" * 64],
@@ -78,8 +78,8 @@ EXAMPLES: dict[str, list[Any]] = {
     "alert_heartbeat": [""],
     "backup_keep": ["3 last, 7 daily, 4 weekly, 6 monthly", "", "3 last"],
 }
-#: What another provider needs, what a person types, and what only a command sets.
-ELSEWHERE = {
+#: Excluded parameters: those of other providers, confirmations, and those that only a command sets.
+EXCLUDED = {
     "provider",
     "ssh_key_file",
     "hosts",
@@ -114,12 +114,12 @@ ELSEWHERE = {
     "on_failure",
     "confirm",
 }
-#: Ports that nothing else of the cluster has, the highest among them.
+#: Ports that do not conflict with each other, including the highest valid one.
 PORTS = {
     "docker_api_port": [2376, 2399], "consul_https_port": [8501, 65535], "mariadb_port": [0, 3306],
     "endpoint_writer_port": [0, 3307], "endpoint_reader_port": [0, 3308],
 }  # fmt: skip
-#: What a lab on a small computer without a registry lets vary; the live sample leaves the others at their defaults.
+#: The parameters that can vary on a small lab without a registry. The live sample uses defaults for the others.
 LAB = {
     "firewall", "datacenter", "instance_type", "dns_search_domain", "log_max_size", "log_max_files", "docker_api_port", "swarm_autolock",
     "consul_https_port", "overlay_network", "mariadb_cluster_name", "mariadb_version", "galera_nodes", "mariadb_port", "mariadb_clients", "mariadb_data_path",
@@ -128,16 +128,12 @@ LAB = {
 
 
 def values() -> dict[str, list[Any]]:
-    """List the values of each parameter, or of each group of them.
-
-    Raises:
-        KeyError: A parameter has no example.
-    """
-    together = {name for choices in TOGETHER.values() for row in choices for name in row}
-    found: dict[str, list[Any]] = dict(TOGETHER)
+    """Return the values of each parameter or group. Raise KeyError if a parameter has no example."""
+    grouped = {name for choices in GROUPS.values() for row in choices for name in row}
+    found: dict[str, list[Any]] = dict(GROUPS)
     hints = typing.get_type_hints(Params)
     for name, field in Params.model_fields.items():
-        if name in together | ELSEWHERE or name.startswith(("sl_", "ec2_")):
+        if name in grouped | EXCLUDED or name.startswith(("sl_", "ec2_")):
             continue
         kind = hints[name]
         if name in PORTS:
@@ -147,8 +143,8 @@ def values() -> dict[str, list[Any]]:
         elif kind is bool:
             found[name] = [False, True]
         elif kind in (int, float):
-            ends = [bound for each in field.metadata for bound in (_bound(each),) if bound is not None]
-            found[name] = list(dict.fromkeys([field.default, *ends]))
+            bounds = [bound for each in field.metadata for bound in (_bound(each),) if bound is not None]
+            found[name] = list(dict.fromkeys([field.default, *bounds]))
         else:
             found[name] = EXAMPLES[name]
     return found
@@ -159,18 +155,18 @@ def _bound(limit: Any) -> Any:
 
 
 def rows() -> Iterator[Row]:
-    """Give the rows, each as parameters."""
-    every = values()
-    for drawn in AllPairs(list(every.values())):
-        yield _meant(dict(zip(every, drawn)))
+    """Yield the parameters of each row."""
+    choices = values()
+    for drawn in AllPairs(list(choices.values())):
+        yield _resolve(dict(zip(choices, drawn)))
 
 
-def _meant(drawn: Row) -> Row:
+def _resolve(drawn: Row) -> Row:
     row: Row = {}
     for name, value in drawn.items():
-        row |= value if name in TOGETHER else {name: value}
+        row |= value if name in GROUPS else {name: value}
     nodes = row["nodes"]
-    # The nearest that these nodes can have.
+    # Use the largest valid number of managers that fits these nodes.
     row["swarm_managers"] = max(count for count in (1, 3, 5, 7) if count <= min(row["swarm_managers"], len(nodes)))
     row["galera_nodes"] = {"all": [], "first": nodes[:1]}.get(row["galera_nodes"], nodes[:-3:-1])
     row["wipe_disks"] = {"all": nodes, "none": []}[row["wipe_disks"]]

@@ -1,4 +1,4 @@
-"""Whether code does nothing but compute: an audit hook sees every file that is opened to write, every process and socket."""
+"""Check that code has no side effects, with an audit hook for file writes, processes and sockets."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def _hook(event: str, arguments: tuple[object, ...]) -> None:
         raise AssertionError(f"a side effect: {event} {arguments[:2]}")
 
 
-sys.addaudithook(_hook)  # for good: there is no way to take one away
+sys.addaudithook(_hook)  # permanent, because audit hooks cannot be removed
 
 
 @contextlib.contextmanager

@@ -12,7 +12,7 @@ parameters-wrong:
   means: A parameter name is unknown or duplicated, a value has the wrong type, or two values conflict. Every error is listed with its line number. Nothing was changed.
   fix: |
     Correct the listed lines. `swarmbook params` lists every parameter with its default and description.
-  test: tests/live/test_no_lab.py::test_all_mistakes_are_told_at_once
+  test: tests/live/test_no_lab.py::test_all_parameter_mistakes_are_reported_at_once
 
 parameters-not-read:
   title: The parameter file cannot be read
@@ -20,7 +20,7 @@ parameters-not-read:
   means: The file does not exist, is unreadable or too large, or is not Unicode text. Paths are relative to the current directory.
   fix: |
     Check the path: `ls params/`. To create a project with sample parameter files, run `swarmbook init mybook`.
-  test: tests/live/test_no_lab.py::test_a_parameter_file_that_is_not_there
+  test: tests/live/test_no_lab.py::test_a_missing_parameter_file_is_reported
 
 book-not-here:
   title: The notebooks were not found
@@ -28,7 +28,7 @@ book-not-here:
   means: swarmbook searches the current directory and its parents for a project directory, which contains `notebooks/` and `params/`. `SWARMBOOK_HOME` overrides the search.
   fix: |
     Change to the project directory, or run `export SWARMBOOK_HOME=DIRECTORY`. To create a project, run `swarmbook init mybook`.
-  test: tests/live/test_no_lab.py::test_a_folder_without_the_book
+  test: tests/live/test_no_lab.py::test_a_folder_without_notebooks_is_reported
 
 notebook-invalid:
   title: One of your own notebooks is missing or contains a mistake
@@ -44,7 +44,7 @@ secret-not-there:
   means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. swarmbook cannot mask a secret that it cannot read, so it refuses to start a run or collect logs.
   fix: |
     Set the variable with `export NAME=...`, or create the file with mode 0600. If the parameter accepts `generate`, that value creates a secret in the cluster directory.
-  test: tests/live/test_canaries.py::test_logs_refuses_what_it_could_not_mask
+  test: tests/live/test_canaries.py::test_logs_is_refused_if_a_secret_to_mask_is_missing
 
 secret-lost:
   title: A generated CA or secret is missing
@@ -62,7 +62,7 @@ secret-unfit:
   means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Words that swarmbook prints, such as `galera` or a node name, are also refused. swarmbook masks secrets in its output, and the surrounding text would reveal which word was masked. Nothing was changed.
   fix: |
     Choose a different value, or set the parameter to `generate`.
-  test: tests/live/test_no_lab.py::test_a_secret_that_may_not_be_one
+  test: tests/live/test_no_lab.py::test_an_unsuitable_secret_is_refused
 
 init-scripts-not-there:
   title: The directory of initialization scripts does not exist
@@ -70,7 +70,7 @@ init-scripts-not-there:
   means: "`mariadb_init_scripts` must name a directory on the control host. Paths are relative to the current directory."
   fix: |
     Use an absolute path, or leave the parameter empty.
-  test: tests/live/test_no_lab.py::test_init_scripts_that_are_not_there
+  test: tests/live/test_no_lab.py::test_a_missing_init_script_folder_is_reported
 
 init-scripts-refused:
   title: An initialization script cannot be loaded
@@ -78,7 +78,7 @@ init-scripts-refused:
   means: The scripts in `mariadb_init_scripts` run only once, when the cluster is bootstrapped. swarmbook refuses to bootstrap if any file in the directory is unreadable or is not a supported type of script.
   fix: |
     Unpack archives, give SQL files the extension `.sql`, and move unrelated files out of the directory. A helper file may stay if an SQL script reads it with `source FILE`, or a `.sh` script mentions its name.
-  test: tests/live/test_no_lab.py::test_init_scripts_that_would_not_be_loaded
+  test: tests/live/test_no_lab.py::test_init_scripts_that_cannot_be_loaded_are_refused
 
 settings-refused:
   title: A MariaDB setting is invalid or not allowed
@@ -86,7 +86,7 @@ settings-refused:
   means: MariaDB does not accept a setting in `mariadb_settings`, or the setting would weaken clustering, durability or access control. Settings are tested first, so no member was changed.
   fix: |
     Correct or remove the listed settings. To change the port, use the `mariadb_port` parameter instead.
-  test: tests/live/test_book.py::test_settings_of_ones_own
+  test: tests/live/test_book.py::test_custom_settings_are_validated_and_then_rolled_out
 
 change-put-back:
   title: A member failed to start after a change
@@ -94,7 +94,7 @@ change-put-back:
   means: The new image is broken, or a new setting such as `innodb_page_size` does not match the existing data. The member was rolled back and is running again. The remaining members were not changed.
   fix: |
     Read the member's log lines in the error message, correct the parameters, and run the command again.
-  test: tests/live/test_book.py::test_a_setting_with_which_no_member_starts
+  test: tests/live/test_book.py::test_a_setting_that_prevents_startup_is_rolled_back
 
 no-downgrade:
   title: MariaDB cannot be downgraded
@@ -102,7 +102,7 @@ no-downgrade:
   means: The data was written by a newer MariaDB series than `mariadb_version`. An older server would fail to start or corrupt the data. No member was changed.
   fix: |
     Set `mariadb_version` to the series that the members run. If you need the older series, export the databases with `mariadb-dump` and load the dump into a new cluster with `mariadb_init_scripts`.
-  test: tests/live/test_upgrade.py::test_no_way_leads_back
+  test: tests/live/test_upgrade.py::test_a_downgrade_is_refused
 
 not-confirmed:
   title: A costly or destructive change was not confirmed
@@ -112,7 +112,7 @@ not-confirmed:
     Run the command in a terminal and type the word shown: ORDER, DESTROY, CANCEL, RESTORE, PROMOTE, or LOSE followed by the number of transactions. In a notebook, set `confirm` to that word in the parameters cell.
 
     In a script, pass `--yes`, or review the plan with `swarmbook plan PARAMS --for COMMAND` and pass `--approve DIGEST`. `--yes` cannot replace the LOSE confirmation.
-  test: tests/live/test_book.py::test_cancel_wants_the_word
+  test: tests/live/test_book.py::test_destructive_commands_require_confirmation
 
 record-not-believed:
   title: A plan or run record is not trusted
@@ -124,7 +124,7 @@ record-not-believed:
     To resume your own run, use `swarmbook run PARAMS --resume RUN`.
 
     For someone else's run, check the signer with `swarmbook audit RUN`. If you trust the signer, add their public key to your SSH allowed signers file (see `docs/records.md`).
-  test: tests/live/test_no_lab.py::test_a_plan_that_nothing_vouches_for
+  test: tests/live/test_no_lab.py::test_an_unsigned_plan_is_refused
 
 approved-another-plan:
   title: The approval is for a different plan
@@ -148,7 +148,7 @@ plan-no-longer-holds:
   means: The cluster now needs a change that is not in the plan. The run stopped before making that change.
   fix: |
     Create a new plan with `swarmbook plan PARAMS --out plan.json`, review it, and apply it with `swarmbook run PARAMS --plan plan.json`.
-  test: tests/live/test_book.py::test_drift_is_seen_stops_a_plan_and_is_mended_by_resuming
+  test: tests/live/test_book.py::test_drift_invalidates_a_saved_plan_and_is_repaired_by_a_resume
 
 cluster-not-there:
   title: The cluster does not exist
@@ -156,7 +156,7 @@ cluster-not-there:
   means: The `clusters/` directory of this project contains no cluster with that name.
   fix: |
     Build the cluster with `swarmbook run PARAMS`. If you built it from a different project directory, change to that directory or set `SWARMBOOK_HOME`.
-  test: tests/live/test_no_lab.py::test_no_cluster_yet
+  test: tests/live/test_no_lab.py::test_commands_without_a_cluster_suggest_run
 
 out-of-order:
   title: An earlier notebook must run first
@@ -164,7 +164,7 @@ out-of-order:
   means: Each notebook depends on the earlier ones.
   fix: |
     Start from the notebook named in the error: `swarmbook run PARAMS --from NN`.
-  test: tests/live/test_no_lab.py::test_out_of_order_without_machines
+  test: tests/live/test_no_lab.py::test_a_notebook_that_needs_machines_suggests_notebook_01
 
 mount-point-taken:
   title: Another file system is mounted at /var/lib/docker
@@ -172,7 +172,7 @@ mount-point-taken:
   means: A file system that swarmbook did not create is mounted at `/var/lib/docker`, or is listed for that path in `/etc/fstab`. swarmbook does not mount over it or edit your fstab entries.
   fix: |
     To keep the file system, set `storage_layout: existing`. To use the second disk instead, unmount the file system with `swarmbook ssh NODE umount /var/lib/docker` and remove its entry from `/etc/fstab`.
-  test: tests/live/test_attacks.py::test_what_belongs_to_the_owner_is_left_alone
+  test: tests/live/test_attacks.py::test_existing_mounts_and_swarms_are_refused_and_left_unchanged
 
 engine-in-a-swarm:
   title: A host already belongs to another swarm
@@ -180,7 +180,7 @@ engine-in-a-swarm:
   means: The host's Docker Engine is in a swarm that swarmbook did not create. swarmbook cannot use an existing swarm.
   fix: |
     If you no longer need that swarm, run `swarmbook ssh NODE docker swarm leave --force`. Otherwise, use a different host.
-  test: tests/live/test_attacks.py::test_what_belongs_to_the_owner_is_left_alone
+  test: tests/live/test_attacks.py::test_existing_mounts_and_swarms_are_refused_and_left_unchanged
 
 swarm-locked:
   title: A swarm manager is locked
@@ -188,7 +188,7 @@ swarm-locked:
   means: With autolock enabled, a manager requires the unlock key every time Docker starts. Notebook 03 unlocks managers with the key stored in the cluster directory.
   fix: |
     Run `swarmbook run PARAMS --from 03`. If the stored key is missing or outdated, get the current key from an unlocked manager with `swarmbook ssh NODE docker swarm unlock-key`, and save it in the file named in the error.
-  test: tests/live/test_attacks.py::test_destroy_takes_what_carries_our_mark_and_nothing_beside_it
+  test: tests/live/test_attacks.py::test_destroy_removes_only_what_swarmbook_created
 
 cluster-still-there:
   title: The cluster is still installed on your hosts
@@ -204,7 +204,7 @@ somebody-works-on-it:
   means: Only one run at a time can change a cluster. The lock is released when that run's process exits, even after a crash. If the run is on another computer, the lock expires 90 seconds after that computer loses contact with the cluster.
   fix: |
     Wait for the other run to finish.
-  test: tests/live/test_book.py::test_second_run_changes_nothing_and_nobody_else_runs
+  test: tests/live/test_book.py::test_a_second_run_changes_nothing_and_locks_out_other_runs
 
 node-unknown:
   title: The node name is unknown
@@ -212,7 +212,7 @@ node-unknown:
   means: The cluster has no node with that name, or the command requires a node that runs a Galera member.
   fix: |
     List the nodes with `swarmbook ls`.
-  test: tests/live/test_book.py::test_ls_ssh_scp
+  test: tests/live/test_book.py::test_ls_ssh_and_scp_reach_the_nodes
 
 node-taken-out:
   title: A node was removed from the parameters but is still in the cluster
@@ -228,7 +228,7 @@ gate-closed:
   means: Before each node is changed, all nodes and services must be ready, all members must be Synced without flow control, and the swarm managers and Consul servers must be healthy. These conditions were not met within `wait_timeout`. The next node was not changed.
   fix: |
     Find the problem with `swarmbook status PARAMS` and fix it. Then repeat the command, which resumes where it stopped.
-  test: tests/live/test_rolling.py::test_a_gate_that_does_not_open_stops_it_and_it_goes_on_from_there
+  test: tests/live/test_rolling.py::test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it
 
 nobody-serves:
   title: All members are down
@@ -264,7 +264,7 @@ rolling-under-way:
   means: An earlier command stopped partway through changing the nodes one at a time. Starting a different change now could take two nodes down at the same time.
   fix: |
     Finish the earlier change first. The error shows the command to run.
-  test: tests/live/test_rolling.py::test_a_gate_that_does_not_open_stops_it_and_it_goes_on_from_there
+  test: tests/live/test_rolling.py::test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it
 
 members-not-synced:
   title: Not enough members are Synced
@@ -282,7 +282,7 @@ engine-not-there:
   means: The control host needs Docker to build the images and to run lab machines. swarmbook connects to `DOCKER_HOST` if it is set, and to the default socket otherwise. When run as root on Debian or Ubuntu, swarmbook installs and starts Docker itself.
   fix: |
     Start Docker, or run `unset DOCKER_HOST`. Check your access with `docker info`.
-  test: tests/live/test_no_lab.py::test_no_engine
+  test: tests/live/test_no_lab.py::test_an_unreachable_engine_is_reported
 
 lab-of-another-folder:
   title: A lab with this name belongs to another project directory
@@ -474,7 +474,7 @@ wall-taken-back:
   means: After the firewall rules were loaded, an SSH login or a connection between two nodes failed. The rules were rolled back. If swarmbook cannot reach a node, that node rolls back its own rules within `wait_timeout` seconds.
   fix: |
     `swarmbook ls` lists the node addresses that the firewall allows. If a node sends traffic from a different address, set that address in `private_addresses`. You can also set `firewall: never` and protect the cluster's ports with an external firewall.
-  test: tests/live/test_attacks.py::test_a_wall_that_shuts_out_ssh_falls_by_itself
+  test: tests/live/test_attacks.py::test_a_firewall_that_blocks_ssh_is_rolled_back_automatically
 
 packets-too-large:
   title: A network link drops full-size packets
@@ -516,7 +516,7 @@ engine-stopped:
   means: The machine is reachable, but Docker was stopped or has crashed. The node's swarm manager, Consul agent and Galera member are also down. The other nodes keep working as long as they form a majority.
   fix: |
     Run `swarmbook run PARAMS --from 03` to start Docker and wait for the node's services. If Docker stops again, read its log with `swarmbook ssh NODE journalctl -u docker -n 50`.
-  test: tests/live/test_by_hand.py::test_break_it_and_see
+  test: tests/live/test_by_hand.py::test_the_break_it_exercise_is_detected_and_repaired
 
 engine-settings-rule-out:
   title: Docker's settings are incompatible with swarmbook
@@ -577,7 +577,7 @@ founding-failed:
   means: An initialization script failed, or MariaDB could not start with the given settings. The incomplete data was moved aside, and no Galera cluster was created.
   fix: |
     Fix the problem shown in the member's log lines in the error. Then run the command again to restart the bootstrap from the beginning.
-  test: tests/live/test_canaries.py::test_no_canary_is_found_and_the_search_would_find_them
+  test: tests/live/test_canaries.py::test_secrets_are_masked_everywhere_and_found_without_masking
 
 member-down:
   title: A member is not running
@@ -649,7 +649,7 @@ no-writer:
   means: No member currently reports that it is the writer (the member that accepts writes). If the writer has just failed, the other members elect a new writer within seconds. Alternatively, the writer is still running, but its agent (the program that reports its role) has stopped. The agent then restarts automatically, without an election. A standby cluster never has a writer.
   fix: |
     Check `swarmbook status PARAMS` and repeat the command. If there is still no writer, read the agent's log with `swarmbook logs PARAMS NODE`. To force an election, restart the old writer's container.
-  test: tests/live/test_endpoint.py::test_there_is_no_writer_to_hand_over
+  test: tests/live/test_endpoint.py::test_a_writer_with_a_frozen_agent_is_not_replaced
 
 # -- backups -----------------------------------------------------------------------------------------------------------
 
@@ -659,7 +659,7 @@ restic-not-here:
   means: swarmbook uses restic to encrypt and store backups, but restic is not installed on the control host.
   fix: |
     Install restic 0.14 or later, for example with `sudo apt-get install restic`, and repeat the command.
-  test: tests/live/test_backup.py::test_restic_is_not_here
+  test: tests/live/test_backup.py::test_backup_is_refused_without_machines_or_without_restic
 
 backup-failed:
   title: A backup failed
@@ -675,7 +675,7 @@ repository-not-there:
   means: The location in `backup_repository` is unreachable or contains no restic repository. A repository does not exist until you take the first backup.
   fix: |
     Correct `backup_repository`, or mount or start the storage that it refers to. The default is `backups/CLUSTER` in the project directory.
-  test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
+  test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 repository-locked:
   title: The backup repository is locked
@@ -683,7 +683,7 @@ repository-locked:
   means: Another restic or `swarmbook archive` process held its lock past the timeout. If restic was killed on another computer, its lock remains for 30 minutes.
   fix: |
     Wait for the other process. If you are sure that no restic process is running, run `restic -r REPOSITORY unlock --remove-all`. Then repeat the command.
-  test: tests/live/test_backup.py::test_a_locked_repository
+  test: tests/live/test_backup.py::test_backup_reports_a_repository_that_another_restic_has_locked
 
 repository-password:
   title: The backup repository password is wrong
@@ -691,7 +691,7 @@ repository-password:
   means: A repository cannot be read without its password. A generated password is stored in the cluster directory, which `swarmbook cancel` deletes.
   fix: |
     Save the correct password in a file with mode 0600 and set `backup_password: file:PATH`. If the password is lost, the existing backups cannot be recovered. In that case, choose a new `backup_repository`.
-  test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
+  test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 repository-failed:
   title: A restic command failed
@@ -699,7 +699,7 @@ repository-failed:
   means: restic timed out or reported an error, which the message quotes. The database was not changed.
   fix: |
     After a timeout, increase `backup_timeout`. If the storage is full, enlarge it or free some space. After any other error, check the repository with `restic -r REPOSITORY check`.
-  test: tests/live/test_backup.py::test_a_damaged_repository
+  test: tests/live/test_backup.py::test_restore_reports_a_damaged_repository
 
 standby-of-nothing:
   title: The standby has no usable source cluster
@@ -707,7 +707,7 @@ standby-of-nothing:
   means: "`standby_of` is empty, or the source cluster is not set up for replication. The source needs binary logs, a published MariaDB port, and the endpoint (a proxy that sends all writes to one member). It must also have been built from this project directory."
   fix: |
     Set `standby_of` to the source cluster's parameter file. In that file, set `mariadb_binlog_days`, `mariadb_port` and `with_endpoint: true`. Then apply the changes with `swarmbook run SOURCE_PARAMS`.
-  test: tests/live/test_standby.py::test_what_cannot_be_followed_is_refused
+  test: tests/live/test_standby.py::test_standby_is_refused_without_a_usable_source_or_backup
 
 standby-not-seeded:
   title: The standby was not restored from a backup of its source
@@ -715,7 +715,7 @@ standby-not-seeded:
   means: Replication continues from the standby's last transaction, so the standby must start as a copy of the source. This standby has none of the source's transactions, or it accepted writes of its own after a promotion.
   fix: |
     Back up the source cluster, then restore that backup on the standby: `swarmbook restore PARAMS --of SOURCE_NAME`. The command asks for confirmation and moves the standby's current data aside.
-  test: tests/live/test_standby.py::test_what_cannot_be_followed_is_refused
+  test: tests/live/test_standby.py::test_standby_is_refused_without_a_usable_source_or_backup
 
 standby-cannot-read:
   title: The standby cannot replicate from its source
@@ -729,7 +729,7 @@ standby-cannot-read:
     - If the error mentions a "new history", the source was restored or lost commits. See `swarmbook explain standby-diverged`.
     - If the source's CA was rotated, run `swarmbook standby PARAMS`.
     - If the error is "No route to host" although the standby's node can reach the source, that node's `docker_gwbridge` network uses the same subnet as the source. Run `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes.
-  test: tests/live/test_standby.py::test_a_source_that_is_lost
+  test: tests/live/test_standby.py::test_the_standby_takes_over_from_a_lost_source
 
 standby-diverged:
   title: The standby's source was restored or lost commits
@@ -747,7 +747,7 @@ standby-lags:
   means: "`--take-over switch` blocks writes on the source until the standby catches up, so it requires low replication lag. `--take-over lost` is refused while the source accepts writes, because the two clusters would diverge. The standby was not promoted."
   fix: |
     Wait until the replication lag is low (the first step of notebook 28 shows it). Then run `swarmbook standby PARAMS --take-over switch`.
-  test: tests/live/test_standby.py::test_a_source_that_serves_is_not_lost
+  test: tests/live/test_standby.py::test_take_over_lost_is_refused_while_the_source_accepts_writes
 
 snapshot-unknown:
   title: The snapshot was not found
@@ -755,7 +755,7 @@ snapshot-unknown:
   means: The snapshot ID is unknown or ambiguous, the backup was interrupted, or the cluster has no backups yet.
   fix: |
     The first step of notebook 27 lists the snapshots. Select a snapshot with `swarmbook restore PARAMS --snapshot ID`, or create one with `swarmbook backup PARAMS`.
-  test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
+  test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 snapshot-of-another:
   title: The snapshot belongs to a different cluster
@@ -763,7 +763,7 @@ snapshot-of-another:
   means: The snapshot comes from a cluster whose `cluster` or `mariadb_cluster_name` parameter differs from yours. Nothing was changed.
   fix: |
     To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`. If this error occurred while you were enabling scheduled backups, set `backup_repository` to a repository that no other cluster uses.
-  test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
+  test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 snapshot-of-another-series:
   title: The snapshot is from a different MariaDB series
@@ -771,7 +771,7 @@ snapshot-of-another-series:
   means: A snapshot is a physical backup, and mariadb-backup can only prepare backups from its own series. Nothing was changed.
   fix: |
     Set `mariadb_version` to the snapshot's series and restore again. To upgrade afterwards, set a newer series and run `swarmbook run PARAMS`. Downgrades are not supported.
-  test: tests/live/test_upgrade.py::test_a_backup_from_before_the_upgrade
+  test: tests/live/test_upgrade.py::test_a_backup_is_not_restored_by_another_series
 
 snapshot-damaged:
   title: A snapshot is damaged
@@ -787,7 +787,7 @@ moment-outside:
   means: Point-in-time restore requires an earlier backup that was taken with binary logging enabled, and archived binary logs up to the requested time. The backup or the logs may be missing. The restore also fails if swarmbook cannot map the requested time to a GTID, or if the cluster was a standby at any time after the backup. Nothing was changed.
   fix: |
     The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. After every restore, run `swarmbook backup PARAMS`, because commits made after a restore cannot be replayed on an earlier backup.
-  test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
+  test: tests/live/test_backup.py::test_an_unreachable_point_in_time_is_refused_without_changes
 
 moment-behind-gap:
   title: The point in time is after a gap in the archive
@@ -795,7 +795,7 @@ moment-behind-gap:
   means: Some transactions between the preceding backup and the requested time cannot be replayed. They were never archived, were received while this cluster was a standby, or were discarded in a recovery. The error shows the missing GTIDs and the last point before the gap. Nothing was changed.
   fix: |
     Restore to a point before the gap. If a backup was taken after the gap, you can also restore to a point after that backup. Then take a new backup with `swarmbook backup PARAMS`. To prevent gaps, archive binary logs before they expire (`mariadb_binlog_days`).
-  test: tests/live/test_backup.py::test_moments_that_cannot_be_had_touch_nothing
+  test: tests/live/test_backup.py::test_an_unreachable_point_in_time_is_refused_without_changes
 
 restore-no-room:
   title: There is not enough disk space for the restore
@@ -803,7 +803,7 @@ restore-no-room:
   means: A restore keeps the old data until you delete it, so each member needs free space for a full copy of the database. Nothing was changed.
   fix: |
     Delete the data left by earlier restores (`replaced-1`, `replaced-2` and so on, next to the data directory), or give the node a larger disk. Then repeat the command.
-  test: tests/live/test_backup.py::test_what_cannot_be_restored_is_refused_before_anything_is_touched
+  test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 interrupted:
   title: The run was interrupted

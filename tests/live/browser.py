@@ -1,4 +1,4 @@
-"""JupyterLab and a real browser in front of it: the server in the environment of ``make book``, Debian's Chromium without a screen."""
+"""Drive JupyterLab, as started by ``make book``, with Debian's headless Chromium."""
 
 from __future__ import annotations
 
@@ -16,9 +16,10 @@ from typing import Any
 from .conftest import BOUND_S, ROOT, until
 
 JUPYTER = ROOT / ".venv-book" / "bin" / "jupyter"
-#: As wide as a desktop's window, high enough for a screenshot that shows something.
+#: As wide as a desktop window, and high enough for a useful screenshot.
 SIZE = {"width": 1440, "height": 1100}
-#: Looks ten times a second which cell runs (the first with a star), and notes how often its outputs changed and how long they stood still.
+#: Finds the running cell (the first with a star) ten times a second. Records how often its output changes, and the
+#: longest time without a change.
 _LISTEN = """() => {
   const heard = window.swarmbookHeard = {};
   clearInterval(window.swarmbookTimer);
@@ -40,8 +41,8 @@ _LISTEN = """() => {
 }"""
 
 
-def lacking() -> str:
-    """What keeps a browser from reading the book here; empty when nothing does."""
+def skip_reason() -> str:
+    """Return the reason why the browser tests cannot run here, or an empty string if they can."""
     if not JUPYTER.exists():
         return "no JupyterLab (make .venv-book/.ready)"
     if chromium() is None:
@@ -50,19 +51,19 @@ def lacking() -> str:
 
 
 def chromium() -> str | None:
-    """The browser's program."""
+    """Return the path of the browser, if one is installed."""
     return shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
 
 
-def _settings(home: Path, port: int) -> None:
-    """Write down what a reader has in his own settings of Jupyter: ``make book`` itself takes none."""
+def _write_settings(home: Path, port: int) -> None:
+    """Write the user's Jupyter settings, because ``make book`` takes no options."""
     quiet = home / ".jupyter/lab/user-settings/@jupyterlab/apputils-extension/notification.jupyterlab-settings"
     files = {
         home / ".jupyter/jupyter_server_config.json": {"ServerApp": {"port": port, "open_browser": False}},
         home / ".jupyter/jupyter_lab_config.json": {
             "LabApp": {"check_for_updates_class": "jupyterlab.NeverCheckForUpdate"}
         },
-        # A question in a corner would lie over what is clicked.
+        # The notification would cover elements that the tests click.
         quiet: {"fetchNews": "false", "checkForUpdates": False},
     }
     for file, settings in files.items():
@@ -72,11 +73,11 @@ def _settings(home: Path, port: int) -> None:
 
 @contextlib.contextmanager
 def jupyter_server(home: Path, env: Mapping[str, str]) -> Iterator[str]:
-    """``make book``, on a free port of the loopback and a book elsewhere; gives the address, with its token."""
+    """Run ``make book`` for ``home`` on a free loopback port. Yield a URL template that includes the token."""
     with contextlib.closing(socket.create_server(("127.0.0.1", 0))) as listener:
         port = listener.getsockname()[1]
     token = secrets.token_hex(16)
-    _settings(home, port)
+    _write_settings(home, port)
     if not (home / "docs").exists():
         shutil.copytree(ROOT / "docs", home / "docs")
     log = home / "jupyter.log"
@@ -96,13 +97,13 @@ def jupyter_server(home: Path, env: Mapping[str, str]) -> Iterator[str]:
         assert process.poll() is None, log.read_text(errors="replace")
         yield f"http://127.0.0.1:{port}/{{}}?token={token}"
     finally:
-        process.terminate()  # make hands it on, and JupyterLab ends its kernels
+        process.terminate()  # make forwards the signal, and JupyterLab stops its kernels
         process.wait(BOUND_S)
 
 
 @contextlib.contextmanager
 def browser_page() -> Iterator[Any]:
-    """A page of a browser of its own."""
+    """Yield a page in a new browser."""
     from playwright.sync_api import sync_playwright
 
     with sync_playwright() as playwright:
@@ -118,7 +119,7 @@ def browser_page() -> Iterator[Any]:
 
 
 def _close(dialog: Any) -> None:
-    """Close a dialog, which may be gone by itself meanwhile: who waited for its button then would wait for ever."""
+    """Close a dialog. The timeout is short, because the dialog may already have closed."""
     from playwright.sync_api import Error
 
     with contextlib.suppress(Error):
@@ -126,32 +127,28 @@ def _close(dialog: Any) -> None:
 
 
 def read(file: Path) -> dict[str, Any]:
-    """Read a notebook that JupyterLab may be writing just now: it empties the file first."""
+    """Read a notebook, retrying while JupyterLab saves it: a save truncates the file first."""
 
-    def whole() -> dict[str, Any] | None:
+    def parse() -> dict[str, Any] | None:
         with contextlib.suppress(ValueError):
             found: dict[str, Any] = json.loads(file.read_text())
             return found
         return None
 
-    notebook: dict[str, Any] = until(whole, why=lambda: f"{file} is no notebook: {file.read_text()[:200]!r}")
+    notebook: dict[str, Any] = until(parse, why=lambda: f"{file} is not a notebook: {file.read_text()[:200]!r}")
     return notebook
 
 
 class Notebook:
-    """One notebook in JupyterLab, used as a person would: menus, keys, and what is on the screen.
+    """A notebook in JupyterLab, operated through its menus and the keyboard.
 
-    Args:
-        page: The browser's page.
-        address: Of the server, with a gap for the path.
-        home: The server's root.
-        name: The notebook's file.
+    ``address`` is the URL template from :func:`jupyter_server`, and ``home`` is the server's root directory.
     """
 
     def __init__(self, page: Any, address: str, home: Path, name: str) -> None:
         self.page, self.file = page, home / "notebooks" / name
-        # A lab's machines bring network interfaces; Chromium then breaks off what it is sending (ERR_NETWORK_CHANGED), the
-        # saving of the notebook, say. A person closes that dialog and goes on; the next saving succeeds.
+        # Starting a lab machine adds network interfaces, which makes Chromium abort its requests (ERR_NETWORK_CHANGED),
+        # such as a save. Close the error dialog, as a user would; the next save succeeds.
         dialog = page.locator(".jp-Dialog", has_text="Failed to fetch")
         page.add_locator_handler(dialog, lambda: _close(dialog), no_wait_after=True)
         page.goto(address.format(f"lab/tree/notebooks/{name}") + "&reset")
@@ -164,7 +161,7 @@ class Notebook:
         self.page.locator(".lm-Menu-item", has_text=item).first.click()
 
     def replace_in_cell(self, text: str, old: str, new: str) -> None:
-        """Change words in the cell that shows a text, by the keyboard; parameters are folded away at first."""
+        """Replace ``old`` with ``new`` in the cell that contains ``text``. Expand the parameter cell first."""
         if (folded := self.page.locator(".jp-CodeCell .jp-Placeholder-content")).count():
             folded.first.click()
         editor = self.page.locator(".jp-CodeCell .cm-content", has_text=text).first
@@ -177,7 +174,7 @@ class Notebook:
         self.page.keyboard.insert_text(source.replace(old, new))
 
     def run_all(self) -> dict[str, Any]:
-        """Run all cells, wait until the last is done, save; gives the saved notebook."""
+        """Run all cells, wait for the last one, and return the saved notebook."""
         self.menu("Edit", "Clear Outputs of All Cells")
         until(
             lambda: self._saved(lambda cell: not cell["execution_count"]),
@@ -188,34 +185,34 @@ class Notebook:
         until(
             lambda: self._saved(lambda cell: cell["execution_count"]),
             pause=1.0,
-            why=f"{self.file.name} did not come to its end",
+            why=f"{self.file.name} did not finish",
         )
         return read(self.file)
 
     def listen(self) -> None:
-        """From now on note what the cells that run say for themselves."""
+        """Start recording the output changes of running cells."""
         self.page.evaluate(_LISTEN)
 
     def heard(self) -> dict[str, dict[str, float]]:
-        """For each cell that ran: ``seconds`` it took, ``signs`` of life it gave, and its longest silence, ``silent``, in milliseconds."""
+        """Return each cell's ``seconds``, output changes (``signs``) and longest pause (``silent``, in ms)."""
         found: dict[str, dict[str, float]] = self.page.evaluate("() => window.swarmbookHeard")
         return found
 
-    def _saved(self, holds: Callable[[dict[str, Any]], object]) -> bool:
-        """Save, and see whether something holds of every code cell in the file, or one has failed."""
+    def _saved(self, predicate: Callable[[dict[str, Any]], object]) -> bool:
+        """Save the notebook, and tell whether a cell has failed or the predicate is true for every code cell."""
         self.page.keyboard.press("Control+s")
         with contextlib.suppress(ValueError):  # it may be read in the middle of a save
-            codes = [cell for cell in json.loads(self.file.read_text())["cells"] if cell["cell_type"] == "code"]
-            failed = any(output["output_type"] == "error" for cell in codes for output in cell["outputs"])
-            return failed or all(holds(cell) for cell in codes)
+            code_cells = [cell for cell in json.loads(self.file.read_text())["cells"] if cell["cell_type"] == "code"]
+            failed = any(output["output_type"] == "error" for cell in code_cells for output in cell["outputs"])
+            return failed or all(predicate(cell) for cell in code_cells)
         return False
 
     def window(self, path: Path) -> None:
-        """What the window shows now."""
+        """Save a screenshot of the window."""
         self.page.screenshot(path=path)
 
     def screenshot(self, folder: Path, *, end: bool = False) -> Path:
-        """What the window shows, of the notebook's begin or of its end."""
+        """Save a screenshot of the notebook's start or end, and return its path."""
         if end:
             self.page.locator(".jp-Notebook .jp-Cell").last.click()
             self.page.keyboard.press("Escape")

@@ -1,31 +1,15 @@
-"""Live tests: a real lab, driven by the command line in processes of its own, as a person would.
+"""Fixtures for the live tests, which run the ``swarmbook`` command in subprocesses against real labs.
 
-One lab a file, and the tests of a file tell its story in the order in which they stand:
+Conventions:
 
-- ``test_main_job.py``: three nodes, the commands of README, as they are typed; this one is in ``make test``
-- ``test_no_lab.py``: what is refused before there is a machine
-- ``test_book.py``: three nodes, the whole book, a fourth node, a second database, cancel
-- ``test_fire.py``: two nodes; processes killed at every border of the notebooks and inside them, and what is claimed after it
-- ``test_canaries.py``: one node, secrets by reference, and a search for them in all that is kept or can be listed
-- ``test_watch.py``: three nodes that are watched; alerts, each by a fault
-- ``test_delivery.py``: nine hosts that belong to someone, and the bytes that this computer sends them
-- ``test_generic.py``: two hosts that belong to someone, direct and by way of a jump host
-- ``test_preflight.py``: two nodes with something wrong, found before anything is put on them
-- ``test_walkthrough.py``, ``test_by_hand.py``: three nodes; the commands in notebooks 00 to 09, and in the others
-- ``test_hard_way.py``, ``test_experiments.py``, ``test_challenges.py``: three nodes; each exercise in three ways
-- ``test_production.py``: three nodes; scheduled backups, alerts, a recovery kit and disaster recovery
-- ``test_scheduled_upkeep.py``: three nodes; the schedule during maintenance and with a full repository
-- ``test_use.py``: three nodes and an application that works while the writer is killed
-- ``test_backup.py``: two nodes; a dropped table comes back, and what cannot be restored touches nothing
-- ``test_restore_model.py``: three nodes; a random workload, restored to random seconds and compared with a model
-- ``test_reading.py``: no lab; the book as ``make book`` serves it, in a browser
-- ``test_repositories.py``: no lab; backups in places that are no folder
-- ``test_browser.py``: two nodes, built in JupyterLab by a browser, and replayed by nbval
-- ``test_disks.py``: no lab; every layout of the second disk on a machine with a kernel of its own
-- ``test_hardship.py``: two nodes; killed runs, broken disks, engines, networks and keys, destroy, rebuild, cancel
-
-The files do not depend on each other, and each stands its lab up when its first test asks for it. Within a file a test that
-needs a finished cluster says so by :meth:`Lab.need`, which builds it where no test before has: ``pytest -k`` of a single one works.
+- Files are independent of each other. Each creates its labs with ``make_lab``, which removes them after the file's last
+  test.
+- The tests in a file share a lab and run in order, so a test may rely on the state that an earlier one left.
+- A test that needs a complete cluster calls :meth:`Lab.need`, which builds it on first use. Such a test can be run
+  alone with ``pytest -k``.
+- Tests wait with :func:`until` instead of sleeping, and inspect nodes through :class:`Machine`, independently of
+  swarmbook.
+- When a test fails, the members' logs are added to its report and saved in ``test-results/witness/``.
 """
 
 from __future__ import annotations
@@ -57,7 +41,7 @@ import swarmbook
 from swarmbook.docker.containers import run_in
 from swarmbook.providers.softlayer.simulator.service import lab_name
 
-# What is tested is the package that is installed, with the notebooks that lie beside it.
+# The tests use the installed package and the notebooks next to it.
 ROOT = Path(swarmbook.__file__).resolve().parents[1]
 LABEL = "swarmbook.cluster"
 
@@ -67,7 +51,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if here in item.path.parents:
             item.add_marker(pytest.mark.live)
-            # Only the Docker SDK of the tests' own process can leave one (seen once, on a busy engine); what is tested runs in processes of its own.
+            # Only the Docker SDK in the test process can leak a socket (seen once, on a busy engine). The code under
+            # test runs in other processes.
             item.add_marker(pytest.mark.filterwarnings("ignore:unclosed <socket:ResourceWarning"))
             item.add_marker(
                 pytest.mark.filterwarnings(
@@ -80,15 +65,15 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
     if report.failed and report.when in ("setup", "call"):
-        from .witness import hear  # which imports this file
+        from .witness import attach_logs  # imported here to avoid a cycle
 
-        hear(item, report)
+        attach_logs(item, report)
     return report
 
 
 @dataclass(frozen=True)
 class Done:
-    """A command that has ended, and what it said."""
+    """The exit code and output of a finished command."""
 
     command: str
     code: int
@@ -103,17 +88,17 @@ class Done:
         return f"\n$ {self.command}\n{self.out}{self.err}[exit {self.code}]"
 
     def expect(self, code: int, *parts: str) -> Done:
-        """Ended with this code, said all of these, and no traceback."""
-        assert self.code == code, f"exit {self.code}, wanted {code}:{self}"
+        """Assert the exit code, and that the output contains every part and no traceback."""
+        assert self.code == code, f"exit {self.code}, expected {code}:{self}"
         # Hints name the real parameter file. A part may write PARAMS in its place.
         generic = re.sub(r"(swarmbook [a-z-]+) \S+\.yaml", r"\1 PARAMS", self.said)
         for part in parts:
-            assert part in self.said or part in generic, f"did not say {part!r}:{self}"
-        assert "Traceback" not in self.said, f"a traceback:{self}"
+            assert part in self.said or part in generic, f"the output lacks {part!r}:{self}"
+        assert "Traceback" not in self.said, f"the output contains a traceback:{self}"
         return self
 
     def refused(self, code: int, *parts: str) -> Done:
-        """An error as it should be: what, where, and what to do next."""
+        """Like :meth:`expect`, and also assert that the error has its ``where:`` and ``next:`` lines."""
         return self.expect(code, "where:", "next:", *parts)
 
     @property
@@ -125,17 +110,17 @@ class Done:
 
 
 def program(name: str) -> list[str]:
-    """A command of this environment."""
+    """Return the command line for a program in this virtual environment."""
     path = Path(sys.executable).parent / name
-    assert path.exists(), f"{path} is not there: pip install -e '.[test]'"
+    assert path.exists(), f"{path} is missing: pip install -e '.[test]'"
     return [str(path)]
 
 
-#: Seconds after which whatever is waited for hangs: far more than a busy machine takes, and less than a test may take in all.
+#: Default timeout for a wait, in seconds: far more than a busy machine needs, and less than a test's timeout.
 BOUND_S = 300.0
-#: The same for a whole command: on a fresh machine the first one builds the images too.
+#: Timeout for a command, in seconds. On a new machine, the first command also builds the images.
 COMMAND_S = 900.0
-#: ... and seconds after which what a killed run has started "goes on": its kernels look once a second whether it is there.
+#: Seconds within which the kernels of a killed run must exit. They check for their parent once a second.
 SOON_S = 60.0
 
 
@@ -144,9 +129,9 @@ def until(
     *,
     timeout: float = BOUND_S,
     pause: float = 0.05,
-    why: str | Callable[[], str] = "it did not happen",
+    why: str | Callable[[], str] = "the condition did not become true",
 ) -> Any:
-    """Waits for something to become true, bounded."""
+    """Poll ``what`` until it returns a true value, and return that value. Fail with ``why`` after the timeout."""
     limit = time.monotonic() + timeout
     while not (found := what()):
         assert time.monotonic() < limit, why if isinstance(why, str) else why()
@@ -155,7 +140,7 @@ def until(
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports of the loopback that no one listens at just now."""
+    """Return loopback ports that are currently unused."""
     with contextlib.ExitStack() as stack:
         listeners = [
             stack.enter_context(contextlib.closing(socket.create_server(("127.0.0.1", 0)))) for _ in range(count)
@@ -164,7 +149,7 @@ def free_ports(count: int) -> list[int]:
 
 
 class Running:
-    """A command that goes on; its output lies in a file, so that no pipe can fill up."""
+    """A command that runs in the background. Its output goes to a file, because a pipe could fill up."""
 
     def __init__(self, command: list[str], env: Mapping[str, str], cwd: Path, log: Path) -> None:
         self.command, self._log = " ".join(command), log
@@ -178,17 +163,17 @@ class Running:
         return self._log.read_text(errors="replace")
 
     def until(self, what: Callable[[], Any], pause: float = 0.02) -> Any:
-        """Waits for a moment of this run; it must not have ended before."""
+        """Wait for a condition. Fail if the command exits first."""
 
-        def look() -> Any:
+        def poll() -> Any:
             found = what()
             if not found and self.process.poll() is not None:
-                raise AssertionError(f"it ended before the moment that was waited for:{self._done()}")
+                raise AssertionError(f"the command exited before the condition became true:{self._done()}")
             return found
 
         limit = time.monotonic() + BOUND_S
-        while not (found := look()):
-            assert time.monotonic() < limit, f"the moment did not come:\n{self.said}"
+        while not (found := poll()):
+            assert time.monotonic() < limit, f"the condition did not become true:\n{self.said}"
             time.sleep(pause)
         return found
 
@@ -198,7 +183,7 @@ class Running:
 
     @contextlib.contextmanager
     def held(self) -> Iterator[None]:
-        """Stands still meanwhile, and goes on afterwards."""
+        """Pause the process for the duration of the context."""
         self.process.send_signal(signal.SIGSTOP)
         try:
             yield
@@ -220,7 +205,7 @@ class Running:
 
 
 class Machine:
-    """A machine of the lab, touched from outside: through the engine it runs on, not through the book."""
+    """A lab machine, accessed through the host's Docker Engine instead of through swarmbook."""
 
     def __init__(self, docker: Any, container: str) -> None:
         self._docker, self.container = docker, container
@@ -238,9 +223,9 @@ class Machine:
         return found
 
     def try_sh(self, script: str) -> tuple[int, str]:
-        """Run a script to its end; returns its exit code and what it said."""
-        code, said = run_in(self._docker.api, self.container, ["sh", "-c", f"(\n{script}\n) 2>&1"])
-        return code, said.decode(errors="replace").strip()
+        """Run a script, and return its exit code and output."""
+        code, output = run_in(self._docker.api, self.container, ["sh", "-c", f"(\n{script}\n) 2>&1"])
+        return code, output.decode(errors="replace").strip()
 
     def sh(self, script: str) -> str:
         code, output = self.try_sh(script)
@@ -255,10 +240,10 @@ class Machine:
 
 
 def environment(home: Path) -> dict[str, str]:
-    """The caller's environment with the book in this home, and without what would name another home or cluster."""
+    """Return this process's environment with ``home`` as SWARMBOOK_HOME, and without other SWARMBOOK_ variables."""
     kept = {key: value for key, value in os.environ.items() if not key.startswith("SWARMBOOK_")}
-    # The coverage and warnings settings of the tests' own process are not for its children, nor is the make that started it,
-    # nor the window that readline claims to know of where pytest starts workers.
+    # Subprocesses must not inherit the warning settings, the flags of the calling make, or the terminal size that
+    # readline exports in pytest's workers.
     for key in ("PYTHONWARNINGS", "MAKEFLAGS", "MFLAGS", "MAKELEVEL", "COLUMNS", "LINES"):
         kept.pop(key, None)
     return {**kept, "SWARMBOOK_HOME": str(home)}
@@ -267,23 +252,19 @@ def environment(home: Path) -> dict[str, str]:
 #: Turns off the production profile of a shipped parameter file, for tests that do not examine it.
 NO_PROFILE = {"with_endpoint": False, "mariadb_binlog_days": 0, "with_watch": False, "mariadb_sizing": "manual"}
 
-#: Who may do everything in a lab's database, by a certificate: as whom tests look at it.
+#: The database administrator's account, which logs in with a certificate. Tests use it to inspect the database.
 ADMIN = "dba"
 
 
-def _by_hand(run: Path) -> bool:
+def _is_interactive_run(run: Path) -> bool:
     ledger = run / "ledger.jsonl"
     return ledger.is_file() and '"note":"BY HAND' in ledger.read_text().partition("\n")[0]
 
 
 class Lab:
-    """A home with the book in it, and the lab of one cluster.
+    """A project directory and the lab of one cluster.
 
-    Args:
-        home: An empty folder: ``notebooks/`` and ``params/`` are put there.
-        docker: The engine that the machines run on.
-        nodes: Names of the nodes.
-        params: Further parameters.
+    ``notebooks/`` and ``params/`` are created in ``home``, unless another lab has already done so.
     """
 
     def __init__(self, home: Path, docker: Any, nodes: list[str], **params: Any) -> None:
@@ -294,7 +275,7 @@ class Lab:
             "nodes": nodes,
             "overlay_network": "backend",
             "mariadb_admin": ADMIN,
-            # Labs with workers have client agents: with the Consul that needs no network they have to be asked for by name.
+            # Debian's Consul needs no download. With client agents on workers, it must be selected explicitly.
             "consul_source": "debian",
             **params,
         }
@@ -302,9 +283,9 @@ class Lab:
         self._built: Done | None = None
         self._dirty = False
         self._listed: dict[str, list[dict[str, str]]] = {}
-        #: What its parameter files' names begin with.
+        #: The prefix of this lab's parameter file names.
         self.stem = "lab"
-        if (home / "notebooks").exists():  # beside another lab
+        if (home / "notebooks").exists():  # the directory is shared with another lab
             self.stem = self.name
             return
         shutil.copytree(ROOT / "notebooks", home / "notebooks", ignore=shutil.ignore_patterns(".ipynb_checkpoints"))
@@ -317,7 +298,7 @@ class Lab:
         return environment(self.home)
 
     def file(self, **changes: Any) -> str:
-        """A parameter file with these changes; its path below the home."""
+        """Write a parameter file with these changes, and return its path relative to the project directory."""
         name = "-".join([self.stem, *(key.replace("_", "") for key in changes)])[:60]
         path = Path("params") / f"{name}.yaml"
         (self.home / path).write_text(yaml.safe_dump({**self.params, **changes}, sort_keys=False))
@@ -331,7 +312,7 @@ class Lab:
         env: Mapping[str, str] | None = None,
         timeout: float = COMMAND_S,
     ) -> Done:
-        """Run any command in the home, to its end."""
+        """Run a command in the project directory, and wait for it."""
         try:
             done = subprocess.run(
                 command,
@@ -346,10 +327,10 @@ class Lab:
                 check=False,
             )
         except subprocess.TimeoutExpired as error:
-            said = b"".join(part for part in (error.stdout, error.stderr) if isinstance(part, bytes)).decode(
+            output = b"".join(part for part in (error.stdout, error.stderr) if isinstance(part, bytes)).decode(
                 errors="replace"
             )
-            raise AssertionError(f"still running after {timeout:g} s: {' '.join(command)}\n{said}") from None
+            raise AssertionError(f"still running after {timeout:g} s: {' '.join(command)}\n{output}") from None
         return Done(
             " ".join(["swarmbook" if part == program("swarmbook")[0] else part for part in command]),
             done.returncode,
@@ -358,23 +339,23 @@ class Lab:
         )
 
     def swarmbook(self, *arguments: str, **options: Any) -> Done:
-        """``swarmbook ARGUMENTS``, word by word."""
+        """Run ``swarmbook ARGUMENTS``."""
         return self.call([*program("swarmbook"), *arguments], **options)
 
     def book(self, verb: str, *arguments: str, env: Mapping[str, str] | None = None, **changes: Any) -> Done:
-        """``swarmbook VERB PARAMS ARGUMENTS``, with changed parameters."""
+        """Run ``swarmbook VERB PARAMS ARGUMENTS``, with ``changes`` applied to the parameters."""
         self._dirty = True
         return self.swarmbook(verb, self.file(**changes), *arguments, env=env)
 
     def make(self, target: str) -> Done:
-        """``make TARGET`` in the repository, with this home and parameters."""
+        """Run ``make TARGET`` in the repository, with this lab's project directory and parameters."""
         self._dirty = True
         return self.call(["make", "-C", str(ROOT), target, f"PARAMS={self.home / self.file()}"])
 
     def start(
         self, verb: str, *arguments: str, env: Mapping[str, str] | None = None, log: Path | None = None, **changes: Any
     ) -> Running:
-        """The same, going on."""
+        """Like :meth:`book`, but run the command in the background."""
         self._dirty = True
         command = [*program("swarmbook"), verb, self.file(**changes), *arguments]
         running = Running(
@@ -388,13 +369,13 @@ class Lab:
             pytest.skip("no OpenSSH client here")
         return self.swarmbook("ssh", node, *command, input=input)
 
-    # -- what is there -----------------------------------------------------------------------------------------
+    # -- inspection --------------------------------------------------------------------------------------------
 
     def machine(self, node: str) -> Machine:
         return Machine(self.docker, f"swarmbook-{self.name}-{node}")
 
     def host(self, node: str) -> Machine:
-        """One that ``lab-hosts`` stood up."""
+        """Return a host that ``lab-hosts`` created."""
         return Machine(self.docker, f"swarmbook-{self.name}-hosts-{node}")
 
     @property
@@ -403,12 +384,12 @@ class Lab:
 
     @property
     def runs(self) -> list[Path]:
-        """The folders of headless runs, oldest first; notebooks that were run by hand have their own."""
-        headless = [path for path in (self.home / "runs" / self.name).glob("*/") if not _by_hand(path)]
+        """The folders of the headless runs, oldest first. Interactive runs are excluded."""
+        headless = [path for path in (self.home / "runs" / self.name).glob("*/") if not _is_interactive_run(path)]
         return sorted(headless, key=lambda path: (path.stat().st_ctime_ns, path.name))
 
     def summary(self) -> dict[str, Any]:
-        """What the last run left."""
+        """Return the summary of the last run."""
         found: dict[str, Any] = json.loads((self.runs[-1] / "summary.json").read_text())
         return found
 
@@ -416,45 +397,45 @@ class Lab:
         return (self.folder / "secrets" / name).read_text().strip()
 
     def admin(self, cluster: str = "galera") -> ssl.SSLContext:
-        """What lets the administrator in to a database."""
+        """Return a TLS context with the administrator's client certificate."""
         context = ssl.create_default_context(cafile=str(self.ca("database")))
         leaf = self.folder / "pki" / "database" / f"{cluster}.{ADMIN}"
         context.load_cert_chain(f"{leaf}.pem", f"{leaf}.key")
         return context
 
     def ca(self, purpose: str) -> Path:
-        """What clients are given to trust: ``consul``, ``database``, ``engine`` or ``replication``."""
+        """Return the CA file for ``consul``, ``database``, ``engine`` or ``replication``."""
         return self.folder / "pki" / purpose / "ca.pem"
 
     def end(self, node: str, port: int) -> str:
-        """How a port of a node is reached, by ``swarmbook ls``; asked again when the inventory has changed."""
+        """Return the address that ``swarmbook ls`` lists for a node's port. Cached until the inventory changes."""
         inventory = (self.folder / "cluster.json").read_text()
         if inventory not in self._listed:
             self._listed[inventory] = self.swarmbook("ls", "--json", "--cluster", self.name).expect(0).json
         return str(next(row for row in self._listed[inventory] if row["node"] == node)[f"port {port}"])
 
     def leftovers(self) -> list[str]:
-        """All that carries the cluster's label on the engine."""
+        """Return the containers, volumes and networks that have one of this lab's labels."""
         api, found = self.docker.api, []
-        for only in self._labelled:
-            found += [f"container {entry['Names'][0]}" for entry in api.containers(all=True, filters=only)]
-            found += [f"volume {entry['Name']}" for entry in api.volumes(filters=only)["Volumes"] or []]
-            found += [f"network {entry['Name']}" for entry in api.networks(filters=only)]
+        for label_filter in self._label_filters:
+            found += [f"container {entry['Names'][0]}" for entry in api.containers(all=True, filters=label_filter)]
+            found += [f"volume {entry['Name']}" for entry in api.volumes(filters=label_filter)["Volumes"] or []]
+            found += [f"network {entry['Name']}" for entry in api.networks(filters=label_filter)]
         return sorted(found)
 
     @property
-    def _labelled(self) -> list[dict[str, str]]:
-        """What is the cluster's own, what the rehearsal of this home has made, and what stands for a user's own hosts."""
+    def _label_filters(self) -> list[dict[str, str]]:
+        """Label filters for the cluster, for this project's rehearsal, and for the hosts from ``lab-hosts``."""
         return [{"label": f"{LABEL}={name}"} for name in (self.name, lab_name(self.home), f"{self.name}-hosts")]
 
     def kernels(self) -> list[int]:
-        """Processes that a run of this cluster has started and that are still there."""
+        """Return the PIDs of the processes that this cluster's runs started and that are still running."""
         mark, found = f"SWARMBOOK_LOCK_OWNER={self.name}:".encode(), []
         home = f"SWARMBOOK_HOME={self.home}\0".encode()
         for folder in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
                 environ = (folder / "environ").read_bytes()
-                # Of a forked kernel, /proc shows the server's environment, which is older than the lock.
+                # For a forked kernel, /proc shows the fork server's environment, which predates the lock.
                 if mark in environ or (home in environ and b"fork_server" in (folder / "cmdline").read_bytes()):
                     found.append(int(folder.name))
         return found
@@ -462,20 +443,20 @@ class Lab:
     # -- stages ------------------------------------------------------------------------------------------------
 
     def need(self, build: Callable[[], Done] | None = None) -> Done:
-        """A finished cluster: builds it where none is, and tells how that went."""
+        """Build the cluster unless that has been done, assert that the build succeeded, and return its result."""
         if self._built is None:
             self._built = build() if build else self.book("run")
         self._built.expect(0)
         return self._built
 
     def unbuilt(self) -> None:
-        """The next test that needs a cluster has to build it."""
+        """Make the next call of :meth:`need` build the cluster again."""
         self._built = None
 
-    # -- the end -----------------------------------------------------------------------------------------------
+    # -- cleanup -----------------------------------------------------------------------------------------------
 
     def close(self) -> None:
-        """Takes everything away, whatever state it is in."""
+        """Remove the lab, whatever its state."""
         for running in self._running:
             if running.process.poll() is None:
                 running.process.kill()
@@ -488,24 +469,24 @@ class Lab:
             self._sweep()
 
     def _sweep(self) -> None:
-        """The last resort, without the library: by the label of this cluster alone."""
+        """Remove anything that still has this lab's labels, without using swarmbook."""
         api = self.docker.api
-        for only in self._labelled:
-            for entry in api.containers(all=True, filters=only):
+        for label_filter in self._label_filters:
+            for entry in api.containers(all=True, filters=label_filter):
                 name = entry["Names"][0].lstrip("/")
                 if entry["State"] == "running":
                     with contextlib.suppress(Exception):
                         Machine(self.docker, name).try_sh("lab-machine detach")
                 api.remove_container(name, force=True, v=True)
-            for entry in api.volumes(filters=only)["Volumes"] or []:
+            for entry in api.volumes(filters=label_filter)["Volumes"] or []:
                 api.remove_volume(entry["Name"], force=True)
-            for entry in api.networks(filters=only):
+            for entry in api.networks(filters=label_filter):
                 api.remove_network(entry["Id"])
 
 
 @pytest.fixture(scope="session")
 def docker_engine() -> Iterator[Any]:
-    """The engine of this computer; started by swarmbook where none runs, and stopped again then."""
+    """The local Docker Engine. If none is running, swarmbook starts one, and stops it after the tests."""
     import docker
     from docker.errors import DockerException
 
@@ -518,8 +499,8 @@ def docker_engine() -> Iterator[Any]:
             raise
         return found
 
-    def by_swarmbook(function: str) -> None:
-        # In a process of its own: the engine must not be a child of the tests.
+    def call_host_engine(function: str) -> None:
+        # Use a separate process, because the engine must not be a child of the test process.
         code = f"from swarmbook.docker import host_engine as h\nfrom swarmbook.base.errors import SwarmbookError\ntry:\n    h.{function}()\nexcept SwarmbookError as e:\n    raise SystemExit(str(e))"
         done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
         if done.returncode:
@@ -528,7 +509,7 @@ def docker_engine() -> Iterator[Any]:
                 pytrace=False,
             )
 
-    # Several processes may test at once (`-n 2`): one starts the engine, and the last that needs it stops it.
+    # With several workers (`-n 2`), the first one starts the engine and the last one stops it.
     place = Path(tempfile.gettempdir()) / f"swarmbook-tests-{os.getuid()}"
     with open(f"{place}.users", "a") as users, open(f"{place}.start", "a+") as start:
         fcntl.flock(users, fcntl.LOCK_SH)
@@ -536,7 +517,7 @@ def docker_engine() -> Iterator[Any]:
         try:
             found = client()
         except (DockerException, OSError):
-            by_swarmbook("ensure_engine")
+            call_host_engine("ensure_engine")
             start.write("ours")
             start.flush()
             found = client()
@@ -548,12 +529,12 @@ def docker_engine() -> Iterator[Any]:
             start.seek(0)
             if start.read():
                 start.truncate(0)
-                by_swarmbook("stop_own_engine")
+                call_host_engine("stop_own_engine")
 
 
 @pytest.fixture(scope="module")
 def make_lab(docker_engine: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[..., Lab]]:
-    """Makes labs that are taken away when the file is through, also when it failed."""
+    """Return a factory for labs, which are removed after the file's last test, even after a failure."""
     labs: list[Lab] = []
 
     def make(nodes: list[str], *, beside: Lab | None = None, **params: Any) -> Lab:
@@ -569,14 +550,14 @@ def make_lab(docker_engine: Any, tmp_path_factory: pytest.TempPathFactory) -> It
 
 
 class Watch:
-    """Looks at every process of this computer, and so of the lab's machines, while it runs: command lines and environments."""
+    """Records the command lines and environments of all local processes, including those in the lab's machines."""
 
     def __init__(self) -> None:
         self.seen: set[bytes] = set()
         self._done = threading.Event()
-        self._thread = threading.Thread(target=self._look, daemon=True)
+        self._thread = threading.Thread(target=self._collect, daemon=True)
 
-    def _look(self) -> None:
+    def _collect(self) -> None:
         while not self._done.wait(0.15):
             for folder in os.scandir("/proc"):
                 if folder.name.isdigit():

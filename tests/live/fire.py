@@ -1,4 +1,4 @@
-"""The fire: runs a command up to a moment, kills something there, and looks at what is claimed afterwards."""
+"""Crash testing: kill a process at a chosen point of a run, and check that the run's record is truthful."""
 
 from __future__ import annotations
 
@@ -28,15 +28,16 @@ from .kills import DISK, HELPER, KERNEL, LIMIT, RUNNER, Kill, traced_cells
 from .processes import helpers_of
 from .truth import Line, Trace, leftovers, steps_of, untruths
 
-_LOOK_S = 0.002
+_POLL_S = 0.002
 _BETWEEN_S = 0.03
-#: Seconds that cells take on two nodes where they have work to do. What comes too late meets the cell at its end, where it is held.
+#: Seconds that each cell takes on two nodes when it has work to do. A late kill hits the cell at its end, where the
+#: tracer pauses it.
 _WORK_S = {
     "01:8": 2.0, "02:6": 0.3, "03:4": 2.0, "03:6": 1.0, "03:8": 6.0, "04:4": 5.0, "05:6": 1.0, "06:4": 0.4, "06:6": 1.0, "07:4": 8.0, "90:6": 3.0, "91:6": 2.0,
 }  # fmt: skip
-#: A cell that is sooner through than this is held at its first line instead.
+#: A cell that takes fewer seconds than this is paused at its first line instead.
 _SHORT_S = 0.1
-#: Exit codes that are true of what happened. A helper may be one whose end changes nothing, or a check may see what its end did.
+#: The acceptable exit codes. Killing a helper process may have no effect, or may fail a check or a step.
 _EXITS = {
     (RUNNER, "SIGKILL"): {-9}, (RUNNER, "SIGTERM"): {130}, (RUNNER, "SIGINT"): {130}, (RUNNER, DISK): {3},
     (KERNEL, "SIGKILL"): {3}, (KERNEL, "SIGTERM"): {3}, (KERNEL, "SIGINT"): {0, 3}, (KERNEL, LIMIT): {3},
@@ -46,7 +47,7 @@ _EXITS = {
 
 @dataclass
 class Outcome:
-    """What became of one kill; the table's line."""
+    """The result of one kill, and one line of the report."""
 
     kill: Kill
     journey: str
@@ -68,17 +69,15 @@ class Outcome:
 
 
 class Fire:
-    """One lab whose notebooks are traced.
+    """A lab with traced notebooks.
 
-    Args:
-        lab: Two nodes, the first one a manager.
-        keep: Where the runs go that claim what is not true.
+    ``lab`` has two nodes, of which the first is a manager. Runs with a false record are copied to ``keep``.
     """
 
     def __init__(self, lab: Lab, keep: Path) -> None:
         self.lab, self.keep = lab, keep
         self.outcomes: list[Outcome] = []
-        self.usual: dict[str, float] = {}
+        self.durations: dict[str, float] = {}
         self.identity = Identity(lab)
         self._count = 0
         self.sources = {path.name[:2]: path for path in sorted((lab.home / "notebooks").glob("*.ipynb"))}
@@ -92,7 +91,7 @@ class Fire:
             nbformat.write(nb, path)
         self.runs = lab.home / "runs"
         self.runs.mkdir()
-        # A file system of its own, so that it can be full without anything else being so.
+        # Use a separate file system, so that filling it affects nothing else.
         self.mounted = (
             subprocess.run(
                 ["mount", "-t", "tmpfs", "-o", "size=48m,mode=755", "fire", str(self.runs)],
@@ -116,7 +115,7 @@ class Fire:
         return self.lab.start(verb, *arguments, env=env, log=log), Trace(trace), fifo
 
     def run(self, verb: str, *arguments: str) -> Done:
-        """A command to its good end, itself held against its trace."""
+        """Run a command that must succeed, and check its record against its trace."""
         running, trace, _ = self.start("", verb, *arguments)
         done = running.wait().expect(0)
         folder = self.lab.runs[-1]
@@ -124,7 +123,7 @@ class Fire:
         assert not found, f"{found}{done}"
         report = audit(folder, self.lab.home)
         assert (report.exit_code, report.status) == (0, "completed"), report
-        self._learn(trace)
+        self._record_durations(trace)
         return done
 
     def claims(self, folder: Path, trace: Trace, done: Done) -> list[str]:
@@ -133,48 +132,44 @@ class Fire:
         } or self.sources
         return untruths(folder, trace, {**self.sources, **ran}, done.code, done.said)
 
-    def _learn(self, trace: Trace) -> None:
-        """How long each cell takes that finds nothing to do."""
+    def _record_durations(self, trace: Trace) -> None:
+        """Record the shortest duration of each cell, which is its duration when it has nothing to do."""
         begun = {line.place: line.time for line in trace.lines() if line.word == "begin"}
         for line in trace.lines():
             if line.word == "end" and line.place in begun:
-                self.usual[line.place] = min(self.usual.get(line.place, 60.0), line.time - begun[line.place])
+                self.durations[line.place] = min(self.durations.get(line.place, 60.0), line.time - begun[line.place])
 
-    def _lasts(self, kill: Kill, works: bool) -> float:
-        seen = self.usual.get(kill.place, 0.0)
-        return max(_WORK_S.get(kill.place, seen), seen) if works else seen
+    def _duration(self, kill: Kill, works: bool) -> float:
+        observed = self.durations.get(kill.place, 0.0)
+        return max(_WORK_S.get(kill.place, observed), observed) if works else observed
 
     def _gate(self, kill: Kill, works: bool) -> str:
-        """Where the witness holds the cell."""
+        """Return the point at which the tracer pauses the cell."""
         if kill.moment == "before":
             return f"begin {kill.place}"
-        short = kill.moment == "inside" and kill.victim != HELPER and self._lasts(kill, works) < _SHORT_S
+        short = kill.moment == "inside" and kill.victim != HELPER and self._duration(kill, works) < _SHORT_S
         return f"{'inside' if short else 'end'} {kill.place}"
 
     # -- one kill ------------------------------------------------------------------------------------------------------
 
     def shoot(self, kill: Kill, journey: str, works: bool, verb: str, *arguments: str) -> Outcome:
-        """Run a command, kill at the kill's moment, look at what is claimed.
+        """Run a command, carry out a kill, and check the record.
 
-        Args:
-            kill: What to do.
-            journey: Its name, for the table.
-            works: Whether this cell has work to do here, and so takes longer.
-            verb: The command; its arguments follow.
+        ``journey`` is a name for the report. ``works`` tells whether the cell has work to do, and so takes longer.
         """
         outcome = Outcome(kill, journey)
         self.outcomes.append(outcome)
         began = time.monotonic()
         try:
             self._shoot(outcome, works, verb, *arguments)
-        except Exception as error:  # one kill that goes wrong must not hide the others
+        except Exception as error:  # one failed kill must not hide the others
             outcome.untruths += (f"{type(error).__name__}: {error}",)
         outcome.seconds = round(time.monotonic() - began, 1)
-        self.tell()
+        self.write_outcomes()
         return outcome
 
-    def tell(self) -> None:
-        """All that is known so far, for anyone who cannot wait for the end."""
+    def write_outcomes(self) -> None:
+        """Write the outcomes so far to ``fire.json``, so that they can be read during the test."""
         (self.keep / "fire.json").write_text(
             json.dumps([outcome.to_json() for outcome in self.outcomes], indent=1) + "\n"
         )
@@ -184,18 +179,18 @@ class Fire:
         gate = self._gate(kill, works)
         before = len(self.lab.runs)
         if kill.way == LIMIT:
-            # As short as the cells on the way allow.
+            # The shortest timeout that the earlier cells can meet.
             arguments = (*arguments, "--cell-timeout", "4" if works else "2")
-        # What the run says goes where its record goes, as with a person's `swarmbook run ... > runs/log`.
+        # Put the output on the same file system as the record, like `swarmbook run ... > runs/log`.
         running, trace, fifo = self.start(gate, verb, *arguments, log=self.runs / "log" if kill.way == DISK else None)
-        # Where a cell stays at its gate, and what is hit does not end it there, it must be let go on.
-        lets_go = kill.victim == HELPER or kill.way == DISK or (kill.victim == KERNEL and kill.way != LIMIT)
+        # These kills do not end the paused cell, so it must be released.
+        must_release = kill.victim == HELPER or kill.way == DISK or (kill.victim == KERNEL and kill.way != LIMIT)
         ballast = None
         try:
             if kill.way == LIMIT:
                 outcome.hit = "cell at its time limit"
             else:
-                line = self._moment(kill, running, trace, fifo, works, gate)
+                line = self._wait_until_due(kill, running, trace, fifo, works, gate)
                 if kill.way == DISK:
                     ballast = self._fill(running.process.pid, line.pid)
                     outcome.hit = "no space left under runs/" if self.mounted else "no process may write files"
@@ -204,7 +199,7 @@ class Fire:
                     with contextlib.suppress(ProcessLookupError):
                         os.kill(pid, signal.Signals[kill.way])
                 outcome.hit += f", {trace.lines()[-1].word} {trace.lines()[-1].place}"
-            done = self._end(running, fifo if lets_go else None)
+            done = self._wait_for_exit(running, fifo if must_release else None)
         finally:
             if ballast is not None:
                 ballast.unlink()
@@ -212,28 +207,28 @@ class Fire:
                 running.process.kill()
                 running.process.wait()
         outcome.exit_code = done.code
-        self._learn(trace)
+        self._record_durations(trace)
         assert len(self.lab.runs) == before + 1, f"{len(self.lab.runs) - before} run folders were made:{done}"
-        found = tuple(self._judge(kill, trace, done, outcome))
+        found = tuple(self._find_problems(kill, trace, done, outcome))
         outcome.untruths = found
         if found:
             self._keep(kill, trace, done)
 
-    def _moment(self, kill: Kill, running: Running, trace: Trace, fifo: Path, works: bool, gate: str) -> Line:
-        """Waits for the kill's moment; gives the trace's line with the kernel's process."""
+    def _wait_until_due(self, kill: Kill, running: Running, trace: Trace, fifo: Path, works: bool, gate: str) -> Line:
+        """Wait until the kill is due, and return the trace line that has the kernel's PID."""
         if kill.moment == "before":
-            found: Line = running.until(lambda: trace.find("at-begin", kill.place), pause=_LOOK_S)
+            found: Line = running.until(lambda: trace.find("at-begin", kill.place), pause=_POLL_S)
         elif kill.moment == "inside":
-            found = running.until(lambda: trace.find("begin", kill.place), pause=_LOOK_S)
+            found = running.until(lambda: trace.find("begin", kill.place), pause=_POLL_S)
             if gate.startswith("inside"):
-                running.until(lambda: trace.find("at-inside", kill.place), pause=_LOOK_S)
+                running.until(lambda: trace.find("at-inside", kill.place), pause=_POLL_S)
             elif kill.victim != HELPER:
-                at = found.time + kill.share * self._lasts(kill, works)
-                running.until(lambda: time.time() >= at or trace.find("at-end", kill.place), pause=_LOOK_S)
+                at = found.time + kill.share * self._duration(kill, works)
+                running.until(lambda: time.time() >= at or trace.find("at-end", kill.place), pause=_POLL_S)
         else:
-            found = running.until(lambda: trace.find("at-end", kill.place), pause=_LOOK_S)
+            found = running.until(lambda: trace.find("at-end", kill.place), pause=_POLL_S)
             if kill.moment == "between":
-                until(lambda: _open(fifo), pause=_LOOK_S)
+                until(lambda: _release(fifo), pause=_POLL_S)
                 at = time.time() + kill.share * _BETWEEN_S
                 until(lambda: time.time() >= at, pause=0.0005)
         return found
@@ -244,30 +239,30 @@ class Fire:
         if kill.victim == KERNEL:
             return line.pid, "the kernel"
         machines = self._machines()
-        # The first that is there, or the second, as the seed says; a cell that finds nothing to do may have just one.
-        wanted = 1 + int(kill.share * 2) if works else 1
-        seen: dict[int, str] = {}
+        # The seed selects the first or the second helper. A cell with nothing to do may start only one.
+        expected = 1 + int(kill.share * 2) if works else 1
+        observed: dict[int, str] = {}
 
-        def look() -> bool:
-            seen.update(helpers_of(line.pid, machines))
-            return len(seen) >= wanted or trace.find("at-end", kill.place) is not None
+        def poll() -> bool:
+            observed.update(helpers_of(line.pid, machines))
+            return len(observed) >= expected or trace.find("at-end", kill.place) is not None
 
-        running.until(look, pause=0)
-        for pid in reversed(seen):
+        running.until(poll, pause=0)
+        for pid in reversed(observed):
             if Path(f"/proc/{pid}").exists():
-                return pid, f"helper: {seen[pid]}"
-        return line.pid, f"{'no longer a' if seen else 'no'} helper in this cell, so the kernel"
+                return pid, f"helper: {observed[pid]}"
+        return line.pid, f"{'no longer a' if observed else 'no'} helper in this cell, so the kernel"
 
     def _machines(self) -> set[int]:
-        """The first processes of the machines that are there."""
+        """Return the PIDs of the machines' init processes."""
         found = set()
         for node in self.lab.params["nodes"]:
-            with contextlib.suppress(Exception):  # no machine yet, or no longer
+            with contextlib.suppress(Exception):  # the machine does not exist
                 found.add(int(self.lab.machine(node).inspect()["State"]["Pid"]))
         return found - {0}
 
     def _fill(self, *pids: int) -> Path | None:
-        """No byte more can be written into the run's folder."""
+        """Make all further writes to the run's folder fail."""
         if not self.mounted:
             for pid in pids:
                 resource.prlimit(pid, resource.RLIMIT_FSIZE, (0, 0))
@@ -282,22 +277,22 @@ class Fire:
                     assert error.errno == errno.ENOSPC, error
         return ballast
 
-    def _end(self, running: Running, fifo: Path | None) -> Done:
+    def _wait_for_exit(self, running: Running, fifo: Path | None) -> Done:
         limit = time.monotonic() + BOUND_S
         while running.process.poll() is None and time.monotonic() < limit:
             if fifo is not None:
-                _open(fifo)
+                _release(fifo)
             time.sleep(0.005)
         return running.wait(1)
 
-    def _judge(self, kill: Kill, trace: Trace, done: Done, outcome: Outcome) -> Iterator[str]:
+    def _find_problems(self, kill: Kill, trace: Trace, done: Done, outcome: Outcome) -> Iterator[str]:
         folder = self.lab.runs[-1]
         yield from self.claims(folder, trace, done)
-        wanted = _EXITS[kill.victim, kill.way]
-        if kill.moment == "between" and wanted != {-9}:  # behind the last cell there may be nothing left to stop
-            wanted = {0, *wanted}
-        if done.code not in wanted:
-            yield f"exit {done.code}, wanted one of {sorted(wanted)}"
+        expected = _EXITS[kill.victim, kill.way]
+        if kill.moment == "between" and expected != {-9}:  # after the last cell, there may be nothing left to interrupt
+            expected = {0, *expected}
+        if done.code not in expected:
+            yield f"exit {done.code}, expected one of {sorted(expected)}"
         if "Traceback" in done.said:
             yield "a traceback on the terminal"
         report = audit(folder, self.lab.home)
@@ -310,9 +305,9 @@ class Fire:
         }.get(done.code, ())
         if done.code == -9 or kill.way == DISK:
             if report.exit_code != 1 or not report.finding:
-                yield f"audit of what was cut short: {report.exit_code} {report.finding}"
+                yield f"audit of a run that was cut short: {report.exit_code} {report.finding}"
         elif (report.exit_code, report.status in status) != (0, True):
-            yield f"audit of a run that ended in good order: {report.exit_code} {report.status} {report.finding}"
+            yield f"audit of a run that ended cleanly: {report.exit_code} {report.status} {report.finding}"
         try:
             until(lambda: not self.lab.kernels(), timeout=SOON_S, pause=0.02)
         except AssertionError:
@@ -335,10 +330,9 @@ class Fire:
     # -- after a kill --------------------------------------------------------------------------------------------------
 
     def again(self, verb: str, *arguments: str) -> tuple[str, ...]:
-        """The command that goes on from the run that was just killed: the one place that knows how.
+        """Return the arguments that continue the run that was just killed.
 
-        A run that was killed before it could write a line, and one that has completed all it had to take away, leave nothing to
-        resume: then the same command again.
+        There is nothing to resume if the run recorded nothing or completed its teardown. The command is then repeated.
         """
         folder = self.lab.runs[-1]
         path = folder / FILE
@@ -354,16 +348,16 @@ class Fire:
         return ("run", "--resume", str(folder.relative_to(self.lab.home)), "--yes")
 
     def after(self, outcome: Outcome, what: Callable[[], object]) -> None:
-        """What has to hold after a kill; noted with it, so that the next kill has its turn."""
+        """Run the checks that follow a kill. Record a failure in the outcome, so that the next kill still runs."""
         try:
             what()
             outcome.resumed = "resumed"
         except Exception as error:
             outcome.untruths += (f"afterwards: {type(error).__name__}: {error}",)
-        self.tell()
+        self.write_outcomes()
 
     def same_cluster(self) -> None:
-        """The cluster that was there before: verified by the book, and from outside it."""
+        """Assert that the cluster passes ``verify`` and is the same cluster as before."""
         self.run("verify")
         self.identity.same()
 
@@ -372,13 +366,13 @@ class Fire:
         assert self.lab.summary()["changes"] == 0, self.lab.summary()
 
     def sweep(self) -> None:
-        """Old runs go: their file system is small."""
+        """Delete the old runs, because their file system is small."""
         for folder in self.lab.runs[:-1]:
             shutil.rmtree(folder)
 
 
-def _open(fifo: Path) -> bool:
-    """Opens the gate for the one that waits there; False when no one does."""
+def _release(fifo: Path) -> bool:
+    """Release the paused cell. Return False if no cell is paused."""
     try:
         os.close(os.open(fifo, os.O_WRONLY | os.O_NONBLOCK))
     except OSError as error:

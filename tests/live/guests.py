@@ -42,7 +42,7 @@ def run(*command):
 
 
 def nameserver():
-    """The first name server of this computer that a guest can reach."""
+    """Return this computer's first name server that a guest can reach."""
     files = [Path("/run/systemd/resolve/resolv.conf"), Path("/etc/resolv.conf")]
     lines = [line.split() for file in files if file.exists() for line in file.read_text().splitlines()]
     return next(words[1] for words in lines if words[:1] == ["nameserver"] and not words[1].startswith("127."))

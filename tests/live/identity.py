@@ -1,4 +1,4 @@
-"""What makes a cluster this one and no other: its machines, its database's identity, a row that was written into it."""
+"""Check that a cluster keeps its identity: its machines, its cluster UUID and a marker row."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _SQL = 3306
 
 
 class Identity:
-    """Of one lab's cluster, as it was seen last."""
+    """The last observed identity of a lab's cluster."""
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
@@ -23,41 +23,41 @@ class Identity:
         self.marker = ""
 
     def note(self) -> None:
-        """After a kill, in whatever state it left the cluster: what was there is there, and what is new counts from now on."""
+        """After a kill, assert that no known machine was replaced, and record any new machines and the UUID."""
         known = self._inventory()
-        wrong = [node for node, was in self.machines.items() if node in known and known[node] != was]
-        assert not wrong, f"{wrong} are other machines: {self.machines}, now {known}"
+        replaced = [node for node, was in self.machines.items() if node in known and known[node] != was]
+        assert not replaced, f"{replaced} were replaced: {self.machines}, now {known}"
         self.machines.update(known)
         if (
             not self.uuid and self.lab.machine("n1").running
-        ):  # a run that was killed may have made it, and not started it
-            # A database that has been founded keeps its identity from now on, also where no run has verified it yet.
-            look = "cd /var/lib/docker/volumes/galera-data/_data 2>/dev/null && test -e bootstrapped && sed -n 's/^uuid: *//p' data/grastate.dat"
-            _, said = self.lab.machine("n1").try_sh(look)
-            if len(said) == 36 and set(said) - set("0-"):
-                self.uuid = said
+        ):  # a killed run may have created the machine without starting it
+            # A bootstrapped database must keep its UUID, even if no run has verified it yet.
+            read_uuid = "cd /var/lib/docker/volumes/galera-data/_data 2>/dev/null && test -e bootstrapped && sed -n 's/^uuid: *//p' data/grastate.dat"
+            _, output = self.lab.machine("n1").try_sh(read_uuid)
+            if len(output) == 36 and set(output) - set("0-"):
+                self.uuid = output
 
     def same(self) -> None:
-        """The finished cluster that was there before; the first time it is marked."""
+        """Assert that the complete cluster is the same as before. The first call writes the marker row."""
         known = self._inventory()
         assert set(known) == set(self.lab.params["nodes"]) and {**known, **self.machines} == known, (
             f"{self.machines}, now {known}"
         )
         self.machines = known
-        uuids = {str(self._ask(node, "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")[0][1]) for node in known}
-        assert len(uuids) == 1 and self.uuid in ("", *uuids), f"{self.uuid} was the database's cluster, now {uuids}"
+        uuids = {str(self._query(node, "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")[0][1]) for node in known}
+        assert len(uuids) == 1 and self.uuid in ("", *uuids), f"the cluster UUID changed from {self.uuid} to {uuids}"
         self.uuid = uuids.pop()
         if not self.marker:
-            self._ask("n1", "CREATE TABLE app.fire (word VARCHAR(80) PRIMARY KEY) ENGINE=InnoDB")
-            self._ask("n1", f"INSERT INTO app.fire VALUES ('{self.uuid}')")
+            self._query("n1", "CREATE TABLE app.fire (word VARCHAR(80) PRIMARY KEY) ENGINE=InnoDB")
+            self._query("n1", f"INSERT INTO app.fire VALUES ('{self.uuid}')")
             self.marker = self.uuid
         for node in known:
-            # What was committed on the other one has to have come here.
-            rows = self._ask(node, "SET SESSION wsrep_sync_wait = 7", "SELECT word FROM app.fire")
+            # Wait until the other member's commits have been applied here.
+            rows = self._query(node, "SET SESSION wsrep_sync_wait = 7", "SELECT word FROM app.fire")
             assert rows == [(self.marker,)], f"the row is gone on {node}: {rows}"
 
     def forget(self, *, machines: bool) -> None:
-        """What is taken away on purpose need not be there."""
+        """Forget the database, and optionally the machines, after they were removed on purpose."""
         self.uuid = self.marker = ""
         if machines:
             self.machines = {}
@@ -70,7 +70,7 @@ class Identity:
         found: list[dict[str, Any]] = json.loads(file.read_text())["nodes"] if file.exists() else []
         return found
 
-    def _ask(self, node: str, *queries: str) -> list[tuple[Any, ...]]:
+    def _query(self, node: str, *queries: str) -> list[tuple[Any, ...]]:
         end = next(entry for entry in self._nodes() if entry["name"] == node)["ports"][str(_SQL)]
         connection = pymysql.connect(
             host="localhost", port=end["port"], user=ADMIN, autocommit=True,

@@ -18,7 +18,7 @@ from .conftest import COMMAND_S, Lab
 
 @dataclass
 class Result:
-    """What a cell showed."""
+    """The output of a cell."""
 
     text: str = ""
     error: str = ""

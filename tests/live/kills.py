@@ -1,4 +1,4 @@
-"""The list of kills: which notebook, where in it, what is hit and how. Drawn from a seed, so that a list can be had again."""
+"""Generate the kills for the crash tests: where, which process and how. The same seed gives the same list."""
 
 from __future__ import annotations
 
@@ -16,13 +16,14 @@ NOTEBOOKS = Path(swarmbook.__file__).resolve().parents[1] / "notebooks"
 
 RUNNER, KERNEL, HELPER = "runner", "kernel", "helper"
 LIMIT, DISK = "time limit", "full disk"
-#: Every victim in every way that there is for it.
+#: Every combination of a target process and a fault.
 KINDS = (
     (RUNNER, "SIGKILL"), (RUNNER, "SIGTERM"), (RUNNER, "SIGINT"), (RUNNER, DISK),
     (KERNEL, "SIGKILL"), (KERNEL, "SIGTERM"), (KERNEL, "SIGINT"), (KERNEL, LIMIT),
     (HELPER, "SIGKILL"), (HELPER, "SIGTERM"), (HELPER, "SIGINT"),
 )  # fmt: skip
-#: before: the cell was sent and has not begun. after: it has ended and the runner does not know. between: on the way from one to the next.
+#: before: the cell was sent but has not started. after: it has finished, but the runner does not know yet. between: the
+#: runner is moving to the next cell.
 MOMENTS = ("before", "inside", "after", "between")
 
 
@@ -31,13 +32,13 @@ class Kill:
     """One kill.
 
     Args:
-        number: Its number in the list.
-        notebook: Number of the notebook.
-        cell: Index of the code cell in the notebook as it lies in the book.
+        number: Its position in the list.
+        notebook: The notebook's number.
+        cell: The code cell's index in the source notebook.
         moment: One of MOMENTS.
-        border: Which border of the notebook's cells that is, 0 before the first; None inside a cell.
-        share: When: of the cell's usual time for ``inside``, of a few milliseconds for ``between``.
-        victim: What is hit.
+        border: The index of the cell boundary, where 0 is before the first cell. None inside a cell.
+        share: The delay, as a fraction of the cell's duration (``inside``) or of a few milliseconds (``between``).
+        victim: The target process.
         way: A signal, ``time limit`` or ``full disk``.
     """
 
@@ -52,7 +53,7 @@ class Kill:
 
     @property
     def place(self) -> str:
-        """As the trace names the cell."""
+        """The cell's name in the trace."""
         return f"{self.notebook}:{self.cell}"
 
     def __str__(self) -> str:
@@ -61,11 +62,14 @@ class Kill:
 
 @dataclass(frozen=True)
 class Journey:
-    """Kills one after the other on one lab.
+    """A sequence of kills on one lab.
 
-    ``build``: cancel what is there, then from nothing to the end. ``rebuild``: destroy, and build on the same machines. In both each
-    kill is followed by a resume, which meets the next kill further on. ``finished``: single notebooks on a finished cluster.
-    ``cancel``: all away.
+    - ``build``: cancel the cluster, and build a new one.
+    - ``rebuild``: destroy the cluster, and build it on the same machines.
+    - ``finished``: run single notebooks on a complete cluster.
+    - ``cancel``: remove everything.
+
+    In a build or rebuild, the run is resumed after each kill and continues until the next one.
     """
 
     kind: str
@@ -81,7 +85,7 @@ def traced_cells(nb: Any) -> list[int]:
     ]
 
 
-def _books() -> dict[str, list[int]]:
+def _cells_by_notebook() -> dict[str, list[int]]:
     return {
         path.name[:2]: traced_cells(nbformat.read(path, as_version=4))
         for path in sorted(NOTEBOOKS.glob("[0-9]*.ipynb"))
@@ -91,53 +95,52 @@ def _books() -> dict[str, list[int]]:
 
 
 def _border(border: int, cells: list[int], rng: random.Random) -> tuple[int, str, int]:
-    """One of the ways to meet it: behind the cell before, ahead of the cell behind, or on the way."""
-    ways = [(cells[border - 1], "after", border), (cells[border - 1], "between", border)] if border else []
+    """Choose how to hit a cell boundary: after the previous cell, between the cells, or before the next cell."""
+    choices = [(cells[border - 1], "after", border), (cells[border - 1], "between", border)] if border else []
     if border < len(cells):
-        ways.append((cells[border], "before", border))
-    return rng.choice(ways)
+        choices.append((cells[border], "before", border))
+    return rng.choice(choices)
 
 
 def kills(seed: int) -> list[Kill]:
-    """Every notebook in every kind of KINDS, spread over every border and every cell of it."""
+    """Return kills of every kind for every notebook, spread over all its cells and cell boundaries."""
     rng, found = random.Random(seed), []
-    for notebook, cells in _books().items():
+    for notebook, cells in _cells_by_notebook().items():
         steps = [(cell, "inside", None) for cell in cells[1:]]
         rng.shuffle(steps)
         borders = [_border(border, cells, rng) for border in range(len(cells) + 1)]
         helpers = [kind for kind in KINDS if kind[0] == HELPER]
         others = [kind for kind in KINDS if kind[0] != HELPER]
         rng.shuffle(others)
-        # A helper is there only while a step works. The other places go to the other kinds, each place once before one gets a second.
+        # Helper processes exist only while a step works. The other kinds get the remaining places, and no place is
+        # repeated until all have been used.
         taken = [steps[i % len(steps)] for i in range(len(helpers))]
         left: list[tuple[int, str, int | None]] = [
             *borders,
             (cells[0], "inside", None),
             *(step for step in steps if step not in taken),
         ]
-        again: list[tuple[int, str, int | None]] = [*steps, *(_border(b, cells, rng) for b in range(len(cells) + 1))]
+        repeats: list[tuple[int, str, int | None]] = [*steps, *(_border(b, cells, rng) for b in range(len(cells) + 1))]
         rng.shuffle(left)
-        rng.shuffle(again)
-        others += others[
-            : max(len(left) - len(others), 0)
-        ]  # where there are more places than kinds, some kinds come twice
-        for (victim, way), (cell, moment, border) in zip([*helpers, *others], [*taken, *left, *again]):
-            if moment == "between" and way in (LIMIT, DISK):  # both last longer than that moment
+        rng.shuffle(repeats)
+        others += others[: max(len(left) - len(others), 0)]  # repeat some kinds if there are more places than kinds
+        for (victim, way), (cell, moment, border) in zip([*helpers, *others], [*taken, *left, *repeats]):
+            if moment == "between" and way in (LIMIT, DISK):  # both faults last longer than the gap between cells
                 moment = "after"
-            if moment == "after" and (victim, way) == (KERNEL, "SIGINT"):  # the witness itself holds the cell there
+            if moment == "after" and (victim, way) == (KERNEL, "SIGINT"):  # the tracer ignores SIGINT there
                 moment = "between"
             found.append((notebook, cell, moment, border, round(rng.uniform(0.05, 0.95), 2), victim, way))
     return [Kill(number, *what) for number, what in enumerate(found, 1)]
 
 
 def _order(kill: Kill) -> tuple[int, int, int, int, int]:
-    """90 comes first of a rebuild; in a notebook the places as they come."""
+    """Sort the teardown notebooks (91, then 90) first, and the kills within a notebook in execution order."""
     cancels, destroys = kill.notebook == "91", kill.notebook == "90"
     return (not cancels, not destroys, int(kill.notebook), kill.cell, MOMENTS.index(kill.moment))
 
 
 def journeys(seed: int) -> list[Journey]:
-    """All kills of a seed, as journeys that one lab can take."""
+    """Divide all kills of a seed into journeys that can run in sequence on one lab."""
     rng = random.Random(seed + 1)
     pools: dict[str, list[Kill]] = {}
     for kill in kills(seed):
@@ -146,14 +149,14 @@ def journeys(seed: int) -> list[Journey]:
         rng.shuffle(pool)
         pool.sort(
             key=lambda kill: kill.moment == "inside"
-        )  # taken from the end: the insides go where there is work to interrupt
+        )  # draw() pops from the end, so the builds get the kills inside cells, which need work to interrupt
 
-    def draw(many: dict[str, int]) -> tuple[Kill, ...]:
+    def draw(counts: dict[str, int]) -> tuple[Kill, ...]:
         return tuple(
             sorted(
                 (
                     pools[notebook].pop()
-                    for notebook, count in many.items()
+                    for notebook, count in counts.items()
                     for _ in range(min(count, len(pools[notebook])))
                 ),
                 key=_order,
@@ -185,22 +188,22 @@ def journeys(seed: int) -> list[Journey]:
 
 
 def sample(seed: int) -> list[Journey]:
-    """A few kills that meet every victim and every way: one lab from nothing to the end, and away again."""
+    """Return a few kills that cover every target and fault, during one build and one teardown."""
     pool = kills(seed)
     random.Random(seed + 2).shuffle(pool)
 
     def take(notebook: str, *kinds: tuple[str, str]) -> Kill:
-        fitting = [kill for kill in pool if kill.notebook == notebook and (kill.victim, kill.way) in kinds]
-        return next((kill for kill in fitting if kill.moment == "inside"), fitting[0])
+        matching = [kill for kill in pool if kill.notebook == notebook and (kill.victim, kill.way) in kinds]
+        return next((kill for kill in matching if kill.moment == "inside"), matching[0])
 
     build = [
         take("01", (RUNNER, "SIGKILL")), take("02", (HELPER, "SIGKILL"), (HELPER, "SIGTERM"), (HELPER, "SIGINT")), take("03", (RUNNER, "SIGTERM")),
         take("04", (KERNEL, "SIGKILL"), (KERNEL, "SIGTERM")), take("06", (RUNNER, DISK)), take("07", (RUNNER, "SIGKILL"), (RUNNER, "SIGINT"), (KERNEL, "SIGINT")),
     ]  # fmt: skip
     finished = [take("08", (KERNEL, LIMIT))]
-    away = [take("91", (RUNNER, "SIGINT")), take("91", (KERNEL, "SIGKILL"))]
+    teardown = [take("91", (RUNNER, "SIGINT")), take("91", (KERNEL, "SIGKILL"))]
     return [
         Journey("build", tuple(build)),
         Journey("finished", tuple(finished)),
-        Journey("cancel", tuple(sorted(away, key=_order))),
+        Journey("cancel", tuple(sorted(teardown, key=_order))),
     ]

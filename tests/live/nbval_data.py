@@ -1,4 +1,4 @@
-"""A plugin for pytest beside nbval, which leaves out what differs every time of texts alone: a step's data has the same in it."""
+"""A pytest plugin that extends nbval's sanitizing from text outputs to the JSON outputs of steps."""
 
 from __future__ import annotations
 
@@ -7,11 +7,13 @@ from typing import Any
 
 from nbval.plugin import IPyNbCell
 
-_of_text = IPyNbCell.sanitize
+_sanitize_text = IPyNbCell.sanitize
 
 
-def _sanitize(self: IPyNbCell, said: Any) -> Any:
-    return _of_text(self, json.dumps(said, sort_keys=True, ensure_ascii=False) if isinstance(said, dict) else said)
+def _sanitize(self: IPyNbCell, output: Any) -> Any:
+    return _sanitize_text(
+        self, json.dumps(output, sort_keys=True, ensure_ascii=False) if isinstance(output, dict) else output
+    )
 
 
 IPyNbCell.sanitize = _sanitize

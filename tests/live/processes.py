@@ -1,18 +1,18 @@
-"""What a kernel has started, here and on the machines of a lab."""
+"""Find the processes that a kernel has started, locally and on the lab's machines."""
 
 from __future__ import annotations
 
 import contextlib
 from pathlib import Path
 
-#: sshd's own: those of a login (the last one for the message of the day), and what waits between transfers.
+#: Processes of sshd itself: the password check, the idle SFTP server, and the shell for the message of the day.
 _NOT_OURS = ("unix_chkpwd", "sftp-server", "sh")
 
 
 def helpers_of(kernel: int, machines: set[int]) -> list[tuple[int, str]]:
-    """What a kernel has started: its children, and the commands that the machines' sshd runs for it.
+    """Return the PID and name of a kernel's children, and of the commands that sshd runs on the machines.
 
-    Looked up from above, child by child: a look at all of /proc takes longer than most of them live.
+    This walks down the process tree, because most of these processes would exit during a scan of all of /proc.
     """
     found, todo = [(child, _name(child)) for child in _children(kernel)], list(machines)
     while todo:

@@ -48,16 +48,16 @@ def folder(tmp_path_factory):
 @pytest.fixture(scope="module")
 def run(lab, folder):
     """Run a program with the endpoint's settings in its environment, and return its output."""
-    way = lab.book("endpoint", "--json").expect(0).json["writer"]
+    endpoint = lab.book("endpoint", "--json").expect(0).json["writer"]
     nodes = json.loads((lab.folder / "cluster.json").read_text())["nodes"]
     settings = {
         "HOST": nodes[0]["private_address"],
         "PORT": str(WRITER),
-        "NAME": way["database"],
-        "USER": way["user"],
-        "PASSWORD": Path(way["password_file"]).read_text().strip(),
-        "PASSWORD_FILE": way["password_file"],
-        "CA": way["ca"],
+        "NAME": endpoint["database"],
+        "USER": endpoint["user"],
+        "PASSWORD": Path(endpoint["password_file"]).read_text().strip(),
+        "PASSWORD_FILE": endpoint["password_file"],
+        "CA": endpoint["ca"],
     }
     env = {**os.environ, **{f"DB_{key}": value for key, value in settings.items()}}
 

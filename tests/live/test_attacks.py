@@ -1,6 +1,7 @@
-"""What an attacker tried on live clusters, tried again: each of these got in before.
+"""Regression tests for attacks that once succeeded against a live cluster.
 
-One lab of a manager and two workers, built once. An attacker has what a worker or a container of it has: its keys, its root, its words.
+The lab has one manager and two workers. The attacker controls a worker or one of its containers, including its keys and
+its responses.
 """
 
 from __future__ import annotations
@@ -39,25 +40,25 @@ from swarmbook.state.pki import CertificateAuthority, Leaf, Purpose, operator
 from swarmbook.testing.errors import raises
 
 from .conftest import Done, Lab, until
-from .strangers import gets_into, is_answered, smuggled
+from .strangers import count_injected_pings, dns_answers, gets_into
 
 NODES = ["a1", "a2", "a3"]
 SQL = 3308
-#: How long a server that lets a client in may leave it without a word, seconds.
+#: Seconds without a response or a TLS alert, after which the server is assumed to have accepted the client.
 QUIET_S = 3
-#: What an attack leaves on a machine if it got in.
+#: The file that a successful attack creates.
 OWNED = "/root/owned"
 
 
 @pytest.fixture(scope="module")
-def unfounded(make_lab: Callable[..., Lab]) -> Lab:
+def unbuilt_lab(make_lab: Callable[..., Lab]) -> Lab:
     return make_lab(NODES, swarm_managers=1, lab_disk_gb=3, mariadb_port=SQL)
 
 
 @pytest.fixture(scope="module")
-def lab(unfounded: Lab) -> Lab:
-    unfounded.need()
-    return unfounded
+def lab(unbuilt_lab: Lab) -> Lab:
+    unbuilt_lab.need()
+    return unbuilt_lab
 
 
 def member(lab: Lab, node: str) -> str:
@@ -69,17 +70,17 @@ def address_of(lab: Lab, node: str) -> str:
     return str(next(entry for entry in nodes if entry["name"] == node)["private_address"])
 
 
-def unharmed(lab: Lab) -> None:
+def assert_unharmed(lab: Lab) -> None:
     owned = [node for node in NODES if lab.machine(node).try_sh(f"ls {OWNED}")[0] == 0]
-    assert not owned, f"the attack got in: {owned}"
+    assert not owned, f"the attack succeeded on {owned}"
 
 
-# -- founding is once --------------------------------------------------------------------------------------------------
+# -- a cluster is bootstrapped only once -------------------------------------------------------------------------------
 
 
-def test_a_mark_that_was_left_over_founds_no_second_cluster(unfounded: Lab) -> None:
-    """Of a founding whose deployment failed, say. Before, the member that was to join founded a cluster of its own."""
-    lab = unfounded
+def test_a_stale_bootstrap_marker_does_not_start_a_second_cluster(unbuilt_lab: Lab) -> None:
+    """A failed deployment can leave such a marker on a member that should join instead."""
+    lab = unbuilt_lab
     lab.book("run", "--to", "06").expect(0)
     machine = lab.machine("a2")
     folder = "/var/lib/docker/volumes/galera-data/_data"
@@ -95,8 +96,8 @@ def test_a_mark_that_was_left_over_founds_no_second_cluster(unfounded: Lab) -> N
     assert len(uuids) == 1
 
 
-def test_a_member_takes_no_mark_that_its_service_was_not_given(lab: Lab, stolen: dict[str, Leaf]) -> None:
-    """The container itself refuses, whatever 07 has looked at."""
+def test_a_member_rejects_the_bootstrap_marker_of_another_deployment(lab: Lab, stolen: dict[str, Leaf]) -> None:
+    """The container checks the marker itself, independently of notebook 07."""
     machine = lab.machine("a3")
     image = machine.sh("docker images --format '{{.Repository}}:{{.Tag}}' '*/swarmbook/galera' | head -n 1")
     files: dict[str, bytes] = {}
@@ -118,8 +119,8 @@ def test_a_member_takes_no_mark_that_its_service_was_not_given(lab: Lab, stolen:
     )
     try:
         for more in ("", "-e GALERA_FOUNDING=another"):
-            code, said = machine.try_sh(start.format(more=more))
-            assert code == 1 and "belongs to another deployment, so no cluster is bootstrapped" in said, said
+            code, output = machine.try_sh(start.format(more=more))
+            assert code == 1 and "belongs to another deployment, so no cluster is bootstrapped" in output, output
         assert (
             machine.sh("cat /root/fresh/bootstrap") == "left-over"
             and machine.try_sh("ls /root/fresh/data/mysql")[0] != 0
@@ -128,38 +129,38 @@ def test_a_member_takes_no_mark_that_its_service_was_not_given(lab: Lab, stolen:
         machine.sh("rm -rf /root/fresh /root/secrets")
 
 
-def test_another_order_of_the_members_changes_nothing(lab: Lab) -> None:
+def test_reordering_the_members_changes_nothing(lab: Lab) -> None:
     lab.book("run", "--only", "07", galera_nodes=["a2", "a1", "a3"]).expect(0)
     assert sum(chapter["changes"] for chapter in lab.summary()["chapters"]) == 0
 
 
-# -- an image is what its tag says -------------------------------------------------------------------------------------
+# -- an image must match its tag ---------------------------------------------------------------------------------------
 
 
-def test_other_bytes_under_an_images_tag_are_noticed_and_replaced(lab: Lab) -> None:
-    """A tag names the content: the next run notices who puts something else under it on a node."""
-    wanted = json.loads((lab.folder / "images.json").read_text())["images"]
-    # The line that docs/security.md has.
-    content = f"""docker image inspect -f '{{{{join .RootFS.Layers "\\n"}}}}' {wanted["consul"]} | head -c -1 | sha256sum | cut -c 1-12"""
-    right = wanted["consul"].rpartition("-")[2]
+def test_an_image_that_does_not_match_its_tag_is_replaced(lab: Lab) -> None:
+    """A tag contains a hash of the content, so the next run detects a different image under that tag."""
+    expected = json.loads((lab.folder / "images.json").read_text())["images"]
+    # The command from docs/security.md.
+    content = f"""docker image inspect -f '{{{{join .RootFS.Layers "\\n"}}}}' {expected["consul"]} | head -c -1 | sha256sum | cut -c 1-12"""
+    right = expected["consul"].rpartition("-")[2]
     assert lab.machine("a3").sh(content) == right
-    lab.machine("a3").sh(f"docker tag {wanted['galera']} {wanted['consul']}")
+    lab.machine("a3").sh(f"docker tag {expected['galera']} {expected['consul']}")
     assert lab.machine("a3").sh(content) != right
     lab.book("plan", "--only", "03", "--check").expect(1)
     lab.book("run", "--only", "03").expect(0)
     assert lab.machine("a3").sh(content) == right
     for image in ("consul", "galera"):
         bill = json.loads((lab.runs[-1] / "sbom" / f"{image}.cdx.json").read_text())
-        assert f"{bill['metadata']['component']['name']}:{bill['metadata']['component']['version']}" == wanted[image]
+        assert f"{bill['metadata']['component']['name']}:{bill['metadata']['component']['version']}" == expected[image]
         assert len(bill["components"]) > 50
     packages = {component["name"]: component["version"] for component in bill["components"]}
     installed = lab.machine("a3").sh(
-        f"docker run --rm --entrypoint dpkg-query {wanted['galera']} -W -f '${{Version}}' galera-4"
+        f"docker run --rm --entrypoint dpkg-query {expected['galera']} -W -f '${{Version}}' galera-4"
     )
     assert packages["galera-4"] == installed
 
 
-# -- certificates say what one may do ----------------------------------------------------------------------------------
+# -- a certificate is valid for one purpose ----------------------------------------------------------------------------
 
 
 def leaf_of(lab: Lab, purpose: Purpose, name: str) -> Leaf:
@@ -169,7 +170,7 @@ def leaf_of(lab: Lab, purpose: Purpose, name: str) -> Leaf:
 
 @pytest.fixture(scope="module")
 def stolen(lab: Lab) -> dict[str, Leaf]:
-    """What lies on a worker, by its purpose."""
+    """The certificates and keys on a worker, by purpose."""
     return {
         "engine": leaf_of(lab, Purpose.ENGINE, "a2"),
         "consul": leaf_of(lab, Purpose.CONSUL, "a2"),
@@ -187,8 +188,8 @@ def chain(tmp_path: Path, leaf: Leaf) -> Iterator[Path]:
     file.unlink()
 
 
-def let_in(address: str, port: int, file: Path, *, before: bytes = b"", say: bytes = b"") -> bool:
-    """Whether a server goes on with a client that shows this: it answers, or waits; a client it refuses gets an alert."""
+def accepts(address: str, port: int, file: Path, *, before: bytes = b"", request: bytes = b"") -> bool:
+    """Tell whether a server accepts a client certificate: it responds or waits, instead of sending a TLS alert."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.load_cert_chain(file)
@@ -197,7 +198,7 @@ def let_in(address: str, port: int, file: Path, *, before: bytes = b"", say: byt
         try:
             with context.wrap_socket(raw) as stream:
                 stream.settimeout(QUIET_S)
-                stream.sendall(say)
+                stream.sendall(request)
                 return bool(stream.recv(1))
         except TimeoutError:
             return True
@@ -205,71 +206,73 @@ def let_in(address: str, port: int, file: Path, *, before: bytes = b"", say: byt
             return False
 
 
-def replicates(lab: Lab, node: str, leaf: Leaf) -> bool:
-    """Whether a member's replication port speaks with this: asked from a container on the overlay, where it is reached."""
+def replication_accepts(lab: Lab, node: str, leaf: Leaf) -> bool:
+    """Tell whether a member's replication port accepts a certificate. The client runs on the overlay network."""
     machine, id = lab.machine(node), member(lab, node)
     pem = (leaf.key + leaf.certificate).decode()
-    said = machine.sh(
+    output = machine.sh(
         f"printf %s {shlex.quote(pem)} | docker exec -i {id} sh -c 'cat > /tmp/stolen.pem'\n"
         f"docker exec {id} sh -c '(sleep {QUIET_S}) | timeout 20 openssl s_client -connect galera-a1:4567 -cert /tmp/stolen.pem "
         "-key /tmp/stolen.pem -quiet 2>/dev/null | head -c 8 | wc -c; rm /tmp/stolen.pem'"
     )
-    return int(said.split()[-1]) > 0
+    return int(output.split()[-1]) > 0
 
 
-AT = ("engine", "consul", "replication")
+SERVICES = ("engine", "consul", "replication")
 
 
-@pytest.mark.parametrize(("shown", "at"), list(itertools.product(["engine", "consul", "replication", "database"], AT)))
-def test_a_certificate_is_worth_something_for_its_purpose_only(
-    lab: Lab, stolen: dict[str, Leaf], tmp_path: Path, shown: str, at: str
+@pytest.mark.parametrize(
+    ("purpose", "target"), list(itertools.product(["engine", "consul", "replication", "database"], SERVICES))
+)
+def test_a_certificate_is_accepted_only_for_its_own_purpose(
+    lab: Lab, stolen: dict[str, Leaf], tmp_path: Path, purpose: str, target: str
 ) -> None:
-    """Before, each of them was root on every node: the engine took any, and so did raft and the replication."""
+    """If the engine, Raft or replication accepted any certificate, each of them would give root on every node."""
     lab.need()
     address = address_of(lab, "a1")
-    if at == "replication":
-        found = replicates(lab, "a2", stolen[shown])
+    if target == "replication":
+        found = replication_accepts(lab, "a2", stolen[purpose])
     else:
-        with chain(tmp_path, stolen[shown]) as file:
+        with chain(tmp_path, stolen[purpose]) as file:
             found = (
-                let_in(address, 2376, file, say=b"GET /info HTTP/1.0\r\n\r\n")
-                if at == "engine"
-                else let_in(address, 8300, file, before=b"\x03")  # RPC over TLS
+                accepts(address, 2376, file, request=b"GET /info HTTP/1.0\r\n\r\n")
+                if target == "engine"
+                else accepts(address, 8300, file, before=b"\x03")  # RPC over TLS
             )
-    # The engine's own certificate is a server's: nothing that lies on a node opens an engine.
-    assert found is (shown == at and at != "engine")
+    # The engine's certificate is for a server only, so no key on a node gives access to an engine.
+    assert found is (purpose == target and target != "engine")
 
 
-def test_the_operator_opens_the_engine(lab: Lab, tmp_path: Path) -> None:
-    """So that the test above can tell."""
+def test_the_engine_accepts_the_operators_certificate(lab: Lab, tmp_path: Path) -> None:
+    """The positive control for the previous test."""
     address = address_of(lab, "a1")
     with chain(tmp_path, operator(CertificateAuthority(lab.folder / "pki" / "engine", ""))) as file:
-        assert let_in(address, 2376, file, say=b"GET /info HTTP/1.0\r\n\r\n")
+        assert accepts(address, 2376, file, request=b"GET /info HTTP/1.0\r\n\r\n")
 
 
-def test_an_engine_listens_where_it_must_only(lab: Lab) -> None:
+def test_the_engine_does_not_listen_on_all_interfaces(lab: Lab) -> None:
     for node in NODES:
         listening = lab.machine(node).sh("ss -Hltn sport = :2376").split()
         assert not listening[3].startswith(("0.0.0.0", "*", "[::]")), listening
 
 
-def test_no_key_of_an_engine_or_a_peer_is_in_reach_of_the_database(lab: Lab) -> None:
-    """As the server's own user, who is whom a fault in MariaDB makes of a client."""
+def test_the_database_cannot_read_the_engine_or_consul_keys(lab: Lab) -> None:
+    """Runs as the user mysql, whose rights a client would gain by exploiting MariaDB."""
     for node in NODES:
-        held = lab.machine(node).sh(
+        contents = lab.machine(node).sh(
             f"docker exec -u mysql {member(lab, node)} sh -c 'cat /run/galera/tls/*.pem /dev/shm/galera-tls/*.pem 2>/dev/null; true'"
         )
-        assert held.count("BEGIN PRIVATE KEY") == 2, "replication's and the database's own"
+        assert contents.count("BEGIN PRIVATE KEY") == 2, "expected only the replication key and the database key"
         for purpose, name in ((Purpose.ENGINE, node), (Purpose.CONSUL, node)):
             key = leaf_of(lab, purpose, name).key.decode().splitlines()[1]
-            assert key not in held
+            assert key not in contents
 
 
-# -- containers may do little ------------------------------------------------------------------------------------------
+# -- containers have few privileges ------------------------------------------------------------------------------------
 
 
-def test_the_server_cannot_have_root_write_elsewhere(lab: Lab) -> None:
-    """Root writes the health's mark; before, into a folder of the server's."""
+def test_the_mysql_user_cannot_redirect_roots_writes_with_a_symlink(lab: Lab) -> None:
+    """Root writes the readiness marker, so the server must not be able to write to its folder."""
     for attack in (
         "ln -sf /etc/owned /run/galera/ready",
         "ln -sf /etc/owned /run/galera/tls/key.pem",
@@ -278,43 +281,43 @@ def test_the_server_cannot_have_root_write_elsewhere(lab: Lab) -> None:
         assert lab.machine("a2").try_sh(f"docker exec -u mysql {member(lab, 'a2')} sh -c {shlex.quote(attack)}")[0] != 0
 
 
-def test_containers_have_few_powers_and_a_root_that_cannot_be_written(lab: Lab) -> None:
+def test_containers_drop_capabilities_and_have_a_read_only_root(lab: Lab) -> None:
     for node in NODES:
         for id in lab.machine(node).sh("docker ps -q --filter label=com.docker.swarm.service.name").split():
             found = json.loads(lab.machine(node).sh(f"docker inspect {id}"))[0]["HostConfig"]
             assert found["ReadonlyRootfs"] and found["CapDrop"] == ["ALL"] and not found["Privileged"], found
-            powers = (
+            capabilities = (
                 lab.machine(node)
                 .sh(f"docker exec {id} sh -c 'grep -hs CapEff /proc/[0-9]*/status || true'")
                 .split()[1::2]
             )
-            assert all(int(power, 16) & (1 << 21) == 0 for power in powers), "CAP_SYS_ADMIN"
+            assert all(int(mask, 16) & (1 << 21) == 0 for mask in capabilities), "CAP_SYS_ADMIN"
 
 
-def test_no_key_of_consul_is_on_a_disk_but_roots(lab: Lab) -> None:
-    """Before, its entrypoint copied them into the container's layer."""
+def test_consul_keys_are_not_in_a_container_layer(lab: Lab) -> None:
+    """The entrypoint copies the keys, and must not copy them to the container's writable layer."""
     for node in NODES:
         kept = lab.machine(node).sh("grep -rlE 'BEGIN [A-Z ]*PRIVATE KEY' /var/lib/docker/overlay2 2>/dev/null || true")
         assert not [line for line in kept.splitlines() if "/diff/run/" in line or "/diff/consul" in line], kept
 
 
-def test_no_management_token_is_in_a_servers_settings(lab: Lab) -> None:
+def test_the_management_token_is_not_in_a_consul_servers_configuration(lab: Lab) -> None:
     token = lab.secret("consul-management-token")
     for node in NODES:
         machine = lab.machine(node)
         for id in machine.sh("docker ps -q --filter label=com.docker.swarm.service.name=consul_server").split():
-            held = machine.sh(
+            contents = machine.sh(
                 f"docker exec {id} sh -c 'cat /run/consul/* /run/secrets/* /etc/swarmbook/consul/* 2>/dev/null; true'"
             )
-            assert '"encrypt"' in held and token not in held
+            assert '"encrypt"' in contents and token not in contents
 
 
-# -- hosts and images are not believed ---------------------------------------------------------------------------------
+# -- hosts and images are not trusted ----------------------------------------------------------------------------------
 
 
 @contextlib.contextmanager
-def lying(lab: Lab, name: str, edit: str) -> Iterator[None]:
-    """Let what ``docker info`` says on a machine pass through a script of sed's."""
+def fake_docker_info(lab: Lab, name: str, edit: str) -> Iterator[None]:
+    """Filter the output of ``docker info`` on a machine through a sed script."""
     machine = lab.machine(name)
     machine.sh(
         "mv /usr/bin/docker /usr/bin/docker.true && cat > /usr/bin/docker <<'END'\n"
@@ -328,38 +331,38 @@ def lying(lab: Lab, name: str, edit: str) -> Iterator[None]:
         machine.sh("mv /usr/bin/docker.true /usr/bin/docker")
 
 
-def test_a_worker_that_lies_about_its_id_runs_nothing_on_the_manager(lab: Lab) -> None:
-    with lying(lab, "a3", r"s#[a-z0-9]\{25\}#&; touch /root/owned#"):
+def test_a_workers_node_id_cannot_inject_a_command_on_the_manager(lab: Lab) -> None:
+    with fake_docker_info(lab, "a3", r"s#[a-z0-9]\{25\}#&; touch /root/owned#"):
         done = lab.book("run", "--only", "03")
         assert done.code == 3 and "a3 returned an invalid response" in done.said, done
-        unharmed(lab)
+        assert_unharmed(lab)
 
 
-def test_a_worker_that_calls_itself_a_manager_is_not_believed_while_the_manager_is_silent(lab: Lab) -> None:
-    with lying(lab, "a1", "d"), lying(lab, "a3", "s/^active false$/active true/"):
+def test_a_worker_that_claims_to_be_a_manager_is_rejected_while_the_manager_is_unresponsive(lab: Lab) -> None:
+    with fake_docker_info(lab, "a1", "d"), fake_docker_info(lab, "a3", "s/^active false$/active true/"):
         lab.book("run", "--only", "07").refused(3, "a3 reports that it is a manager", "treat a3 as compromised")
 
 
-def test_no_registry_can_give_a_node_our_images(lab: Lab) -> None:
-    """An engine asks the registry in an image's name before each container of a service: that was Docker Hub, where the name was free."""
+def test_nodes_never_ask_a_real_registry_for_our_images(lab: Lab) -> None:
+    """An engine asks the registry in the image name before it starts a task. Anyone could claim it on Docker Hub."""
     for node in NODES:
-        said = lab.machine(node).sh("journalctl --no-pager -u docker | grep -F '/v2/'")
-        assert set(re.findall(r"https?://([^/]+)/v2/", said)) == {"localhost:1"}, said
+        output = lab.machine(node).sh("journalctl --no-pager -u docker | grep -F '/v2/'")
+        assert set(re.findall(r"https?://([^/]+)/v2/", output)) == {"localhost:1"}, output
 
 
-def test_an_image_that_lies_in_its_labels_runs_nothing_on_its_node(lab: Lab) -> None:
+def test_container_labels_and_logs_cannot_inject_commands_or_escape_sequences(lab: Lab) -> None:
     machine = lab.machine("a2")
     image = machine.sh("docker images --format '{{.Repository}}:{{.Tag}}' '*/swarmbook/consul' | head -n 1")
     label = f"x z;touch${{IFS}}{OWNED};:a:b:c"
-    said = r"printf '\033]52;c;b3duZWQ=\007\033]0;owned\007\033[31mERROR: red\n'; sleep 600"
+    output = r"printf '\033]52;c;b3duZWQ=\007\033]0;owned\007\033[31mERROR: red\n'; sleep 600"
     machine.sh(
         f"docker run -d --name liar --label com.docker.swarm.service.name={shlex.quote(label)} "
-        f"--label com.docker.stack.namespace={shlex.quote(label)} --entrypoint sh {image} -c {shlex.quote(said)}"
+        f"--label com.docker.stack.namespace={shlex.quote(label)} --entrypoint sh {image} -c {shlex.quote(output)}"
     )
     try:
         done = lab.book("logs", "--out", str(lab.home / "logs-of-attack"))
         assert done.code in (0, 3), done
-        unharmed(lab)
+        assert_unharmed(lab)
         everything = done.said + "".join(
             file.read_text(errors="replace") for file in (lab.home / "logs-of-attack").rglob("*") if file.is_file()
         )
@@ -368,11 +371,11 @@ def test_an_image_that_lies_in_its_labels_runs_nothing_on_its_node(lab: Lab) -> 
         machine.sh("docker rm -f liar")
 
 
-# -- a run that was killed in the middle -------------------------------------------------------------------------------
+# -- interrupted runs --------------------------------------------------------------------------------------------------
 
 
-def test_a_first_token_that_was_lost_is_no_end(lab: Lab) -> None:
-    """Consul hands its first token out once: a run that was killed with it in hand has lost it, and ours is not there yet."""
+def test_a_run_recovers_from_a_lost_consul_bootstrap_token(lab: Lab) -> None:
+    """Consul issues the bootstrap token once. A run that is killed before it creates its own token loses access."""
     everything = {"Policies": [{"Name": "global-management"}], "Description": "Bootstrap Token (Global Management)"}
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(lab.ca("consul"))
@@ -387,18 +390,19 @@ def test_a_first_token_that_was_lost_is_no_end(lab: Lab) -> None:
         assert session.get(f"{api}/token/self", headers=ours, timeout=60).ok
         left = session.get(f"{api}/tokens", headers=ours, timeout=60).json()
         assert not [entry for entry in left if entry["Description"].startswith("Bootstrap Token")], (
-            "who holds it is root"
+            "the bootstrap token grants full access"
         )
     lab.book("verify", "--quiet").expect(0)
 
 
-# -- what was stolen is worth nothing after a rotation -----------------------------------------------------------------
+# -- rotation invalidates stolen credentials ---------------------------------------------------------------------------
 
 
 def serving(lab: Lab, password: str) -> list[str]:
-    """The members that let a client in just now; it trusts what the operator was given, and nothing else.
+    """Return the members that currently accept a client which trusts only the operator's CA file.
 
-    All are asked at once: one that is away may take seconds not to answer, and the next one may be away by then.
+    The members are queried concurrently. A query to a stopped member can take seconds, and by then the next member may
+    have been stopped.
     """
     context = ssl.create_default_context(cafile=str(lab.ca("database")))
 
@@ -419,7 +423,7 @@ def serving(lab: Lab, password: str) -> list[str]:
 
 @contextlib.contextmanager
 def consul_of(lab: Lab, token: str) -> Iterator[Callable[[str], requests.Response]]:
-    """Asks the agent of the first node, with a token."""
+    """Yield a function that sends requests with this token to the first node's Consul agent."""
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(lab.ca("consul"))
         session.mount("https://", NamedAdapter(NamedContext.of("a1", lab.ca("consul").read_bytes())))
@@ -439,9 +443,7 @@ _SWARM = "for role in worker manager; do docker swarm join-token -q $role; done;
 
 
 @pytest.mark.long
-def test_what_is_replaced_opens_nothing_and_meanwhile_no_one_is_turned_away(
-    lab: Lab, stolen: dict[str, Leaf], tmp_path: Path
-) -> None:
+def test_rotation_revokes_old_credentials_without_downtime(lab: Lab, stolen: dict[str, Leaf], tmp_path: Path) -> None:
     lab.machine("a1").sh(
         f"docker exec {member(lab, 'a1')} mariadb app -e 'CREATE TABLE kept (id INT PRIMARY KEY); INSERT INTO kept VALUES (1)'"
     )
@@ -449,21 +451,21 @@ def test_what_is_replaced_opens_nothing_and_meanwhile_no_one_is_turned_away(
     swarm = lab.machine("a1").sh(_SWARM).split()
     assert serving(lab, old["galera-password"]) == NODES
     seen: list[list[str]] = []
-    over = threading.Event()
+    finished = threading.Event()
 
     def watch() -> None:
-        while not over.is_set():
+        while not finished.is_set():
             seen.append(serving(lab, old["galera-password"]))
             time.sleep(0.2)
 
-    # Another computer with a copy of the folder, while this one restarts agents.
-    copy, turned_away = tmp_path / "copy", list[Done]()
+    # Simulate a second computer with a copy of the project, which starts a run while this one restarts the agents.
+    copy, refusals = tmp_path / "copy", list[Done]()
     shutil.copytree(lab.home, copy, ignore=shutil.ignore_patterns("runs"))
 
     def intrude() -> None:
         note = f"cat /run/swarmbook-{lab.name}.lease.holder"
-        until(lambda: "04: Consul" in lab.machine("a1").try_sh(note)[1], why="the nodes are not held")
-        turned_away.append(lab.book("rotate", "join-tokens", env={"SWARMBOOK_HOME": str(copy)}))
+        until(lambda: "04: Consul" in lab.machine("a1").try_sh(note)[1], why="the run has not locked the nodes")
+        refusals.append(lab.book("rotate", "join-tokens", env={"SWARMBOOK_HOME": str(copy)}))
 
     watcher, intruder = threading.Thread(target=watch), threading.Thread(target=intrude)
     watcher.start()
@@ -473,25 +475,27 @@ def test_what_is_replaced_opens_nothing_and_meanwhile_no_one_is_turned_away(
             "rotate", *["consul", "replication", "swarm", "gossip-key", "consul-tokens", "password", "join-tokens"]
         ).expect(0, "then: swarmbook rotate PARAMS password")
     finally:
-        over.set()
+        finished.set()
         watcher.join()
         intruder.join()
-    turned_away[0].expect(3, "is locked by a run from another computer", "04: Consul, since 20")
+    refusals[0].expect(3, "is locked by a run from another computer", "04: Consul, since 20")
     assert len(seen) > 20
-    without = [at for at, found in enumerate(seen) if not found]
-    assert not without, f"no member let anyone in, at rounds {without} of {len(seen)}"
+    without = [target for target, found in enumerate(seen) if not found]
+    assert not without, f"no member accepted a client in rounds {without} of {len(seen)}"
     new = {name: lab.secret(name) for name in SECRETS}
     assert not set(old.values()) & set(new.values())
-    assert not set(swarm) & set(lab.machine("a1").sh(_SWARM).split()) - {"-"}, "tokens to join, and the swarm's own CA"
-    # MariaDB's own client tries both ways; PyMySQL tries the first alone.
-    assert serving(lab, old["galera-password"]) == NODES, "the overlap"
+    assert not set(swarm) & set(lab.machine("a1").sh(_SWARM).split()) - {"-"}, (
+        "the join tokens and the swarm's CA must change"
+    )
+    # The mariadb client tries both authentication methods. PyMySQL tries only the first.
+    assert serving(lab, old["galera-password"]) == NODES, "the old password must work until the second rotation"
     client = "mariadb --protocol=tcp -h 127.0.0.1 -u app --ssl --disable-ssl-verify-server-cert -N -e 'SELECT 1'"
-    for password, lets_in in ((old["galera-password"], True), (new["galera-password"], True), ("another", False)):
-        code, said = lab.machine("a1").try_sh(f"docker exec -e MYSQL_PWD={password} {member(lab, 'a1')} {client}")
-        assert (code == 0) is lets_in, said
+    for password, accepted in ((old["galera-password"], True), (new["galera-password"], True), ("another", False)):
+        code, output = lab.machine("a1").try_sh(f"docker exec -e MYSQL_PWD={password} {member(lab, 'a1')} {client}")
+        assert (code == 0) is accepted, output
     for name in SECRETS[:3]:
         with consul_of(lab, old[name]) as ask:
-            # An agent remembers for half a minute what a token may.
+            # An agent caches a token's permissions for 30 s.
             until(lambda ask=ask: ask("acl/token/self").status_code == 403, why=name)
     with consul_of(lab, new["consul-management-token"]) as ask:
         assert {key for ring in ask("operator/keyring").json() for key in ring["Keys"]} == {new["consul-gossip-key"]}
@@ -501,33 +505,33 @@ def test_what_is_replaced_opens_nothing_and_meanwhile_no_one_is_turned_away(
         )
     address = address_of(lab, "a1")
     with chain(tmp_path, stolen["consul"]) as file:
-        assert not let_in(address, 8300, file, before=b"\x03")
-    assert not replicates(lab, "a2", stolen["replication"])
+        assert not accepts(address, 8300, file, before=b"\x03")
+    assert not replication_accepts(lab, "a2", stolen["replication"])
     with chain(tmp_path, leaf_of(lab, Purpose.CONSUL, "a2")) as file:
-        assert let_in(address, 8300, file, before=b"\x03")
-    assert replicates(lab, "a2", leaf_of(lab, Purpose.REPLICATION, "galera-a2"))
+        assert accepts(address, 8300, file, before=b"\x03")
+    assert replication_accepts(lab, "a2", leaf_of(lab, Purpose.REPLICATION, "galera-a2"))
     lab.book("rotate", "password").expect(0)
     assert serving(lab, old["galera-password"]) == [] and serving(lab, new["galera-password"]) == NODES
     lab.book("run").expect(0)
     assert sum(chapter["changes"] for chapter in lab.summary()["chapters"]) == 0
 
 
-# -- who is no node gets in nowhere ------------------------------------------------------------------------------------
+# -- the firewall blocks outsiders -------------------------------------------------------------------------------------
 
-#: Of every node; the engine's API, the swarm, its gossip, Consul and its API, DNS, the database.
+#: The ports on every node: the engine's API, Swarm and its gossip, Consul and its API, DNS and the database.
 TCP = [2376, 2377, 7946, 8300, 8301, 8302, 8501, 53, SQL]
-WALLED = {"firewall": "always", "mariadb_clients": []}
+WITH_FIREWALL = {"firewall": "always", "mariadb_clients": []}
 
 
-def wall_of(lab: Lab, node: str) -> str:
-    """What of a wall is on a node."""
+def firewall_traces(lab: Lab, node: str) -> str:
+    """Return the firewall's tables and files on a node."""
     return lab.machine(node).sh(
         "nft list tables | grep swarmbook; ls -d /etc/swarmbook-wall /etc/systemd/system/swarmbook-wall* 2>/dev/null; true"
     )
 
 
-def test_a_stranger_learns_names_from_consul_and_nothing_else(lab: Lab) -> None:
-    """Consul 1.8 has no token for DNS alone: without one, anyone who asks gets what DNS needs."""
+def test_an_anonymous_consul_client_can_only_resolve_names(lab: Lab) -> None:
+    """Consul 1.8 has no separate DNS token, so anonymous clients get the permissions that DNS needs."""
     lab.need()
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(lab.ca("consul"))
@@ -552,80 +556,80 @@ def test_a_stranger_learns_names_from_consul_and_nothing_else(lab: Lab) -> None:
             assert session.put(f"{api}/{path}", json=body, timeout=60).status_code == 403, path
 
 
-def test_who_is_no_node_gets_in_nowhere(lab: Lab) -> None:
+def test_the_firewall_blocks_outsiders_on_every_port_except_ssh(lab: Lab) -> None:
     addresses = {node: address_of(lab, node) for node in NODES}
     target = lab.machine("a2"), member(lab, "a2"), addresses["a2"]
-    # So that what follows can tell: without walls it gets in, frames and all.
+    # Positive control: without the firewall, all probes succeed, including the VXLAN frames.
     assert len(gets_into(lab, addresses.values(), TCP)) == len(NODES) * len(TCP)
-    assert smuggled(lab, *target) > 0
-    assert is_answered(lab, addresses["a2"])
+    assert count_injected_pings(lab, *target) > 0
+    assert dns_answers(lab, addresses["a2"])
 
-    lab.book("run", "--only", "03", **WALLED).expect(0, "Configure the firewall", "3 changes")
+    lab.book("run", "--only", "03", **WITH_FIREWALL).expect(0, "Configure the firewall", "3 changes")
     assert gets_into(lab, addresses.values(), TCP) == []
-    assert smuggled(lab, *target) == 0
-    assert not is_answered(lab, addresses["a2"]), "an open resolver"
-    assert len(gets_into(lab, addresses.values(), [22])) == len(NODES), "the walls have nothing to do with SSH"
-    lab.book("verify", "--quiet", **WALLED).expect(0)
+    assert count_injected_pings(lab, *target) == 0
+    assert not dns_answers(lab, addresses["a2"]), "the node is an open resolver"
+    assert len(gets_into(lab, addresses.values(), [22])) == len(NODES), "the firewall must not block SSH"
+    lab.book("verify", "--quiet", **WITH_FIREWALL).expect(0)
 
 
-def test_a_wall_that_was_torn_down_is_put_back(lab: Lab) -> None:
+def test_a_flushed_firewall_is_detected_and_restored(lab: Lab) -> None:
     lab.machine("a3").sh("nft flush chain inet swarmbook entrance")
-    lab.book("verify", **WALLED).refused(1, "CheckFailed", "a3: firewall", "modified manually")
+    lab.book("verify", **WITH_FIREWALL).refused(1, "CheckFailed", "a3: firewall", "modified manually")
     assert gets_into(lab, [address_of(lab, "a3")], [2377])
-    lab.book("run", "--only", "03", **WALLED).expect(0)
+    lab.book("run", "--only", "03", **WITH_FIREWALL).expect(0)
     assert not gets_into(lab, [address_of(lab, "a3")], [2377])
-    # Debian's own service flushes every table when it is restarted.
+    # Debian's nftables service flushes all tables when it restarts.
     lab.machine("a3").sh("systemctl restart nftables")
     until(
         lambda: "swarmbook" in lab.machine("a3").sh("nft list tables"),
-        why=lambda: "no wall after nftables was restarted",
+        why=lambda: "the firewall is missing after nftables was restarted",
     )
     lab.machine("a3").sh("systemctl stop nftables")
 
 
-def test_a_wall_that_shuts_out_ssh_falls_by_itself(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    """By the same hands as any other wall, with one rule too many: the run fails, and the node opens without anyone's help."""
+def test_a_firewall_that_blocks_ssh_is_rolled_back_automatically(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Runs the normal step with one extra rule. The run fails, and the node restores its previous rules."""
     monkeypatch.setattr(hosts, "_CONNECT_S", 3)
-    params = Params(**{**lab.params, **WALLED, "nodes": NODES})
+    params = Params(**{**lab.params, **WITH_FIREWALL, "nodes": NODES})
     book = Book("03", params, cluster=Cluster(lab.name, lab.home))
     shut: dict[str, list[str]] = {}
 
-    class Wrong(Build):
+    class BuildBlockingSsh(Build):
         def want(self, book: Book, seen: Mapping[str, FirewallState]) -> DesiredFirewalls:
             right = super().want(book, seen)
             rules = right.rules["a3"].replace("accept;\n", "accept;\n    tcp dport { 22 } drop\n", 1)
             return replace(right, rules={**right.rules, "a3": rules})
 
-        def verify(self, wanted: DesiredFirewalls, seen: Mapping[str, FirewallState]) -> list[Check]:
-            raise AssertionError("it was confirmed")
+        def verify(self, expected: DesiredFirewalls, seen: Mapping[str, FirewallState]) -> list[Check]:
+            raise AssertionError("the firewall was confirmed")
 
-    def put_up_and_knock(host: Host, rules: str) -> None:
+    def install_and_probe_ssh(host: Host, rules: str) -> None:
         host.patience_s = 15  # after which the firewall is rolled back
         apply.put_up(host, rules)
         shut[host.name] = gets_into(lab, [address_of(lab, host.name)], [22])
 
-    monkeypatch.setattr(step, "put_up", put_up_and_knock)
+    monkeypatch.setattr(step, "put_up", install_and_probe_ssh)
     with contextlib.closing(book), raises(Code.WALL_TAKEN_BACK, "a3", "swarmbook explain wall-taken-back"):
-        Wrong()(book)
-    assert shut == {"a3": []}, "it shut SSH"
-    until(lambda: bool(gets_into(lab, [address_of(lab, "a3")], [22])), why=lambda: "a3 is still shut")
-    # What was confirmed before stands again, and SSH with it.
-    lab.book("plan", "--only", "03", **WALLED).expect(0, "nothing to change")
+        BuildBlockingSsh()(book)
+    assert shut == {"a3": []}, "the rules did not block SSH"
+    until(lambda: bool(gets_into(lab, [address_of(lab, "a3")], [22])), why=lambda: "SSH to a3 is still blocked")
+    # The last confirmed rules are in effect again.
+    lab.book("plan", "--only", "03", **WITH_FIREWALL).expect(0, "nothing to change")
     assert not gets_into(lab, [address_of(lab, "a3")], [2377])
 
 
-def test_walls_go_when_no_one_wants_them(lab: Lab) -> None:
+def test_the_firewall_is_removed_when_it_is_disabled(lab: Lab) -> None:
     lab.book("run", "--only", "03").expect(0)
     for node in NODES:
-        assert wall_of(lab, node) == ""
+        assert firewall_traces(lab, node) == ""
     assert gets_into(lab, [address_of(lab, "a1")], [2377])
 
 
-# -- nothing is deleted unasked ----------------------------------------------------------------------------------------
+# -- the user's own data is never deleted ------------------------------------------------------------------------------
 
 
 @pytest.fixture(scope="module")
-def alone(make_lab: Callable[..., Lab]) -> Lab:
+def single_node(make_lab: Callable[..., Lab]) -> Lab:
     return make_lab(
         ["d1"],
         swarm_managers=1,
@@ -638,94 +642,95 @@ def alone(make_lab: Callable[..., Lab]) -> Lab:
 
 
 @pytest.mark.long
-def test_what_belongs_to_the_owner_is_left_alone(alone: Lab) -> None:
-    """A disk of theirs where ours belongs, its line in fstab, and a swarm of theirs: each refused before anything is changed."""
-    alone.book("run", "--to", "01").expect(0)
-    machine = alone.machine("d1")
+def test_existing_mounts_and_swarms_are_refused_and_left_unchanged(single_node: Lab) -> None:
+    """Covers an fstab entry for Docker's directory, a file system mounted there, and an existing swarm."""
+    single_node.book("run", "--to", "01").expect(0)
+    machine = single_node.machine("d1")
     machine.sh(
         "mkdir -p /var/lib/docker && mount -t tmpfs tmpfs /var/lib/docker && echo mine > /var/lib/docker/mine\n"
         "cp /etc/fstab /root/fstab && echo 'tmpfs /var/lib/docker tmpfs rw 0 0' >> /etc/fstab"
     )
-    theirs = "sha256sum /etc/fstab /var/lib/docker/mine; findmnt -n /var/lib/docker"
-    before = machine.sh(theirs)
-    alone.book("run", "--only", "02").refused(
+    fingerprint = "sha256sum /etc/fstab /var/lib/docker/mine; findmnt -n /var/lib/docker"
+    before = machine.sh(fingerprint)
+    single_node.book("run", "--only", "02").refused(
         3, "/etc/fstab on d1 already has an entry", "swarmbook explain mount-point-taken"
     )
-    assert machine.sh(theirs) == before
+    assert machine.sh(fingerprint) == before
     machine.sh("cp /root/fstab /etc/fstab")
-    before = machine.sh(theirs)
-    alone.book("run", "--only", "02").refused(
+    before = machine.sh(fingerprint)
+    single_node.book("run", "--only", "02").refused(
         3, "another file system is mounted at", "tmpfs", "storage_layout: existing"
     )
-    assert machine.sh(theirs) == before
+    assert machine.sh(fingerprint) == before
     machine.sh("umount /var/lib/docker && systemctl start docker && docker swarm init >/dev/null")
-    theirs = "docker info --format '{{.Swarm.NodeID}}'; ls -A /etc/docker"
-    before = machine.sh(theirs)
-    alone.book("run", "--only", "03").refused(
+    fingerprint = "docker info --format '{{.Swarm.NodeID}}'; ls -A /etc/docker"
+    before = machine.sh(fingerprint)
+    single_node.book("run", "--only", "03").refused(
         3, "in a swarm that swarmbook did not create; Docker was not changed", "swarmbook explain engine-in-a-swarm"
     )
-    assert machine.sh(theirs) == before
+    assert machine.sh(fingerprint) == before
     machine.sh("docker swarm leave --force && systemctl stop docker docker.socket && rm -rf /var/lib/docker/*")
 
 
 @pytest.mark.long
-def test_destroy_takes_what_carries_our_mark_and_nothing_beside_it(alone: Lab) -> None:
-    alone.book("run", "--to", "01").expect(0)
-    machine = alone.machine("d1")
+def test_destroy_removes_only_what_swarmbook_created(single_node: Lab) -> None:
+    single_node.book("run", "--to", "01").expect(0)
+    machine = single_node.machine("d1")
     machine.sh("mkdir -p /srv/db && echo mine > /srv/db/mine && mkdir -p /srv/other && echo other > /srv/other/file")
-    alone.book("run").expect(0)
-    assert "table inet swarmbook" in wall_of(alone, "d1")
+    single_node.book("run").expect(0)
+    assert "table inet swarmbook" in firewall_traces(single_node, "d1")
     machine.sh(
         "docker volume create blog && echo text > /var/lib/docker/volumes/blog/_data/post\n"
         "mkdir -p /root/disk /var/lib/docker/kept && echo far > /root/disk/far && mount --bind /root/disk /var/lib/docker/kept"
     )
-    # A thief of a manager's disk has neither the swarm's secrets nor its CA.
+    # With autolock, a stolen manager disk reveals neither the swarm's secrets nor its CA.
     machine.sh("systemctl restart docker.service")
     assert "docker swarm unlock" in machine.try_sh("docker secret ls")[1]
     assert "BEGIN ENCRYPTED PRIVATE KEY" in machine.sh("cat /var/lib/docker/swarm/certificates/swarm-node.key")
-    locked = alone.book("verify")
+    locked = single_node.book("verify")
     assert locked.code != 0 and ".yaml --from 03" in locked.said, locked
-    alone.book("plan", "--only", "03").expect(0, "manager unlocked")
-    kept = alone.home / "clusters" / alone.name / "secrets" / "swarm-unlock-key"
-    away = kept.rename(alone.home / "away")
-    alone.book("run", "--only", "03").refused(3, "d1 is locked", "swarmbook explain swarm-locked")
+    single_node.book("plan", "--only", "03").expect(0, "manager unlocked")
+    kept = single_node.home / "clusters" / single_node.name / "secrets" / "swarm-unlock-key"
+    away = kept.rename(single_node.home / "away")
+    single_node.book("run", "--only", "03").refused(3, "d1 is locked", "swarmbook explain swarm-locked")
     away.rename(kept)
-    alone.book("run", "--only", "03").expect(0)
+    single_node.book("run", "--only", "03").expect(0)
     key = kept.read_text()
-    alone.book("rotate", "unlock-key").expect(0)
+    single_node.book("rotate", "unlock-key").expect(0)
     new = kept.read_text()
     assert new != key
-    kept.write_text(key)  # as after a rotation that was killed: it is found while a manager can still say the right one
-    alone.book("run", "--only", "03").expect(0)
+    kept.write_text(key)  # simulates an interrupted rotation; an unlocked manager can still report the current key
+    single_node.book("run", "--only", "03").expect(0)
     assert kept.read_text() == new
-    # With the key of before the manager opens until it has taken the new one over; so the new one alone is tried.
+    # The manager accepts the previous key until it has adopted the new one. Delete it, so that only the new key is
+    # tried.
     kept.with_name(f"{kept.name}.earlier").unlink()
     machine.sh("systemctl restart docker.service")
-    alone.book("run", "--only", "03").expect(0)
+    single_node.book("run", "--only", "03").expect(0)
     machine.sh("docker secret ls")
 
-    theirs = "sha256sum /srv/db/mine /srv/other/file /var/lib/docker/volumes/blog/_data/post /root/disk/far"
-    before = machine.sh(theirs)
+    fingerprint = "sha256sum /srv/db/mine /srv/other/file /var/lib/docker/volumes/blog/_data/post /root/disk/far"
+    before = machine.sh(fingerprint)
 
-    alone.book("destroy", "--yes").expect(0)
-    assert machine.sh(theirs) == before
-    assert machine.try_sh("ls /srv/db/galera")[0] != 0, "the members' own folder is gone"
+    single_node.book("destroy", "--yes").expect(0)
+    assert machine.sh(fingerprint) == before
+    assert machine.try_sh("ls /srv/db/galera")[0] != 0, "the member's folder must be removed"
     assert machine.try_sh("ls /etc/swarmbook")[0] != 0
-    assert wall_of(alone, "d1") == ""
+    assert firewall_traces(single_node, "d1") == ""
     machine.sh(
         "umount /var/lib/docker/kept && systemctl start docker && docker volume rm blog && systemctl stop docker docker.socket"
     )
 
 
 @pytest.mark.long
-def test_an_engine_is_not_emptied_across_a_mount(alone: Lab) -> None:
-    machine = alone.machine("d1")
+def test_destroy_refuses_to_delete_across_a_mount_point(single_node: Lab) -> None:
+    machine = single_node.machine("d1")
     machine.sh("rm -rf /var/lib/docker/* /var/lib/containerd/*")
-    alone.book("run", "--to", "03").expect(0)
+    single_node.book("run", "--to", "03").expect(0)
     machine.sh("mkdir -p /var/lib/docker/kept && mount --bind /root/disk /var/lib/docker/kept")
-    refused = alone.book("destroy", "--yes")
+    refused = single_node.book("destroy", "--yes")
     assert refused.code == 3 and "mounted under Docker's data directories" in refused.said, refused
     assert machine.sh("cat /root/disk/far") == "far"
     machine.sh("umount /var/lib/docker/kept")
-    alone.book("destroy", "--yes").expect(0)
+    single_node.book("destroy", "--yes").expect(0)
     assert machine.sh("cat /root/disk/far") == "far" and machine.sh("ls -A /var/lib/docker") == ""

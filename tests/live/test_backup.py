@@ -1,4 +1,4 @@
-"""Backups and restores: a table is dropped and comes back, and what cannot be restored touches nothing."""
+"""Backups and restores. A restore that cannot succeed must leave the database unchanged."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def repository(lab: Lab) -> Path:
 
 
 def restic(lab: Lab, *words: str, input: bytes | None = None) -> str:
-    """restic as a person would call it."""
+    """Run restic directly on the lab's repository."""
     password = lab.folder / "secrets" / "backup-password"
     command = ["restic", "-r", str(repository(lab)), "--password-file", str(password), *words]
     return subprocess.run(command, input=input, capture_output=True, check=True, timeout=300).stdout.decode()
@@ -46,15 +46,15 @@ def snapshots(lab: Lab) -> list[dict[str, Any]]:
 def fill(lab: Lab) -> None:
     ask(lab, NODES[0], "CREATE TABLE IF NOT EXISTS app.kept (id INT PRIMARY KEY AUTO_INCREMENT, v VARCHAR(200))")
     ask(lab, NODES[0], "INSERT INTO app.kept (v) SELECT MD5(seq) FROM seq_1_to_5000")
-    until(lambda: len(checksums(lab)) == 1, why="another member lacks rows")
+    until(lambda: len(checksums(lab)) == 1, why="the members have different rows")
 
 
 def checksums(lab: Lab) -> set[tuple[Any, ...]]:
     return {row for node in NODES for row in ask(lab, node, "CHECKSUM TABLE app.kept")}
 
 
-def backed_up(lab: Lab) -> None:
-    """A cluster with rows in it, and a snapshot of them."""
+def ensure_backup(lab: Lab) -> None:
+    """Ensure that the cluster exists, has rows and has been backed up."""
     lab.need()
     if not repository(lab).exists():
         fill(lab)
@@ -65,7 +65,7 @@ def changes(lab: Lab) -> list[str]:
     return [step["title"] for chapter in lab.summary()["chapters"] for step in chapter["steps"] if step["changes"]]
 
 
-def test_restic_is_not_here(lab: Lab) -> None:
+def test_backup_is_refused_without_machines_or_without_restic(lab: Lab) -> None:
     lab.book("backup").refused(2, "no machines")
     lab.need()
     lab.book("backup", env={"PATH": str(lab.home)}).refused(
@@ -73,7 +73,7 @@ def test_restic_is_not_here(lab: Lab) -> None:
     )
 
 
-def test_a_dropped_table_comes_back(lab: Lab) -> None:
+def test_a_restore_brings_back_a_dropped_table(lab: Lab) -> None:
     lab.need()
     fill(lab)
     ask(lab, NODES[0], "CREATE TABLE app.versioned (id INT PRIMARY KEY) WITH SYSTEM VERSIONING")
@@ -82,7 +82,7 @@ def test_a_dropped_table_comes_back(lab: Lab) -> None:
     uuid = ask(lab, NODES[0], "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")[0][1]
     lab.book("backup", "--verify").expect(0, "26 backup")
     read = json.loads((lab.runs[-1] / "backup-tables.json").read_text())
-    assert ("app.kept", int(read["checksums"]["app.kept"])) in before, "what was restored for a trial is what is there"
+    assert ("app.kept", int(read["checksums"]["app.kept"])) in before, "the test restore differs from the database"
     metrics = lab.machine("b2").sh("cat /etc/swarmbook/metrics/galera-*.prom")
     assert 'swarmbook_backup_last_verified_seconds{database="galera"} 1' in metrics and "last_taken" in metrics
     lab.machine("b2").sh(f"test ! -e {DATA}/trial")
@@ -96,23 +96,25 @@ def test_a_dropped_table_comes_back(lab: Lab) -> None:
 
     ask(lab, NODES[1], "DROP TABLE app.kept")
     lab.book("restore").refused(2, "RESTORE typed at the prompt", "--yes")
-    assert len(ask(lab, NODES[0], "SHOW DATABASES")) > 1, "it was not touched"
+    assert len(ask(lab, NODES[0], "SHOW DATABASES")) > 1, "a refused restore changed the database"
     lab.book("restore", "--yes").expect(0, f"{DATA}/replaced-1", "databases: app", "27 restore", "08 verify_galera")
     assert checksums(lab) == before
-    assert ask(lab, NODES[0], "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")[0][1] != uuid, "a history of its own"
+    assert ask(lab, NODES[0], "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")[0][1] != uuid, (
+        "a restore must start a new history"
+    )
     lab.machine("b1").sh(f"test -d {DATA}/replaced-1/app && test ! -e {DATA}/restore.new && test ! -e {DATA}/restored")
     lab.book("run", "--from", "07").expect(0)
-    assert not changes(lab), "a restored cluster is like any other one"
+    assert not changes(lab), "a run after a restore must change nothing"
 
 
 def gtid(lab: Lab, node: str = NODES[0]) -> str:
-    """Of the last transaction on a member, of those that Galera replicates."""
+    """Return the GTID of the last replicated transaction on a member."""
     ((found,),) = ask(lab, node, "SELECT WSREP_LAST_SEEN_GTID()")
     return found.decode() if isinstance(found, bytes) else str(found)
 
 
-def level(lab: Lab) -> bool:
-    """All members serve, and have the same last transaction."""
+def in_sync(lab: Lab) -> bool:
+    """Tell whether all members serve and have the same last transaction."""
     with contextlib.suppress(pymysql.MySQLError, OSError):
         return len({gtid(lab, node) for node in NODES}) == 1
     return False
@@ -123,13 +125,13 @@ def tables(lab: Lab) -> set[str]:
 
 
 def on_member(lab: Lab, node: str, sql: str) -> str:
-    """SQL as root, by the member's own socket."""
+    """Run SQL as root over the member's Unix socket."""
     container = lab.machine(node).sh(f"docker ps -q --filter name=galera_{node}")
     return lab.machine(node).sh(f'docker exec {container.strip()} mariadb -Ne "{sql}"')
 
 
 def archived(lab: Lab) -> list[dict[str, str]]:
-    """The tags of the segments that hold logs."""
+    """Return the tags of the segments that contain binary logs."""
     found = json.loads(restic(lab, "snapshots", "--json", "--tag", "swarmbook-binlog"))
     return [
         dict(tag.split("=", 1) for tag in each["tags"] if "=" in tag)
@@ -139,14 +141,14 @@ def archived(lab: Lab) -> list[dict[str, str]]:
 
 
 @pytest.mark.long
-def test_back_to_the_transaction_before_a_table_was_dropped(lab: Lab) -> None:
-    backed_up(lab)
+def test_a_restore_by_gtid_stops_before_a_dropped_table(lab: Lab) -> None:
+    ensure_backup(lab)
     lab.book("backup").expect(0)
     ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('after the backup')")
     ask(lab, NODES[1], "UPDATE app.kept SET v = 'changed' WHERE id < 100")
     lab.book("archive").expect(0, "newly archived", "longest delay before archiving", "point-in-time restore range")
     ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('after the first piece')")
-    until(lambda: len(checksums(lab)) == 1, why="another member lacks rows")
+    until(lambda: len(checksums(lab)) == 1, why="the members have different rows")
     before, good = checksums(lab), gtid(lab)
     assert good == gtid(lab, NODES[1]), "members agree on the GTID"
     ask(lab, NODES[1], "DROP TABLE app.kept")
@@ -155,30 +157,32 @@ def test_back_to_the_transaction_before_a_table_was_dropped(lab: Lab) -> None:
     lab.book("archive").expect(0)
     first, second = archived(lab)[-2:]
     assert first["member"] == second["member"] == "galera-b2" and first["source"] == good.rpartition("-")[0]
-    assert int(first["numbers"].split("-")[1]) + 1 == int(second["numbers"].split("-")[0]), "one follows the other"
+    assert int(first["numbers"].split("-")[1]) + 1 == int(second["numbers"].split("-")[0]), (
+        "the segments must be contiguous"
+    )
     lab.book("restore", "--yes", "--to", good).expect(0, "27 restore", "08 verify_galera")
     assert json.loads((lab.runs[-1] / "restored-to.json").read_text())["gtid"] == good
     assert checksums(lab) == before and "later" not in tables(lab)
     lab.machine("b1").sh(f"test ! -e {DATA}/data/.replay && test ! -e {DATA}/restore.new")
     lab.book("run", "--from", "07").expect(0)
     assert not changes(lab)
-    # It has a history of its own, and no backup of that.
+    # The restored cluster has a new history, which has no base backup yet.
     lab.book("archive").refused(2, "requires a base backup", "swarmbook backup PARAMS")
 
 
 @pytest.mark.long
-def test_to_a_time_and_in_pieces_of_two_members(lab: Lab) -> None:
-    backed_up(lab)
+def test_a_restore_by_time_uses_segments_from_two_members(lab: Lab) -> None:
+    ensure_backup(lab)
     lab.book("backup").expect(0)
     ask(lab, NODES[0], "CREATE OR REPLACE TABLE app.times (id INT PRIMARY KEY AUTO_INCREMENT, v VARCHAR(20))")
     lab.book("archive").expect(0)
-    # The member that was archived stops, and the other one goes on.
+    # Stop the member whose logs were archived, so that archiving continues on the other.
     lab.machine("b1").sh("docker service scale --detach galera_b2=0")
     until(lambda: not lab.machine("b2").sh("docker ps -q --filter name=galera_b2").strip())
     ask(lab, NODES[0], "INSERT INTO app.times (v) VALUES ('in')")
     lab.book("archive").expect(0)
     lab.machine("b1").sh("docker service scale --detach galera_b2=1")
-    until(lambda: level(lab), why="it has not joined again, or numbers otherwise than the others")
+    until(lambda: in_sync(lab), why="the member has not rejoined, or its GTIDs differ")
     assert [each["member"] for each in archived(lab)[-2:]] == ["galera-b2", "galera-b1"]
     ((at,),) = ask(lab, NODES[0], "SELECT DATE_FORMAT(UTC_TIMESTAMP() + INTERVAL 2 SECOND, '%Y-%m-%d %H:%i:%S')")
     until(lambda: ask(lab, NODES[0], "SELECT UTC_TIMESTAMP() > CAST('" + str(at) + "' AS DATETIME)") == [(1,)])
@@ -193,15 +197,15 @@ def test_to_a_time_and_in_pieces_of_two_members(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_moments_that_cannot_be_had_touch_nothing(lab: Lab) -> None:
-    backed_up(lab)
+def test_an_unreachable_point_in_time_is_refused_without_changes(lab: Lab) -> None:
+    ensure_backup(lab)
     lab.book("backup").expect(0)
     ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('before the gap')")
     lab.book("archive").expect(0)
     good = gtid(lab)
-    # Logs that no one has archived, and that no member has any more.
+    # Create a gap: purge logs that have not been archived from every member.
     ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('in the gap')")
-    until(lambda: level(lab))
+    until(lambda: in_sync(lab))
     lost = gtid(lab)
     for node in NODES:
         on_member(lab, node, "FLUSH LOCAL BINARY LOGS")
@@ -209,7 +213,7 @@ def test_moments_that_cannot_be_had_touch_nothing(lab: Lab) -> None:
         on_member(lab, node, f"PURGE BINARY LOGS TO '{last.split()[0]}'")
     ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('behind the gap')")
     beyond = gtid(lab)
-    until(lambda: level(lab))
+    until(lambda: in_sync(lab))
     lab.book("archive").expect(1, f"{lost}: take another backup")
     before = checksums(lab)
     lab.book("restore", "--yes", "--to", f"{beyond}@{archived(lab)[-1]['history'][:8]}").refused(
@@ -231,8 +235,8 @@ def test_moments_that_cannot_be_had_touch_nothing(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_what_cannot_be_restored_is_refused_before_anything_is_touched(lab: Lab, tmp_path: Path) -> None:
-    backed_up(lab)
+def test_an_impossible_restore_is_refused_without_changes(lab: Lab, tmp_path: Path) -> None:
+    ensure_backup(lab)
     foreign = ["backup", "--stdin", "--stdin-filename", "galera.mbstream"]
     for tag in ("swarmbook", "cluster=other", "database=galera", "position=u:1", "bytes=9", "state=complete"):
         foreign += ["--tag", tag]
@@ -260,16 +264,16 @@ def test_what_cannot_be_restored_is_refused_before_anything_is_touched(lab: Lab,
         machine.sh("rm /var/lib/docker/filler; sync")
     until(
         lambda: int(machine.sh("df --output=avail -B1 /var/lib/docker | tail -n 1")) > free // 2
-    )  # btrfs frees it later
-    # One that says that it is whole, and is not.
+    )  # btrfs frees space asynchronously
+    # This snapshot is tagged as complete, but its content is invalid.
     lab.book("restore", "--yes", "--snapshot", other, "--of", "other").refused(3, "swarmbook explain snapshot-damaged")
     assert checksums(lab) == before
     restic(lab, "forget", other)
 
 
 @pytest.mark.long
-def test_ddl_during_a_backup(lab: Lab) -> None:
-    backed_up(lab)
+def test_a_backup_succeeds_during_schema_changes(lab: Lab) -> None:
+    ensure_backup(lab)
     running, number = lab.start("backup", "--verify"), 0
     while running.process.poll() is None:
         number += 1
@@ -281,7 +285,7 @@ def test_ddl_during_a_backup(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_a_backup_that_fails_leaves_no_snapshot(lab: Lab) -> None:
-    backed_up(lab)
+    ensure_backup(lab)
     before = len(snapshots(lab))
     lab.machine("b2").sh(f"chmod 000 {DATA}/data/app/kept.ibd")
     try:
@@ -289,62 +293,62 @@ def test_a_backup_that_fails_leaves_no_snapshot(lab: Lab) -> None:
     finally:
         lab.machine("b2").sh(f"chmod 660 {DATA}/data/app/kept.ibd")
     assert len(snapshots(lab)) == before
-    assert not list((repository(lab) / "locks").iterdir()), "restic took its lock away"
+    assert not list((repository(lab) / "locks").iterdir()), "restic left a lock behind"
 
 
 @pytest.mark.long
-def test_a_locked_repository(lab: Lab) -> None:
-    """Another restic is at work on it: one that waits for its input holds a lock of many, one that prunes that of one."""
-    backed_up(lab)
+def test_backup_reports_a_repository_that_another_restic_has_locked(lab: Lab) -> None:
+    """A restic backup that waits for its input holds a shared lock. Pruning needs an exclusive lock."""
+    ensure_backup(lab)
     words = ["restic", "-r", str(repository(lab)), "--password-file", str(lab.folder / "secrets" / "backup-password")]
-    at_work = subprocess.Popen([*words, "backup", "--stdin"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
+    other_restic = subprocess.Popen([*words, "backup", "--stdin"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
     try:
         until(lambda: list((repository(lab) / "locks").iterdir()))
-        # A backup goes on beside it; what forgets and checks does not.
+        # The backup itself can proceed, but forget and check cannot.
         lab.book("backup", backup_timeout=60).refused(
             3, "the repository is locked", "swarmbook explain repository-locked"
         )
     finally:
-        at_work.kill()
-        at_work.communicate()
+        other_restic.kill()
+        other_restic.communicate()
     lab.book("backup").expect(0)
 
 
 @pytest.mark.long
 def test_a_damaged_snapshot_does_not_touch_the_database(lab: Lab) -> None:
-    backed_up(lab)
+    ensure_backup(lab)
     before = checksums(lab)
-    # All of them: which ones the latest snapshot shares with earlier ones is restic's affair.
-    whole = {path: path.read_bytes() for path in (repository(lab) / "data").rglob("*") if path.is_file()}
-    for path, content in whole.items():
+    # Damage every pack, because the latest snapshot may share any of them with earlier snapshots.
+    original = {path: path.read_bytes() for path in (repository(lab) / "data").rglob("*") if path.is_file()}
+    for path, content in original.items():
         path.chmod(0o600)
         path.write_bytes(content[: len(content) // 2])
     try:
         lab.book("restore", "--yes").refused(3, "swarmbook explain snapshot-damaged")
     finally:
-        for path, content in whole.items():
+        for path, content in original.items():
             path.write_bytes(content)
     assert checksums(lab) == before
     lab.machine("b1").sh(f"test ! -e {DATA}/restore.new")
 
 
 @pytest.mark.long
-def test_a_damaged_repository(lab: Lab) -> None:
-    backed_up(lab)
+def test_restore_reports_a_damaged_repository(lab: Lab) -> None:
+    ensure_backup(lab)
     config = repository(lab) / "config"
-    whole = config.read_bytes()
+    original = config.read_bytes()
     config.chmod(0o600)
     config.write_bytes(b"no config at all, of whatever length it may be" * 4)
     try:
         lab.book("restore", "--yes").refused(3, "swarmbook explain repository-failed")
     finally:
-        config.write_bytes(whole)
+        config.write_bytes(original)
 
 
 @pytest.mark.long
-def test_into_a_cluster_without_members(lab: Lab) -> None:
-    """Destroyed, built as far as the overlay, and restored: nothing is replaced, so nothing is asked."""
-    backed_up(lab)
+def test_a_restore_into_a_cluster_without_members_needs_no_confirmation(lab: Lab) -> None:
+    """The cluster is destroyed and rebuilt up to the overlay network, so the restore replaces no data."""
+    ensure_backup(lab)
     before = checksums(lab)
     lab.book("backup").expect(0)
     lab.book("destroy", "--yes").expect(0)
@@ -356,15 +360,15 @@ def test_into_a_cluster_without_members(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_restore_that_is_killed_goes_on(lab: Lab) -> None:
-    """While it fetches, when the old data is aside, and while the cluster is founded: the same command goes on each time."""
-    backed_up(lab)
+def test_a_killed_restore_continues_when_it_is_run_again(lab: Lab) -> None:
+    """The restore is killed during the download, after the old data is set aside, and during the bootstrap."""
+    ensure_backup(lab)
     lab.book("backup").expect(0)
     before, machine = checksums(lab), lab.machine("b1")
     ask(lab, NODES[1], "DROP TABLE app.kept")
     aside = int(machine.sh(f"ls {DATA} | grep -c replaced- || true"))
 
-    def is_so(test: str) -> bool:
+    def succeeds(test: str) -> bool:
         return machine.try_sh(test)[0] == 0
 
     for moment in (
@@ -373,7 +377,7 @@ def test_a_restore_that_is_killed_goes_on(lab: Lab) -> None:
         "docker ps -q --filter name=galera_b1 | grep .",
     ):
         running = lab.start("restore", "--yes")
-        running.until(partial(is_so, moment))
+        running.until(partial(succeeds, moment))
         assert running.send(signal.SIGKILL).code == -signal.SIGKILL
         until(lambda: not lab.kernels(), why=lambda: f"kernels left behind: {lab.kernels()}")
     lab.book("restore", "--yes").expect(0, "08 verify_galera")
@@ -384,7 +388,7 @@ def test_a_restore_that_is_killed_goes_on(lab: Lab) -> None:
 
 
 def public_tables(folder: Path) -> dict[str, str]:
-    """SQL of public databases, by name: MySQL's "world" and TPC-H's, as Debian brings them with MariaDB's own tests."""
+    """Return the SQL of MySQL's "world" and of TPC-H by name, from Debian's package of MariaDB test data."""
     subprocess.run(["apt-get", "download", "-qq", "mariadb-test-data"], cwd=folder, check=True, capture_output=True)
     (package,) = folder.glob("*.deb")
     subprocess.run(["dpkg-deb", "-x", package, folder / "in"], check=True)
@@ -394,12 +398,12 @@ def public_tables(folder: Path) -> dict[str, str]:
 
 
 @pytest.mark.long
-def test_public_databases_back_to_before_a_mistake(lab: Lab, tmp_path: Path) -> None:
+def test_public_sample_databases_are_restored_to_before_a_mistake(lab: Lab, tmp_path: Path) -> None:
     lab.need()
     into = "docker exec -i $(docker ps -q --filter name=galera_b1) mariadb --default-character-set=latin1"
     for name, sql in public_tables(tmp_path).items():
         lab.ssh("b1", into, input=f"CREATE DATABASE {name}; USE {name};\n{sql}").expect(0)
-    on_member(lab, "b1", "DROP TABLE tpch.time_statistics")  # it has no primary key, which 08 would find
+    on_member(lab, "b1", "DROP TABLE tpch.time_statistics")  # it has no primary key, so notebook 08 would fail
     listed = "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE table_schema IN ('world', 'tpch')"
     names = sorted(on_member(lab, "b1", listed).split())
     assert len(names) == 11, names
@@ -409,7 +413,7 @@ def test_public_databases_back_to_before_a_mistake(lab: Lab, tmp_path: Path) -> 
 
     lab.book("backup").expect(0)
     on_member(lab, "b1", "UPDATE world.City SET Population = Population + 1 WHERE Country = 'NLD'")
-    until(lambda: level(lab))
+    until(lambda: in_sync(lab))
     (before,), good = sums(), gtid(lab)
     on_member(lab, "b2", "UPDATE world.City SET Population = 0")
     on_member(lab, "b2", "DROP DATABASE tpch")
@@ -419,19 +423,19 @@ def test_public_databases_back_to_before_a_mistake(lab: Lab, tmp_path: Path) -> 
 
 
 @contextlib.contextmanager
-def a_persons_systemd(lab: Lab, unit: str) -> Iterator[Callable[[str], str]]:
-    """A systemd as a person's computer has one, in a container; this one of its services sees this computer's files and network."""
-    like = lab.machine("b1").inspect()
+def systemd_container(lab: Lab, unit: str) -> Iterator[Callable[[str], str]]:
+    """Run systemd in a container, and give one of its services this computer's files and network."""
+    template = lab.machine("b1").inspect()
     network = f"swarmbook-{lab.name}"
     subprocess.run(["ip", "netns", "attach", network, str(os.getpid())], check=True)
     made = None
     try:
         made = lab.docker.containers.run(
-            like["Config"]["Image"],
+            template["Config"]["Image"],
             entrypoint="/sbin/init",
             detach=True,
-            cap_add=like["HostConfig"]["CapAdd"],
-            security_opt=like["HostConfig"]["SecurityOpt"],
+            cap_add=template["HostConfig"]["CapAdd"],
+            security_opt=template["HostConfig"]["SecurityOpt"],
             cgroupns="private",
             environment={"SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE": "1"},
             tmpfs={"/run": "", "/run/lock": "", "/tmp": ""},
@@ -439,9 +443,9 @@ def a_persons_systemd(lab: Lab, unit: str) -> Iterator[Callable[[str], str]]:
         )
 
         def sh(script: str) -> str:
-            code, said = made.exec_run(["sh", "-ec", script])
-            assert code == 0, said.decode()
-            return str(said.decode())
+            code, output = made.exec_run(["sh", "-ec", script])
+            assert code == 0, output.decode()
+            return str(output.decode())
 
         until(lambda: made.exec_run(["systemctl", "is-active", "timers.target"])[0] == 0)
         here = f"[Service]\\nRootDirectory=/host\\nNetworkNamespacePath=/host/run/netns/{network}\\n"
@@ -456,15 +460,15 @@ def a_persons_systemd(lab: Lab, unit: str) -> Iterator[Callable[[str], str]]:
 
 @pytest.mark.long
 def test_a_timer_archives_each_minute(lab: Lab) -> None:
-    backed_up(lab)
+    ensure_backup(lab)
     lab.book("backup").expect(0)
     lab.book("schedule", "--what", "archive", "--out", str(lab.home / "units")).expect(0, "daemon-reload")
-    seen, unit = len(archived(lab)), f"swarmbook-archive-{lab.name}"
-    with a_persons_systemd(lab, unit) as sh:
+    segments_before, unit = len(archived(lab)), f"swarmbook-archive-{lab.name}"
+    with systemd_container(lab, unit) as sh:
         sh(f"cp /host{lab.home}/units/* /etc/systemd/system; systemctl daemon-reload; systemctl start {unit}.timer")
 
-        def come() -> bool:
+        def three_more_segments() -> bool:
             ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('meanwhile')")
-            return len(archived(lab)) >= seen + 3
+            return len(archived(lab)) >= segments_before + 3
 
-        until(come, pause=1, why=lambda: sh(f"journalctl -u {unit} | tail -n 40"))
+        until(three_more_segments, pause=1, why=lambda: sh(f"journalctl -u {unit} | tail -n 40"))

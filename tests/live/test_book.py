@@ -1,7 +1,6 @@
-"""Three nodes and the whole book: run, look, use, run again, a second database, a fourth node, and away with it.
+"""The life cycle of a three-node cluster: build, inspect, use, run again, extend and cancel.
 
-The tests stand in the order of the story. What each needs it asks for, so that one of them can be run alone; only the later ones
-leave a lab that is not as the first run left it.
+Each test can run alone. Only the later tests leave the lab different from how the first run built it.
 """
 
 from __future__ import annotations
@@ -35,7 +34,7 @@ from swarmbook.state.cluster import Cluster
 from .conftest import ADMIN, COMMAND_S, Lab, Watch, program, until
 
 NODES = ["sw1", "sw2", "sw3"]
-BOOK = ["01", "02", "03", "04", "05", "06", "07", "08"]
+PHASE_NUMBERS = ["01", "02", "03", "04", "05", "06", "07", "08"]
 STEP = "application/vnd.swarmbook.step+json"
 SQL, CONSUL = 3306, 8501
 
@@ -67,17 +66,17 @@ def steps(path: Path) -> Iterator[dict[str, Any]]:
 
 
 def secrets_of(lab: Lab) -> dict[str, bytes]:
-    """Every secret as it could show up somewhere, by a name for the message: as it is, and in base64."""
+    """Return every secret, both as is and in base64, by a name for the failure message."""
     found = {path.name: path.read_bytes().strip() for path in (lab.folder / "secrets").iterdir()}
     for path in lab.folder.glob("pki/*/*.key"):
         found[f"{path.parent.name}/{path.name}"] = path.read_bytes().splitlines()[1][
             -20:
-        ]  # behind a head that all keys share
+        ]  # skip the header that all keys share
     found["id_ed25519"] = b"".join((lab.folder / "id_ed25519").read_bytes().splitlines()[1:-1])[
         216:256
-    ]  # where OpenSSH's format has the seed
+    ]  # the position of the seed in OpenSSH's format
     assert len(found) >= 12, sorted(found)
-    assert all(len(value) >= 8 for value in found.values()), "something that short would be found anywhere"
+    assert all(len(value) >= 8 for value in found.values()), "a short secret would match by chance"
     return {
         **found,
         **{f"{name} in base64": base64.b64encode(value).rstrip(b"=")[:-1] for name, value in found.items()},
@@ -94,9 +93,9 @@ def leaks(secrets: dict[str, bytes], where: dict[str, bytes]) -> list[str]:
 def login(
     lab: Lab, node: str, user: str = ADMIN, *, tls: bool = True, cluster: str = "galera", **options: Any
 ) -> Iterator[Any]:
-    """A client of the port that is published, which trusts this cluster's CA alone and checks the host's name."""
+    """Connect to a published port, trusting only this cluster's CA and verifying the host name."""
     host, _, port = lab.end(node, SQL).partition(":")
-    assert host == "127.0.0.1"  # by which a certificate names nothing
+    assert host == "127.0.0.1"  # the certificate names localhost, not this address
     context = lab.admin(cluster) if user == ADMIN else ssl.create_default_context(cafile=str(lab.ca("database")))
     password = "" if user == ADMIN else lab.secret(f"{cluster}-password")
     connection = pymysql.connect(
@@ -118,7 +117,7 @@ def wsrep(lab: Lab, node: str) -> dict[str, str]:
 
 
 def containers(lab: Lab, nodes: list[str]) -> dict[str, str]:
-    """Every container of the swarm's services on the nodes: when it was started, by node, id and service."""
+    """Return the start times of the service containers, engines and machines of these nodes."""
     form = '{{.ID}} {{.Label "com.docker.swarm.service.name"}}'
     found = {}
     for node in nodes:
@@ -136,13 +135,13 @@ def containers(lab: Lab, nodes: list[str]) -> dict[str, str]:
 # -- the first run -----------------------------------------------------------------------------------------------------
 
 
-def test_run(lab: Lab, watched: Watch) -> None:
+def test_the_first_run_completes_every_step(lab: Lab, watched: Watch) -> None:
     with watched:
         done = lab.need()
     done.expect(0, "How to connect:", 'eval "$(swarmbook env sw1)"')
     summary = lab.summary()
     assert (summary["status"], summary["exit_code"]) == ("completed", 0)
-    assert [chapter["number"] for chapter in summary["chapters"]] == BOOK
+    assert [chapter["number"] for chapter in summary["chapters"]] == PHASE_NUMBERS
     assert summary["changes"] > 0
     for chapter in summary["chapters"]:
         assert chapter["status"] == "completed", chapter
@@ -155,14 +154,16 @@ def test_run(lab: Lab, watched: Watch) -> None:
         assert not [output for cell in cells for output in cell.outputs if output.output_type == "error"], chapter[
             "notebook"
         ]
-    # Eight checks of 08 and one row each way, for three members.
+    # Notebook 08 runs at least eight checks on each of the three members.
     assert sum(step["checks"] for step in summary["chapters"][-1]["steps"]) >= 24
 
 
-def test_transcripts(lab: Lab) -> None:
+def test_the_notebooks_show_the_commands_that_were_run(lab: Lab) -> None:
     lab.need()
     run = lab.runs[0]
-    shown = {number: "".join(step["html"] for step in steps(next(run.glob(f"{number}_*.ipynb")))) for number in BOOK}
+    shown = {
+        number: "".join(step["html"] for step in steps(next(run.glob(f"{number}_*.ipynb")))) for number in PHASE_NUMBERS
+    }
     for number in ("02", "03", "04", "05", "06", "07"):
         assert "<details" in shown[number], number
         assert all(node in shown[number] for node in NODES), number
@@ -176,12 +177,11 @@ def test_transcripts(lab: Lab) -> None:
         assert command in shown[number], f"{number} does not show {command}"
     # Members that took equally long share a row.
     assert "copy of the bootstrap node" in shown["07"] and "SST by" not in shown["07"], (
-        "each member says how it got its data"
+        "the output must show how each member got its data"
     )
 
 
-def test_stack_files_are_what_runs(lab: Lab) -> None:
-    """``docker stack deploy`` reads the files of the run's folder, and finds nothing to change."""
+def test_deploying_the_recorded_stack_files_changes_nothing(lab: Lab) -> None:
     lab.need()
     for stack in ("consul", "galera"):
         text = next(
@@ -190,7 +190,7 @@ def test_stack_files_are_what_runs(lab: Lab) -> None:
         assert set(yaml.safe_load(text)["services"]) == ({"server", "client"} if stack == "consul" else set(NODES))
         before = containers(lab, NODES)
         lab.ssh("sw1", f"docker stack deploy --resolve-image never -c - {stack}", input=text).expect(0)
-        # A task that is to be replaced shows at once as one that is wanted otherwise.
+        # A task that is about to be replaced changes its desired state at once.
         tasks = (
             lab.machine("sw1")
             .sh(f"docker stack ps {stack} --format '{{{{.Name}}}} {{{{.DesiredState}}}} {{{{.CurrentState}}}}'")
@@ -200,7 +200,7 @@ def test_stack_files_are_what_runs(lab: Lab) -> None:
         assert containers(lab, NODES) == before
 
 
-def test_no_secret_shows_anywhere(lab: Lab, watched: Watch) -> None:
+def test_no_secret_appears_in_any_output_file_or_process(lab: Lab, watched: Watch) -> None:
     done = lab.need()
     places = {"the terminal": done.said.encode()}
     places |= {
@@ -230,34 +230,34 @@ def test_no_secret_shows_anywhere(lab: Lab, watched: Watch) -> None:
             "cat /proc/[0-9]*/environ /proc/[0-9]*/cmdline 2>/dev/null; true"
         ).encode()
     assert min(len(content) for place, content in places.items() if "inspect" in place) > 1000
-    # What passed by during the run: as seen from here, which includes the machines, when their engine shares this kernel.
+    # Add the processes seen during the run. They include those of the machines, if these share this kernel.
     if watched.seen and os.geteuid() == 0:
-        assert any(b"mariadbd" in seen for seen in watched.seen), "the run was not watched"
-    for seen in watched.seen:
-        start = seen[:60].replace(b"\0", b" ").decode(errors="replace")
-        places[f"a process during the run, {start!r}"] = seen
+        assert any(b"mariadbd" in process for process in watched.seen), "no processes were recorded during the run"
+    for process in watched.seen:
+        start = process[:60].replace(b"\0", b" ").decode(errors="replace")
+        places[f"a process during the run, {start!r}"] = process
     found = leaks(secrets_of(lab), places)
     assert not found, "\n".join(found)
 
 
-# -- again, and the lock ------------------------------------------------------------------------------------------------
+# -- a second run, and the lock ----------------------------------------------------------------------------------------
 
 
-def test_second_run_changes_nothing_and_nobody_else_runs(lab: Lab) -> None:
+def test_a_second_run_changes_nothing_and_locks_out_other_runs(lab: Lab) -> None:
     lab.need()
     before, count = containers(lab, NODES), len(lab.runs)
-    going = lab.start("run")
-    going.until((lab.folder / "lock.json").exists)
-    with going.held():  # it would soon be done, and nothing would keep the last of these from doing what it says
+    running = lab.start("run")
+    running.until((lab.folder / "lock.json").exists)
+    with running.held():  # otherwise the run could finish, and `cancel` would succeed
         for verb in ("run", "verify"):
             other = lab.book(verb).refused(
-                3, "LockHeld", f"process {going.process.pid}", "run, for ", "swarmbook explain somebody-works-on-it"
+                3, "LockHeld", f"process {running.process.pid}", "run, for ", "swarmbook explain somebody-works-on-it"
             )
             assert re.search(r"for \d+ s \(since 20\d\d-", other.said), other
-        assert "swarmbook" in lab.call(["ps", "-fwwp", str(going.process.pid)]).expect(0).out
-        lab.book("cancel", "--yes").refused(3, "LockHeld", f"process {going.process.pid}")
-    done = going.wait().expect(0)
-    assert len(lab.runs) == count + 1, "a run that was refused has left a folder"
+        assert "swarmbook" in lab.call(["ps", "-fwwp", str(running.process.pid)]).expect(0).out
+        lab.book("cancel", "--yes").refused(3, "LockHeld", f"process {running.process.pid}")
+    done = running.wait().expect(0)
+    assert len(lab.runs) == count + 1, "a refused run left a folder behind"
     summary = lab.summary()
     assert summary["status"] == "completed", done
     reported = {
@@ -285,7 +285,7 @@ def test_a_plan_changes_nothing(lab: Lab) -> None:
     kept = {path: path.read_bytes() for path in lab.folder.rglob("*") if path.is_file()}
     done = lab.book("plan", "--check", "--out", "plan.json").expect(0, "nothing to change", "digest sha256:")
     assert lab.book("plan", "--json").expect(0).out == (lab.home / "plan.json").read_text(), (
-        "the same world gives the same plan"
+        "the same state must give the same plan"
     )
     assert hashlib.sha256((lab.home / "plan.json").read_bytes()).hexdigest() in done.said
     for command, word in (("destroy", "DESTROY"), ("cancel", "CANCEL"), ("rebuild", "DESTROY")):
@@ -295,7 +295,7 @@ def test_a_plan_changes_nothing(lab: Lab) -> None:
     assert len(lab.runs) == runs and not (lab.folder / "lock.json").exists()
 
 
-def test_drift_is_seen_stops_a_plan_and_is_mended_by_resuming(lab: Lab) -> None:
+def test_drift_invalidates_a_saved_plan_and_is_repaired_by_a_resume(lab: Lab) -> None:
     lab.need()
     parent = lab.runs[0]
     sw2 = lab.machine("sw2")
@@ -312,11 +312,11 @@ def test_drift_is_seen_stops_a_plan_and_is_mended_by_resuming(lab: Lab) -> None:
         "swarmbook plan PARAMS",
         "swarmbook explain plan-no-longer-holds",
     )
-    assert "docker" not in sw2.sh("cat /etc/fstab"), "the step was not begun"
+    assert "docker" not in sw2.sh("cat /etc/fstab"), "the step must not have started"
     assert (lab.runs[-1] / "plan.json").read_bytes() == (lab.home / "plan.json").read_bytes()
     done = lab.swarmbook("run", "--resume", str(parent)).expect(0, f"resuming {parent.name} (completed)")
     proofs = {chapter["number"]: (chapter["proof"], chapter["changes"]) for chapter in lab.summary()["chapters"]}
-    assert proofs == {number: ("drifted", 1) if number == "02" else ("verified", 0) for number in BOOK}, done
+    assert proofs == {number: ("drifted", 1) if number == "02" else ("verified", 0) for number in PHASE_NUMBERS}, done
     assert sw2.sh("cat /etc/fstab") == fstab
     assert containers(lab, NODES) == before
     first = read_run(lab.runs[-1]).run
@@ -326,17 +326,17 @@ def test_drift_is_seen_stops_a_plan_and_is_mended_by_resuming(lab: Lab) -> None:
     assert parent.name in report
 
 
-# -- looking -----------------------------------------------------------------------------------------------------------
+# -- inspection commands -----------------------------------------------------------------------------------------------
 
 
-def test_verify(lab: Lab) -> None:
+def test_verify_changes_nothing_and_is_one_line_when_quiet(lab: Lab) -> None:
     lab.need()
     result = lab.book("verify", "--json").expect(0).json
     assert [chapter["number"] for chapter in result["chapters"]] == ["05", "08"]
     assert (result["status"], result["exit_code"], result["changes"]) == ("completed", 0, 0)
     line = lab.book("verify", "--quiet").expect(0, f"{lab.name}: fine: ", " checks, 0 failed; ", str(lab.runs[-1])).said
     assert line.count("\n") == 1, line
-    with held(lab):
+    with cluster_locked(lab):
         line = (
             lab.book("verify", "--quiet")
             .expect(3, f"{lab.name}: not verified: the cluster {lab.name} is locked by another run")
@@ -346,47 +346,49 @@ def test_verify(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_trouble_is_reported_once_and_08_says_whether_the_database_serves(lab: Lab) -> None:
-    """The swarm gives a node no new tasks: 05 fails, 08 does not. The hook hears of it, of nothing at the next look, and of its end."""
+def test_on_change_reports_a_failure_and_its_recovery_once_each(lab: Lab) -> None:
+    """Pausing a swarm node fails notebook 05, but not 08. The hook runs only when the result changes."""
     lab.need()
     lab.book("verify").expect(0)
-    tell = lab.home / "tell"
-    tell.write_text('#!/bin/sh\ncat >> "$SWARMBOOK_HOME/heard"; printf "\\n\\n" >> "$SWARMBOOK_HOME/heard"\n')
-    tell.chmod(0o755)
+    hook = lab.home / "tell"
+    hook.write_text('#!/bin/sh\ncat >> "$SWARMBOOK_HOME/heard"; printf "\\n\\n" >> "$SWARMBOOK_HOME/heard"\n')
+    hook.chmod(0o755)
 
-    def look(code: int) -> str:
+    def verify(code: int) -> str:
         return lab.book("verify", "--on-change", on_finish="tell").expect(code).said
 
-    def heard() -> list[dict[str, Any]]:
+    def hook_calls() -> list[dict[str, Any]]:
         text = (lab.home / "heard").read_text() if (lab.home / "heard").exists() else ""
         return [json.loads(part) for part in text.split("\n\n") if part.strip()]
 
-    assert look(0) == "" and not heard()
+    assert verify(0) == "" and not hook_calls()
     update = "docker node update --availability {} $(docker node ls -q --filter node.label=name=sw3)"
     lab.machine("sw1").sh(update.format("pause"))
     try:
-        said = look(1)
-        assert said.count("\n") == 1 and "; 05 verify_swarm failed" in said and "08 verify_galera failed" not in said
+        output = verify(1)
+        assert (
+            output.count("\n") == 1 and "; 05 verify_swarm failed" in output and "08 verify_galera failed" not in output
+        )
         assert [chapter["status"] for chapter in lab.summary()["chapters"]] == ["failed", "completed"]
-        (first,) = heard()
+        (first,) = hook_calls()
         assert first["exit_code"] == 1 and {check["host"] for check in first["failed_checks"]} == {"sw3"}
-        assert look(1) == "" and len(heard()) == 1
+        assert verify(1) == "" and len(hook_calls()) == 1
     finally:
         lab.machine("sw1").sh(update.format("active"))
-    assert "fine" in look(0)
-    report = heard()
+    assert "fine" in verify(0)
+    report = hook_calls()
     assert [each["exit_code"] for each in report] == [1, 0]
-    assert look(0) == "" and heard() == report
+    assert verify(0) == "" and hook_calls() == report
 
 
 @contextlib.contextmanager
-def held(lab: Lab) -> Iterator[None]:
-    """Someone else works on the cluster."""
+def cluster_locked(lab: Lab) -> Iterator[None]:
+    """Hold the cluster's lock, as another run would."""
     with Cluster(lab.name, lab.home).lock("a test"):
         yield
 
 
-def test_status(lab: Lab) -> None:
+def test_status_reports_healthy_nodes(lab: Lab) -> None:
     lab.need()
     rows = lab.book("status", "--json").expect(0).json
     assert [row["node"] for row in rows] == NODES
@@ -400,7 +402,7 @@ def test_status(lab: Lab) -> None:
     lab.book("status").expect(0, "How to connect:", *NODES)
 
 
-def test_ls_ssh_scp(lab: Lab, tmp_path: Path) -> None:
+def test_ls_ssh_and_scp_reach_the_nodes(lab: Lab, tmp_path: Path) -> None:
     lab.need()
     lab.swarmbook("ls").expect(0, *NODES, "port 3306")
     assert lab.ssh("sw1", "hostname").expect(0).out.strip() == "sw1"
@@ -414,13 +416,13 @@ def test_ls_ssh_scp(lab: Lab, tmp_path: Path) -> None:
     lab.machine("sw3").sh("rm /root/there")
 
 
-def test_everyone_may_use_tmp_on_a_machine_with_an_engine(lab: Lab) -> None:
+def test_tmp_stays_world_writable_after_docker_is_installed(lab: Lab) -> None:
     lab.need()
     for node in NODES:
         assert lab.machine(node).sh("stat -c %a /tmp").strip() == "1777"
 
 
-def test_env(lab: Lab) -> None:
+def test_env_configures_the_docker_client(lab: Lab) -> None:
     lab.need()
     inventory = json.loads((lab.folder / "cluster.json").read_text())["nodes"]
     address = next(node["private_address"] for node in inventory if node["name"] == "sw2")
@@ -441,7 +443,7 @@ def test_env(lab: Lab) -> None:
 # -- Consul ------------------------------------------------------------------------------------------------------------
 
 
-def test_consul_api(lab: Lab) -> None:
+def test_the_consul_api_requires_a_token_and_a_valid_certificate(lab: Lab) -> None:
     lab.need()
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(lab.ca("consul"))
@@ -467,19 +469,19 @@ def test_consul_api(lab: Lab) -> None:
             assert len(healthy) == 3, healthy
         other = NamedAdapter(NamedContext.of("sw1", lab.ca("consul").read_bytes()))
         session.mount("https://", other)
-        with pytest.raises(requests.exceptions.SSLError):  # another node, behind this one's port
+        with pytest.raises(requests.exceptions.SSLError):  # the certificate of sw2 does not name sw1
             session.get(f"https://{lab.end('sw2', CONSUL)}/v1/agent/members", headers=token, timeout=60)
     with (
         requests.Session() as session,
         pytest.raises(requests.exceptions.SSLError),
-    ):  # the world's CAs did not sign this
+    ):  # no public CA signed the certificate
         session.get(f"{api}/agent/members", headers=token, timeout=60, verify=True)
 
 
 # -- the database ------------------------------------------------------------------------------------------------------
 
 
-def test_sql_over_tls(lab: Lab) -> None:
+def test_writes_over_tls_replicate_to_all_members(lab: Lab) -> None:
     lab.need()
     for number, node in enumerate(NODES):
         status = wsrep(lab, node)
@@ -505,26 +507,26 @@ def test_sql_over_tls(lab: Lab) -> None:
             assert [row[0] for row in rows] == NODES[: number + 1]
         with pytest.raises(pymysql.err.OperationalError) as error, login(lab, node, "app"):
             ask(lab, node, "SELECT User FROM mysql.user", user="app")
-        assert error.value.args[0] == 1142  # the app's user sees its own database alone
+        assert error.value.args[0] == 1142  # the application's user can read only its own database
 
 
 @pytest.mark.parametrize("statement", ["SELECT 1", "UPDATE contested SET number = 9 WHERE id = 2", "COMMIT"])
-def test_who_loses_a_conflict_learns_it_at_the_next_statement(lab: Lab, statement: str) -> None:
-    """As 07 tells it: whatever that statement is."""
+def test_the_loser_of_a_conflict_gets_the_error_at_its_next_statement(lab: Lab, statement: str) -> None:
+    """Notebook 07 states that this holds for any statement."""
     lab.need()
-    own: dict[str, Any] = {"user": "app", "database": "app"}
-    ask(lab, "sw1", "CREATE OR REPLACE TABLE contested (id INT PRIMARY KEY, number INT)", **own)
-    ask(lab, "sw1", "INSERT INTO contested VALUES (1, 0), (2, 0)", **own)
-    with login(lab, "sw1", **own) as loser, loser.cursor() as cursor:
+    as_app: dict[str, Any] = {"user": "app", "database": "app"}
+    ask(lab, "sw1", "CREATE OR REPLACE TABLE contested (id INT PRIMARY KEY, number INT)", **as_app)
+    ask(lab, "sw1", "INSERT INTO contested VALUES (1, 0), (2, 0)", **as_app)
+    with login(lab, "sw1", **as_app) as loser, loser.cursor() as cursor:
         loser.begin()
         cursor.execute("UPDATE contested SET number = 1 WHERE id = 1")
-        ask(lab, "sw2", "SET STATEMENT wsrep_sync_wait = 15 FOR UPDATE contested SET number = 2 WHERE id = 1", **own)
+        ask(lab, "sw2", "SET STATEMENT wsrep_sync_wait = 15 FOR UPDATE contested SET number = 2 WHERE id = 1", **as_app)
         read = "SET STATEMENT wsrep_sync_wait = 1 FOR SELECT id, number FROM contested ORDER BY id"
-        assert ask(lab, "sw1", read, **own) == [(1, 2), (2, 0)], "the winner's changes have arrived"
+        assert ask(lab, "sw1", read, **as_app) == [(1, 2), (2, 0)], "the winner's change has not arrived"
         with pytest.raises(pymysql.err.OperationalError) as error:
             cursor.execute(statement)
         assert error.value.args[0] == 1213
-    assert ask(lab, "sw1", read, **own) == [(1, 2), (2, 0)]
+    assert ask(lab, "sw1", read, **as_app) == [(1, 2), (2, 0)]
 
 
 def test_sql_without_tls_is_refused(lab: Lab) -> None:
@@ -536,7 +538,7 @@ def test_sql_without_tls_is_refused(lab: Lab) -> None:
             assert error.value.args[0] in (1045, 3159, 4151), error.value
 
 
-def test_sql_certificate_is_of_this_cluster(lab: Lab) -> None:
+def test_the_server_certificate_is_not_signed_by_a_public_ca(lab: Lab) -> None:
     lab.need()
     host, _, port = lab.end("sw1", SQL).partition(":")
     with pytest.raises(pymysql.err.OperationalError, match="certificate verify failed"):
@@ -544,7 +546,7 @@ def test_sql_certificate_is_of_this_cluster(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_an_administrator_who_is_wanted_no_more_is_let_in_no_more(lab: Lab) -> None:
+def test_a_removed_administrator_cannot_log_in(lab: Lab) -> None:
     lab.need()
     assert ask(lab, "sw2", "SELECT 1") == [(1,)]
     lab.book("run", "--only", "07", mariadb_admin="").expect(0)
@@ -555,10 +557,10 @@ def test_an_administrator_who_is_wanted_no_more_is_let_in_no_more(lab: Lab) -> N
     assert ask(lab, "sw2", "SELECT 1") == [(1,)]
 
 
-# -- one notebook by itself ---------------------------------------------------------------------------------------------
+# -- running a single notebook -----------------------------------------------------------------------------------------
 
 
-def test_papermill(lab: Lab) -> None:
+def test_papermill_runs_a_notebook(lab: Lab) -> None:
     lab.need()
     out = lab.home / "out.ipynb"
     lab.call([*program("papermill"), "notebooks/05_verify_swarm.ipynb", str(out), "-f", lab.file()]).expect(0)
@@ -569,8 +571,8 @@ def test_papermill(lab: Lab) -> None:
     assert not any(step["failed"] or step["changes"] for step in found)
 
 
-def test_jupyter_execute(lab: Lab) -> None:
-    """After an edit of the parameters cell, as one would do it by hand; and the home is found from ``notebooks/``."""
+def test_jupyter_execute_runs_an_edited_notebook(lab: Lab) -> None:
+    """Without SWARMBOOK_HOME, the project directory is found from ``notebooks/``."""
     lab.need()
     mine = lab.home / "notebooks" / "mine.ipynb"
     book = nbformat.read(lab.home / "notebooks" / "05_verify_swarm.ipynb", as_version=4)
@@ -594,28 +596,30 @@ def test_jupyter_execute(lab: Lab) -> None:
     mine.unlink()
 
 
-# -- trouble -----------------------------------------------------------------------------------------------------------
+# -- failures ----------------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.long
-def test_killed_member_comes_back_without_a_bootstrap(lab: Lab) -> None:
-    """The member that founded the cluster, killed: it joins like any other, and no second cluster comes of it."""
+def test_a_killed_member_rejoins_without_a_bootstrap(lab: Lab) -> None:
+    """The killed member is the one that bootstrapped the cluster. It must not start a second cluster."""
     lab.need()
     ask(lab, "sw2", "CREATE TABLE IF NOT EXISTS app.kept (id INT PRIMARY KEY)")
     ask(lab, "sw1", "REPLACE INTO app.kept VALUES (42)")
     uuid = wsrep(lab, "sw2")["cluster_state_uuid"]
-    marks = "cd /var/lib/docker/volumes/galera-data/_data; ls bootstrap bootstrap.used bootstrapped 2>/dev/null; cat bootstrapped"
-    _, before = lab.machine("sw1").try_sh(marks)
+    read_markers = "cd /var/lib/docker/volumes/galera-data/_data; ls bootstrap bootstrap.used bootstrapped 2>/dev/null; cat bootstrapped"
+    _, before = lab.machine("sw1").try_sh(read_markers)
     machine, label = lab.machine("sw1"), "com.docker.swarm.service.name=galera_sw1"
     old = machine.sh(f"docker ps -q --filter label={label}")
-    # Containers of earlier starts, as the swarm keeps them: they say nothing about the start that is waited for now.
+    # Swarm keeps the containers of earlier starts. They must not count as failures of the next start.
     image = machine.sh(f"docker inspect --format '{{{{.Config.Image}}}}' {old}")
     machine.sh(
         f"for i in 1 2 3 4 5; do docker run --name ended$i --label {label} --entrypoint false {image}; done; true"
     )
     try:
         lab.ssh("sw1", f"docker exec {old} bash -c 'kill -9 $(pidof mariadbd)'").expect(0)
-        until(lambda: not machine.sh(f"docker ps -q --filter id={old}"), why="the container goes on without its server")
+        until(
+            lambda: not machine.sh(f"docker ps -q --filter id={old}"), why="the container still runs without its server"
+        )
         lab.book("run", "--from", "07").expect(0)
     finally:
         machine.sh("docker rm ended1 ended2 ended3 ended4 ended5")
@@ -624,14 +628,13 @@ def test_killed_member_comes_back_without_a_bootstrap(lab: Lab) -> None:
     assert machine.sh(f"docker ps -q --filter label={label}") != old
     assert {wsrep(lab, node)["cluster_state_uuid"] for node in NODES} == {uuid}
     assert ask(lab, "sw1", "SELECT id FROM app.kept") == [(42,)]
-    _, after = lab.machine("sw1").try_sh(marks)
+    _, after = lab.machine("sw1").try_sh(read_markers)
     assert after == before
     assert before.split()[:2] == ["bootstrap.used", "bootstrapped"], before
 
 
 @pytest.mark.long
-def test_settings_of_ones_own(lab: Lab) -> None:
-    """A server tries them first; then the members are given them, one after the other."""
+def test_custom_settings_are_validated_and_then_rolled_out(lab: Lab) -> None:
     lab.need()
     lab.book("run", "--from", "07", mariadb_settings=["max_conections=77"]).refused(
         2, "unknown variable 'max_conections=77'", "swarmbook explain settings-refused"
@@ -646,14 +649,14 @@ def test_settings_of_ones_own(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_setting_with_which_no_member_starts(lab: Lab) -> None:
-    """The server knows it, and so takes it; its data does not. The first member has the old settings again, and no other was touched."""
+def test_a_setting_that_prevents_startup_is_rolled_back(lab: Lab) -> None:
+    """The setting is valid, but does not match the existing data. Only the first member is restarted."""
     lab.need()
-    began = {node: wsrep(lab, node)["cluster_size"] for node in NODES}
+    sizes = {node: wsrep(lab, node)["cluster_size"] for node in NODES}
     lab.book("run", "--from", "07", mariadb_settings=["innodb_page_size=8k"]).refused(
         3, "and was rolled back", "page size", "swarmbook explain change-put-back"
     )
-    assert {node: wsrep(lab, node)["cluster_size"] for node in NODES} == began
+    assert {node: wsrep(lab, node)["cluster_size"] for node in NODES} == sizes
     lab.book("run", "--from", "07").expect(0)
     assert not [step for chapter in lab.summary()["chapters"] for step in chapter["steps"] if step["changes"]]
 
@@ -662,8 +665,8 @@ def test_a_setting_with_which_no_member_starts(lab: Lab) -> None:
 
 
 @pytest.mark.long
-def test_second_cluster_with_init_scripts(lab: Lab) -> None:
-    """Of another name on the same swarm, not published, on two of the nodes; its data is its own."""
+def test_a_second_cluster_runs_its_init_scripts_once(lab: Lab) -> None:
+    """The second cluster runs on two nodes of the same swarm, with its own data and no published port."""
     lab.need()
     scripts = lab.home / "scripts"
     scripts.mkdir(exist_ok=True)
@@ -685,13 +688,13 @@ def test_second_cluster_with_init_scripts(lab: Lab) -> None:
         "mariadb_port": 0,
         "galera_nodes": ["sw2", "sw3"],
         "mariadb_init_scripts": "scripts",
-        "wait_timeout": 30,  # of what only waits: a script at work is not ended
+        "wait_timeout": 30,  # does not apply to a running script
     }
     before = containers(lab, NODES)
     lab.book("run", "--from", "07", **other).refused(
         2, "README: not a script", "swarmbook explain init-scripts-refused"
     )
-    assert containers(lab, NODES) == before, "nothing was founded"
+    assert containers(lab, NODES) == before, "nothing must be bootstrapped"
     (scripts / "README").unlink()
     other |= {"mariadb_unreplicated": ["app.cache"]}
     lab.book("run", "--from", "07", **other).expect(0)
@@ -714,10 +717,10 @@ def test_second_cluster_with_init_scripts(lab: Lab) -> None:
     assert lab.secret("other-password") != lab.secret("galera-password")
     with pytest.raises(pymysql.err.OperationalError) as refused, login(lab, "sw2", cluster="other"):
         pass
-    assert refused.value.args[0] == 1045, "another database's administrator"
+    assert refused.value.args[0] == 1045, "the other cluster's administrator must be refused"
     assert ("reported",) not in ask(lab, "sw2", "SHOW TABLES IN app")
     assert wsrep(lab, "sw2")["cluster_size"] == "3"
-    # Again: nothing to do, and the scripts do not run a second time.
+    # A second run changes nothing, and does not repeat the scripts.
     lab.book("run", "--from", "07", **other).expect(0)
     assert lab.summary()["changes"] == 0
     assert lab.machine("sw3").sh(f'{inside} "SELECT COUNT(*) FROM app.reported"') == "3"
@@ -725,17 +728,17 @@ def test_second_cluster_with_init_scripts(lab: Lab) -> None:
 
 # -- a fourth node ------------------------------------------------------------------------------------------------------
 
-FOUR = [*NODES, "sw4"]
+FOUR_NODES = [*NODES, "sw4"]
 
 
 @pytest.mark.long
-def test_a_node_is_added_and_only_that(lab: Lab) -> None:
+def test_adding_a_node_leaves_the_others_unchanged(lab: Lab) -> None:
     lab.need()
     before = containers(lab, NODES)
     known = (lab.folder / "known_hosts").read_text()
-    planned = lab.book("plan", "--out", "four.json", nodes=FOUR).expect(0, "machine created", "assumed").out
+    planned = lab.book("plan", "--out", "four.json", nodes=FOUR_NODES).expect(0, "machine created", "assumed").out
     assert not re.search(r"\bsw[123]\b.*(created|installed|joined|merged)", planned), planned
-    # Held to the plan: what it does on the new node is what was planned, and nothing on the others.
+    # With --plan, the run fails if it would do anything that was not planned.
     lab.swarmbook("run", "--plan", "four.json").expect(0, "applying the plan sha256:")
     assert containers(lab, NODES) == before
     assert (lab.folder / "known_hosts").read_text().startswith(known)
@@ -752,7 +755,7 @@ def test_a_node_is_added_and_only_that(lab: Lab) -> None:
     services = lab.machine("sw4").sh("docker ps --format '{{.Label \"com.docker.swarm.service.name\"}}'").split()
     assert sorted(services) == ["backend-overlay_anchor", "consul_client", "galera_sw4"]
     assert "btrfs" in lab.machine("sw4").sh("findmnt -n -o FSTYPE /var/lib/docker")
-    for name in FOUR:
+    for name in FOUR_NODES:
         assert wsrep(lab, name)["cluster_size"] == "4"
     assert ask(lab, "sw4", "SELECT COUNT(*) FROM mysql.user WHERE User = 'app'") == [(1,)]
 
@@ -763,25 +766,25 @@ def availability(lab: Lab, node: str) -> str:
 
 
 @pytest.mark.long
-def test_a_node_that_is_gone_stops_nothing(lab: Lab) -> None:
+def test_a_dead_node_can_be_skipped_with_without(lab: Lab) -> None:
     lab.need()
     if not lab.machine("sw4").there:
-        lab.book("run", nodes=FOUR).expect(0)
+        lab.book("run", nodes=FOUR_NODES).expect(0)
     lab.docker.api.kill(lab.machine("sw4").container)
-    until(lambda: wsrep(lab, "sw1")["cluster_size"] == "3", why="the others do not notice")
-    done = lab.book("run", "--from", "03", "--without", "sw4", nodes=FOUR)
+    until(lambda: wsrep(lab, "sw1")["cluster_size"] == "3", why="the other members did not notice the loss")
+    done = lab.book("run", "--from", "03", "--without", "sw4", nodes=FOUR_NODES)
     done.expect(0, "WITHOUT sw4: services, data and swarm membership there are left unchanged")
-    assert availability(lab, "sw4") == "drain", "or the swarm would wait for it in the middle of an update"
-    lab.book("verify", "--without", "sw4", "--quiet", nodes=FOUR).expect(0)
+    assert availability(lab, "sw4") == "drain", "otherwise a swarm update would wait for the node"
+    lab.book("verify", "--without", "sw4", "--quiet", nodes=FOUR_NODES).expect(0)
     lab.machine("sw4").start()
-    lab.book("run", nodes=FOUR).expect(0)
+    lab.book("run", nodes=FOUR_NODES).expect(0)
     assert availability(lab, "sw4") == "active" and wsrep(lab, "sw1")["cluster_size"] == "4"
 
 
 @pytest.mark.long
-def test_a_manager_whose_machine_is_made_again_joins_in_one_run(lab: Lab) -> None:
+def test_a_manager_with_a_replaced_machine_rejoins_in_one_run(lab: Lab) -> None:
     lab.need()
-    nodes = FOUR if lab.machine("sw4").there else NODES
+    nodes = FOUR_NODES if lab.machine("sw4").there else NODES
     machine, api = lab.machine("sw3"), lab.docker.api
     machine.try_sh("lab-machine detach")
     api.remove_container(machine.container, force=True, v=True)
@@ -790,20 +793,20 @@ def test_a_manager_whose_machine_is_made_again_joins_in_one_run(lab: Lab) -> Non
     listed = (
         lab.machine("sw1").sh("docker node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}'").splitlines()
     )
-    assert sorted(line.split()[0] for line in listed) == nodes, "its dead entry is gone"
+    assert sorted(line.split()[0] for line in listed) == nodes, "the old node's entry must be removed"
     assert sum("Reachable" in line or "Leader" in line for line in listed) == 3, listed
     for name in nodes:
         assert wsrep(lab, name)["cluster_size"] == str(len(nodes))
 
 
-# -- the end -----------------------------------------------------------------------------------------------------------
+# -- teardown ----------------------------------------------------------------------------------------------------------
 
 
-def test_cancel_wants_the_word(lab: Lab) -> None:
+def test_destructive_commands_require_confirmation(lab: Lab) -> None:
     lab.need()
     before = lab.leftovers()
     for verb, word in (("destroy", "DESTROY"), ("cancel", "CANCEL"), ("rebuild", "DESTROY")):
-        done = lab.book(verb, nodes=FOUR if lab.machine("sw4").there else NODES)
+        done = lab.book(verb, nodes=FOUR_NODES if lab.machine("sw4").there else NODES)
         done.expect(
             2,
             "ConfirmationMissing",
@@ -818,7 +821,7 @@ def test_cancel_wants_the_word(lab: Lab) -> None:
 
 def test_cancel_leaves_nothing(lab: Lab) -> None:
     lab.need()
-    nodes = FOUR if lab.machine("sw4").there else NODES
+    nodes = FOUR_NODES if lab.machine("sw4").there else NODES
     api = lab.docker.api
     bridge = "br-" + api.networks(names=[f"swarmbook-{lab.name}"])[0]["Id"][:12]
     disks = [api.inspect_volume(f"swarmbook-{lab.name}-{node}-disk")["Mountpoint"] + "/disk.img" for node in nodes]
@@ -832,7 +835,7 @@ def test_cancel_leaves_nothing(lab: Lab) -> None:
     assert lab.leftovers() == []
     assert not lab.folder.exists()
     assert not lab.kernels()
-    assert lab.runs, "the record of the runs stays"
+    assert lab.runs, "the run records must be kept"
     if inodes:
         attached = subprocess.run(["losetup", "-a"], capture_output=True, text=True, check=True).stdout
         assert not [inode for inode in inodes if inode in attached], attached

@@ -1,4 +1,4 @@
-"""A learner in JupyterLab: the book from 00 to 08 in a real browser, cell by cell, and its read-only notebooks replayed by nbval."""
+"""Run the notebooks in JupyterLab with a real browser, and replay the read-only ones with nbval."""
 
 from __future__ import annotations
 
@@ -16,44 +16,44 @@ import pytest
 from swarmbook.model.phases import PHASES
 from swarmbook.params import phase_params
 
-from .browser import Notebook, browser_page, jupyter_server, lacking, read
+from .browser import Notebook, browser_page, jupyter_server, read, skip_reason
 from .conftest import COMMAND_S, ROOT, Lab, until
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(lacking()), reason=lacking() or "-")]
-#: These take long, and one is confirmed by a word: a test of their own, for the night.
-LATER = ("26", "27", "28", "30")
+pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(skip_reason()), reason=skip_reason() or "-")]
+#: These notebooks are slow, and one needs a typed confirmation. They have a test of their own.
+SLOW = ("26", "27", "28", "30")
 #: These need a repository server or a backup; test_production.py runs them.
 PRODUCTION = ("11", "12", "13")
-#: In the order in which they can be run: 09 uses what 20 puts there.
-BOOK = [
+#: In execution order: notebook 09 uses the endpoint that 20 deploys.
+NOTEBOOKS = [
     phase.file
     for phase in sorted(PHASES.values(), key=lambda phase: "20+" if phase.number == "09" else phase.number)
-    if not phase.takes_away and phase.number not in (*LATER, *PRODUCTION)
+    if not phase.takes_away and phase.number not in (*SLOW, *PRODUCTION)
 ]
-#: The last of a first run; the notebooks of a cluster's later days follow it.
+#: The last notebook of a first run. The operating notebooks follow it.
 LAST = PHASES["08"].file
-#: Kept: the best of them stand in the README.
+#: The README shows some of these screenshots.
 SCREENSHOTS = ROOT / "test-results" / "screenshots"
-#: How long each cell took and was silent, for who wants to know; it depends on the machine, so nothing is asserted of it.
+#: Each cell's duration and longest time without output. These depend on the machine, so they are not asserted.
 SIGNS_OF_LIFE = ROOT / "test-results" / "signs-of-life.jsonl"
 
 
-#: What every sanitiser of HTML leaves alone.
-PLAIN = {"p", "table", "thead", "tbody", "tr", "th", "td", "details", "summary", "pre", "img"}
+#: The tags that every HTML sanitizer allows.
+SAFE_TAGS = {"p", "table", "thead", "tbody", "tr", "th", "td", "details", "summary", "pre", "img"}
 
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    """A copy of the book whose parameters cells name this lab: what a reader would type there first."""
+    """A lab whose parameters are written into the notebooks' parameter cells, as a user would do."""
     lab = make_lab(["b1", "b2"], swarm_managers=1)
-    for name in BOOK:
-        name_this_lab(lab, name)
+    for name in NOTEBOOKS:
+        set_parameters(lab, name)
     SCREENSHOTS.mkdir(parents=True, exist_ok=True)
     SIGNS_OF_LIFE.unlink(missing_ok=True)
     return lab
 
 
-def name_this_lab(lab: Lab, name: str) -> None:
+def set_parameters(lab: Lab, name: str) -> None:
     path = lab.home / "notebooks" / name
     data = json.loads(path.read_text())
     cell = next(cell for cell in data["cells"] if "parameters" in cell["metadata"].get("tags", []))
@@ -70,7 +70,7 @@ def name_this_lab(lab: Lab, name: str) -> None:
 
 @pytest.fixture(scope="module")
 def address(lab: Lab) -> Iterator[str]:
-    lab.book("ls")  # from here on it has to be cleaned up
+    lab.book("ls")  # marks the lab for cleanup
     with jupyter_server(lab.home, lab.env) as address:
         yield address
 
@@ -81,8 +81,8 @@ def page() -> Iterator[Any]:
         yield page
 
 
-def said(notebook: dict[str, Any]) -> str:
-    """All that the outputs say as text."""
+def output_text(notebook: dict[str, Any]) -> str:
+    """Return all text outputs of a notebook."""
     parts = []
     for cell in notebook["cells"]:
         for output in cell.get("outputs", []):
@@ -94,23 +94,23 @@ def said(notebook: dict[str, Any]) -> str:
 
 
 @pytest.mark.long
-def test_a_parameter_that_is_changed_in_its_cell_counts(lab: Lab, address: str, page: Any) -> None:
-    notebook = Notebook(page, address, lab.home, BOOK[0])
-    before = said(notebook.run_all())
+def test_editing_a_parameter_cell_takes_effect(lab: Lab, address: str, page: Any) -> None:
+    notebook = Notebook(page, address, lab.home, NOTEBOOKS[0])
+    before = output_text(notebook.run_all())
     assert "b2" in before and "b3" not in before
     notebook.replace_in_cell("nodes: list[str]", '["b1", "b2"]', '["b1", "b2", "b3"]')
-    assert "b3" in said(notebook.run_all())
+    assert "b3" in output_text(notebook.run_all())
     notebook.replace_in_cell("nodes: list[str]", '"b3"]', '"B 3"]')
-    wrong = said(notebook.run_all())
+    wrong = output_text(notebook.run_all())
     assert "ParameterError" in wrong and "nodes" in wrong and "fix:" in wrong and "Traceback" not in wrong
     notebook.replace_in_cell("nodes: list[str]", ', "B 3"]', "]")
-    assert "b3" not in said(notebook.run_all())
+    assert "b3" not in output_text(notebook.run_all())
 
 
 @pytest.mark.parametrize(
     "name",
-    # A first run and the application always, the later days by night.
-    [pytest.param(name, marks=[pytest.mark.long] if name[:2] > "20" else []) for name in BOOK],
+    # Mark the operating notebooks after 20 as long.
+    [pytest.param(name, marks=[pytest.mark.long] if name[:2] > "20" else []) for name in NOTEBOOKS],
 )
 def test_all_cells_of_each_notebook_run(lab: Lab, address: str, page: Any, name: str) -> None:
     if name[:2] > "20" and not lab.runs:
@@ -125,20 +125,22 @@ def test_all_cells_of_each_notebook_run(lab: Lab, address: str, page: Any, name:
         for output in cell.get("outputs", [])
         if output["output_type"] == "error" or output.get("name") == "stderr"
     ]
-    assert not errors, said(saved)[-3000:]
-    assert "FAILED" not in said(saved)
-    notebook.screenshot(SCREENSHOTS, end=name != BOOK[0])
-    heard = notebook.heard()
-    mute = [cell for cell, reported in heard.items() if reported["seconds"] > 5 and not reported["signs"]]
-    assert not mute, f"no one could tell whether these still worked: {mute}"
+    assert not errors, output_text(saved)[-3000:]
+    assert "FAILED" not in output_text(saved)
+    notebook.screenshot(SCREENSHOTS, end=name != NOTEBOOKS[0])
+    activity = notebook.heard()
+    without_progress = [
+        cell for cell, reported in activity.items() if reported["seconds"] > 5 and not reported["signs"]
+    ]
+    assert not without_progress, f"these slow cells showed no progress: {without_progress}"
     with SIGNS_OF_LIFE.open("a") as file:
         file.writelines(
-            json.dumps({"notebook": name, "cell": cell, **reported}) + "\n" for cell, reported in heard.items()
+            json.dumps({"notebook": name, "cell": cell, **reported}) + "\n" for cell, reported in activity.items()
         )
 
 
-def in_view(locator: Any) -> bool:
-    """Scroll to something that is drawn again each second: what is scrolled to may be gone by then."""
+def try_scroll_to(locator: Any) -> bool:
+    """Try to scroll to an element. This can fail, because the element is replaced every second."""
     from playwright.sync_api import Error
 
     try:
@@ -149,25 +151,25 @@ def in_view(locator: Any) -> bool:
 
 
 def test_the_board_turns_green_and_red_and_green_again(lab: Lab, address: str, page: Any) -> None:
-    """It is looked at in 08, while a member is stopped and started outside of the notebook."""
+    """The board in notebook 08 updates while a node's engine is stopped and started."""
     notebook = Notebook(page, address, lab.home, LAST)
     notebook.run_all()
     page.get_by_text("swarmbook.notebook import open_book").first.scroll_into_view_if_needed()
     board = page.locator(f'img[alt^="Cluster {lab.name}: "]').first
-    until(lambda: in_view(board), why="it is not shown")
-    until(lambda: board.get_attribute("alt").count("✔") == 10, why="it does not turn green")
+    until(lambda: try_scroll_to(board), why="the board is not shown")
+    until(lambda: board.get_attribute("alt").count("✔") == 10, why="the board did not turn green")
     notebook.window(SCREENSHOTS / "board.png")
     b2 = lab.machine("b2")
     b2.sh("systemctl stop docker docker.socket")
-    until(lambda: "engine ✘ inactive" in board.get_attribute("alt"), why="it does not turn red")
+    until(lambda: "engine ✘ inactive" in board.get_attribute("alt"), why="the board did not turn red")
     notebook.window(SCREENSHOTS / "board-broken.png")
     b2.sh("systemctl start docker")
-    until(lambda: board.get_attribute("alt").count("✔") == 10, why="it does not turn green again")
-    # Another member may have become the writer. What the replays below are held against is how things are now.
-    assert "FAILED" not in said(notebook.run_all())
+    until(lambda: board.get_attribute("alt").count("✔") == 10, why="the board did not turn green again")
+    # The writer may have changed. Save the current outputs, because the replay tests compare with them.
+    assert "FAILED" not in output_text(notebook.run_all())
 
 
-def test_07_draws_how_the_members_began(lab: Lab) -> None:
+def test_notebook_07_draws_the_startup_of_each_member(lab: Lab) -> None:
     cells = read(lab.home / "notebooks" / PHASES["07"].file)["cells"]
     reported = re.search(
         r'alt="Member states[^"]*"',
@@ -175,31 +177,31 @@ def test_07_draws_how_the_members_began(lab: Lab) -> None:
     )
     assert reported is not None
     b1, b2 = html.unescape(reported[0]).split("; ")
-    assert re.search("b1: .* Synced from .* starting from .* Synced from", b1), "the founder starts twice"
-    assert re.fullmatch('b2: starting from [^,]*, Synced from [^,]*"', b2), "the other one needs no state transfer"
+    assert re.search("b1: .* Synced from .* starting from .* Synced from", b1), "the bootstrap member starts twice"
+    assert re.fullmatch('b2: starting from [^,]*, Synced from [^,]*"', b2), "the other member needs no state transfer"
 
 
-def test_the_last_notebook_says_what_was_built(lab: Lab) -> None:
-    text = said(read(lab.home / "notebooks" / LAST))
+def test_the_last_notebook_shows_the_synced_members(lab: Lab) -> None:
+    text = output_text(read(lab.home / "notebooks" / LAST))
     assert "Synced" in text and "b1" in text and "b2" in text
     lab.book("status").expect(0, "Synced, Primary")
 
 
-def test_they_open_in_notebook_7_too(lab: Lab, address: str, page: Any) -> None:
-    page.goto(address.format(f"notebooks/notebooks/{BOOK[0]}"))
+def test_the_notebooks_open_in_jupyter_notebook_7(lab: Lab, address: str, page: Any) -> None:
+    page.goto(address.format(f"notebooks/notebooks/{NOTEBOOKS[0]}"))
     page.locator(".jp-Notebook .jp-Cell").first.wait_for()
     page.get_by_text("local Docker Engine").first.wait_for()
 
 
 @pytest.mark.parametrize("number", ["00", "05", "08"])
-def test_what_only_looks_says_the_same_again(lab: Lab, number: str) -> None:
-    """nbval runs the notebook that the browser has saved, and holds its tables against the saved ones."""
+def test_a_read_only_notebook_gives_the_same_output_when_replayed(lab: Lab, number: str) -> None:
+    """nbval runs the notebook that the browser saved, and compares the tables with the saved ones."""
     done = replay(lab, number)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "passed" in done.stdout and "skipped" not in done.stdout
 
 
-def test_a_replay_sees_what_has_changed(lab: Lab) -> None:
+def test_a_replay_detects_a_changed_cluster(lab: Lab) -> None:
     lab.machine("b2").sh(
         "docker service scale nothing=1 2>/dev/null; docker ps -qf name=galera_b2 | xargs docker stop -t 20 && systemctl stop docker docker.socket"
     )
@@ -208,8 +210,8 @@ def test_a_replay_sees_what_has_changed(lab: Lab) -> None:
     lab.book("run").expect(0)
 
 
-def test_an_executed_notebook_reads_well_before_anybody_trusts_it(lab: Lab, address: str, page: Any) -> None:
-    """As JupyterLab shows what came from someone else, and in plain HTML, which other sites that show notebooks leave alone as well."""
+def test_an_executed_notebook_renders_without_being_trusted(lab: Lab, address: str, page: Any) -> None:
+    """The outputs use only plain HTML, which JupyterLab and other notebook viewers show in untrusted notebooks."""
     if not lab.runs:
         lab.book("run").expect(0)
     run = lab.runs[-1]
@@ -217,7 +219,7 @@ def test_an_executed_notebook_reads_well_before_anybody_trusts_it(lab: Lab, addr
         outputs = [output for cell in json.loads(file.read_text())["cells"] for output in cell.get("outputs", [])]
         pages = ["".join(output.get("data", {}).get("text/html", "")) for output in outputs]
         assert all("text/plain" in output["data"] for output in outputs if "data" in output), file.name
-        assert {tag for page in pages for tag in re.findall(r"<([a-z0-9]+)", page)} <= PLAIN, file.name
+        assert {tag for page in pages for tag in re.findall(r"<([a-z0-9]+)", page)} <= SAFE_TAGS, file.name
     page.goto(address.format(f"lab/tree/runs/{lab.name}/{run.name}/{LAST}") + "&reset")
     page.locator('[title*="not trusted"]').first.wait_for()
     pictures = page.locator(".jp-OutputArea-output img")
@@ -230,10 +232,10 @@ def test_an_executed_notebook_reads_well_before_anybody_trusts_it(lab: Lab, addr
     assert page.locator(".jp-OutputArea-output table").count() >= 2
 
 
-def test_the_form_writes_what_is_right(lab: Lab, address: str, page: Any) -> None:
+def test_the_form_validates_and_saves_parameters(lab: Lab, address: str, page: Any) -> None:
     file = lab.home / "params" / f"{lab.name}.yaml"
     file.write_text(f"cluster: {lab.name}  # the reader's\nnodes: [b1, b2]\nswarm_managers: 1\n")
-    notebook = Notebook(page, address, lab.home, BOOK[0])
+    notebook = Notebook(page, address, lab.home, NOTEBOOKS[0])
     notebook.run_all()
     field = page.locator(".widget-text", has_text="swarm_managers").locator("input").first
     field.scroll_into_view_if_needed()
@@ -253,42 +255,42 @@ def test_the_form_writes_what_is_right(lab: Lab, address: str, page: Any) -> Non
 
 
 @pytest.mark.long
-def test_a_reader_backs_up_and_restores_and_does_a_drill(lab: Lab, address: str, page: Any) -> None:
+def test_backup_restore_and_drill_notebooks_run_in_the_browser(lab: Lab, address: str, page: Any) -> None:
     lab.need()
     lab.book("run", "--only", "20").expect(0)
-    for number in LATER:
-        name_this_lab(lab, PHASES[number].file)
+    for number in SLOW:
+        set_parameters(lab, PHASES[number].file)
 
-    def ran(number: str, *before: tuple[str, str, str]) -> str:
+    def run_notebook(number: str, *before: tuple[str, str, str]) -> str:
         notebook = Notebook(page, address, lab.home, PHASES[number].file)
         for change in before:
             notebook.replace_in_cell(*change)
-        text = said(notebook.run_all())
+        text = output_text(notebook.run_all())
         notebook.screenshot(SCREENSHOTS, end=True)
         return text
 
-    def well(number: str, *before: tuple[str, str, str]) -> None:
-        text = ran(number, *before)
+    def run_without_errors(number: str, *before: tuple[str, str, str]) -> None:
+        text = run_notebook(number, *before)
         assert "Error" not in text and "FAILED" not in text, text[-3000:]
 
-    well("26")
-    refused = ran("27")
+    run_without_errors("26")
+    refused = run_notebook("27")
     assert "ConfirmationMissing" in refused and "galera-data" in refused, refused[-3000:]
-    well("27", ("confirm: str", 'confirm: str = ""', 'confirm: str = "RESTORE"'))
-    well("07")
-    well("08")
-    well("30")
-    alone = ran("28")
+    run_without_errors("27", ("confirm: str", 'confirm: str = ""', 'confirm: str = "RESTORE"'))
+    run_without_errors("07")
+    run_without_errors("08")
+    run_without_errors("30")
+    alone = run_notebook("28")
     assert "UsageError" in alone and "standby_of" in alone and "Traceback" not in alone, (
-        "there is no second cluster here"
+        "notebook 28 needs a second cluster"
     )
 
 
-def test_destroying_wants_the_word_in_its_box(lab: Lab, address: str, page: Any) -> None:
+def test_destroy_requires_the_typed_confirmation(lab: Lab, address: str, page: Any) -> None:
     name = PHASES["90"].file
-    name_this_lab(lab, name)
+    set_parameters(lab, name)
     notebook = Notebook(page, address, lab.home, name)
-    refused = said(notebook.run_all())
+    refused = output_text(notebook.run_all())
     assert "ConfirmationMissing" in refused and "would be removed" in refused
     field = page.locator('input[placeholder="type DESTROY"]').first
     field.scroll_into_view_if_needed()
@@ -298,13 +300,13 @@ def test_destroying_wants_the_word_in_its_box(lab: Lab, address: str, page: Any)
     field.press("Control+a")
     page.keyboard.type("DESTROY")
     until(
-        button.is_enabled, why="the word does not count"
-    )  # its kernel says so; the key would pass over one that is not
+        button.is_enabled, why="the confirmation did not enable the button"
+    )  # the kernel enables the button; Tab would skip a disabled one
     notebook.window(SCREENSHOTS / "confirm.png")
     page.keyboard.press("Tab")
     page.keyboard.press("Enter")
     page.get_by_text("confirmed. Run the cell again").first.wait_for()
-    assert lab.book("status").expect(0, "Synced, Primary"), "nothing has gone yet"
+    assert lab.book("status").expect(0, "Synced, Primary"), "nothing must be destroyed yet"
     page.locator(".jp-CodeCell .cm-content", has_text="destroy.destroy(book)").first.click()
     page.keyboard.press("Shift+Enter")
     until(

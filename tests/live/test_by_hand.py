@@ -23,7 +23,7 @@ pytestmark = pytest.mark.long
 
 @dataclass(frozen=True)
 class Box:
-    """One box of commands in a notebook; ``instead`` of a step, or only to look."""
+    """A shell code block in a notebook. ``instead`` is true if it replaces a step, and false if it only inspects."""
 
     notebook: str
     cell: str
@@ -42,7 +42,7 @@ def boxes() -> list[Box]:
                 words = cell["source"][before : match.start()]
                 kinds = re.findall(r"\b([Ii]nstead|[Tt]o look|Break it, and see|To repair)\b", words)
                 assert kinds, (
-                    f"{path.name}, {cell['id']}: nothing says whether this box is to look, or instead of the step:\n{match[1]}"
+                    f"{path.name}, {cell['id']}: the text does not say whether this block inspects or replaces a step:\n{match[1]}"
                 )
                 found.append(Box(path.stem[:2], cell["id"], kinds[-1].lower() != "to look", match[1]))
                 before = match.end()
@@ -50,12 +50,12 @@ def boxes() -> list[Box]:
 
 
 BOXES = boxes()
-#: Notebooks that this lab has been given besides those of a run.
+#: The optional notebooks that have been run on this lab.
 RAN: set[str] = set()
 
 
 def box(cell: str) -> Box:
-    """The first box of a cell that changes something; the one for other machines than the lab's is typed in test_disks.py."""
+    """Return a cell's first code block that changes something. test_disks.py runs the block for real machines."""
     return next(box for box in BOXES if box.cell == cell and box.instead)
 
 
@@ -66,8 +66,8 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return lab
 
 
-def typed(lab: Lab, script: str) -> Done:
-    """Typed in the book's folder, with the environment active; only the lab's name is another one."""
+def run_script(lab: Lab, script: str) -> Done:
+    """Run a script in the project directory and the virtual environment, with this lab's name substituted."""
     for words in ("clusters/lab", "backups/lab", "swarmbook-lab", "swarmbook.cluster=lab"):
         script = script.replace(words, words[: -len("lab")] + lab.name)
     env = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
@@ -79,32 +79,34 @@ def typed(lab: Lab, script: str) -> Done:
     [
         pytest.param(box, id=box.cell)
         for box in BOXES
-        # What shows a replica is typed in test_standby.py, where there is one.
+        # test_standby.py runs the blocks of notebook 28, which need a standby.
         if not box.instead and box.notebook > "09" and box.notebook != "28"
     ],
 )
-def test_what_looks_works(lab: Lab, look: Box) -> None:
+def test_each_inspection_command_prints_a_result(lab: Lab, look: Box) -> None:
     lab.need()
     for number in {"20": ["20"], "24": ["20", "24"]}.get(look.notebook, []):
-        # No run ends with these, unless the parameters say so; nothing that is typed here takes them away.
+        # A default run omits these notebooks. No command here undoes them, so each is run once.
         if number not in RAN:
             lab.book("run", "--only", number).expect(0)
             RAN.add(number)
     if look.notebook in ("26", "27") and not (lab.home / "backups").exists():
         lab.book("backup", "--verify").expect(0)
-    done = typed(lab, look.script)
+    done = run_script(lab, look.script)
     done.expect(0)
-    assert done.out.strip(), f"it shows nothing:{done}"
+    assert done.out.strip(), f"the command printed nothing:{done}"
 
 
-def test_break_it_and_see(lab: Lab) -> None:
+def test_the_break_it_exercise_is_detected_and_repaired(lab: Lab) -> None:
     lab.need()
-    typed(lab, box("08-break").script).expect(0)
-    said = lab.book("verify").said
-    assert "sw3: engine: expected running, actual stopped" in said and "swarmbook explain engine-stopped" in said, said
+    run_script(lab, box("08-break").script).expect(0)
+    output = lab.book("verify").said
+    assert "sw3: engine: expected running, actual stopped" in output and "swarmbook explain engine-stopped" in output, (
+        output
+    )
     rows = {row["node"]: row for row in lab.book("status", "--json").json}
     assert rows["sw3"]["engine"] != "active"
-    # After it, a member's part at the endpoint: there is one if the boxes of 20 were run before this.
+    # The status also has the member's role, if an earlier test has run notebook 20.
     assert all(rows[node]["galera"].startswith("Synced, Primary") for node in ("sw1", "sw2")), rows
     lab.book("run").expect(0)
     lab.book("verify").expect(0)

@@ -1,9 +1,9 @@
-"""One node, secrets by reference, a founding that fails with all of them on its lips: none shows in anything that is kept or can be listed.
+"""Secrets must not appear in any record, log or process list, even when a failing init script prints them.
 
-What is left out of the search, by name, because it is where the operator put the secret or had it put:
+The search excludes the places where the operator put the secrets:
 
-- the environment variables and files that the references name, and the initial script that says the secrets aloud
-- on the node, the log of the container in which that script ran, and the copy of it beside the data that it left
+- the environment variables and files that the parameters refer to, and the init script itself
+- on the node, the log of the container that ran the script, and its copy next to the aborted data
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ from .conftest import Done, Lab, Watch
 
 NODE = "c1"
 APP = "canary-app <51>&'q\"/+x"
-#: What the servers keep of it: an offline guess could be tried on it.
-KEPT = password_hash(ED25519, Secret("app", APP))
+#: The password's hash, which would allow offline guessing.
+APP_HASH = password_hash(ED25519, Secret("app", APP))
 TOKEN = str(uuid.UUID("ca4a51e5-0053-4053-8053-000000000053"))
 GOSSIP = base64.b64encode(b"canary gossip 54, 32 bytes long!").decode()
 CANARIES = (APP, TOKEN, GOSSIP)
 ENV = {"CANARY_APP": APP, "CANARY_TOKEN": TOKEN}
 
-#: Runs inside the member, as its operator's own: says the passwords in several clothes, and what else it knows, and fails.
+#: An init script that prints the password in several encodings and the other secrets, and exits with CODE.
 SCRIPT = """value=$(cat <<'END'
 PASSWORD
 END
@@ -47,7 +47,7 @@ exit CODE
 """
 
 
-def script(lab: Lab, code: int) -> None:
+def write_init_script(lab: Lab, code: int) -> None:
     folder = lab.home / "init"
     folder.mkdir(exist_ok=True)
     (folder / "10-talks.sh").write_text(
@@ -72,8 +72,8 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return lab
 
 
-def on_the_node(lab: Lab, but: str) -> dict[str, bytes]:
-    """What anyone can list there: engine, containers' logs but for those named, processes, journals."""
+def node_outputs(lab: Lab, but: str) -> dict[str, bytes]:
+    """Return the node's Docker metadata, container logs, processes and journal. ``but`` lists containers to skip."""
     machine = lab.machine(NODE)
     scripts = {
         "docker inspect": "docker inspect $(docker ps -aq) $(docker service ls -q) $(docker network ls -q) $(docker volume ls -q) $(docker image ls -q)",
@@ -89,35 +89,35 @@ def on_the_node(lab: Lab, but: str) -> dict[str, bytes]:
     }
 
 
-def without_references(seen: bytes) -> bytes:
-    """A process's environment, without the variables that the operator has set."""
+def without_references(process: bytes) -> bytes:
+    """Remove the variables that the operator set from a process's environment."""
     for name, value in ENV.items():
-        seen = seen.replace(f"{name}={value}".encode(), b"")
-    return seen
+        process = process.replace(f"{name}={value}".encode(), b"")
+    return process
 
 
-def everywhere(lab: Lab, said: Mapping[str, Done], watched: Watch, but: str) -> dict[str, bytes]:
-    places = {f"terminal: {name}": done.said.encode() for name, done in said.items()}
+def all_outputs(lab: Lab, results: Mapping[str, Done], watched: Watch, but: str) -> dict[str, bytes]:
+    places = {f"terminal: {name}": done.said.encode() for name, done in results.items()}
     for folder in ("runs", "logs"):
         places |= {f"{folder}/{name}": content for name, content in files_below(lab.home / folder).items()}
     places |= {
         f"cluster/{path.name}": path.read_bytes()
         for path in [lab.folder / "cluster.json", *lab.folder.glob("stacks/*")]
     }
-    places |= {f"{NODE}: {name}": content for name, content in on_the_node(lab, but).items()}
-    for seen in watched.seen:
-        start = without_references(seen)[:60].replace(b"\0", b" ").decode(errors="replace")
-        places[f"a process during the run, {start!r} {hash(seen)}"] = without_references(seen)
+    places |= {f"{NODE}: {name}": content for name, content in node_outputs(lab, but).items()}
+    for process in watched.seen:
+        start = without_references(process)[:60].replace(b"\0", b" ").decode(errors="replace")
+        places[f"a process during the run, {start!r} {hash(process)}"] = without_references(process)
     return places
 
 
-def test_no_canary_is_found_and_the_search_would_find_them(lab: Lab, watch: type[Watch]) -> None:
+def test_secrets_are_masked_everywhere_and_found_without_masking(lab: Lab, watch: type[Watch]) -> None:
     machine = lab.machine(NODE)
-    said: dict[str, Done] = {}
+    results: dict[str, Done] = {}
     watched = watch()
-    script(lab, 1)
+    write_init_script(lab, 1)
     with watched:
-        said["failing"] = lab.book("run", env=ENV).refused(
+        results["failing"] = lab.book("run", env=ENV).refused(
             3,
             "failed to bootstrap",
             "10-talks.sh",
@@ -126,18 +126,18 @@ def test_no_canary_is_found_and_the_search_would_find_them(lab: Lab, watch: type
             "swarmbook explain founding-failed",
         )
         failed = lab.runs[-1]
-        talked = " ".join(
+        leaking_containers = " ".join(
             machine.sh("docker ps -aq --no-trunc --filter label=com.docker.swarm.service.name=galera_c1").split()
         )
-        said["logs"] = lab.swarmbook("logs", lab.file(), "--json", env=ENV).expect(0)
-        script(lab, 0)
-        said["fixed"] = lab.book("run", env=ENV).expect(0, "How to connect:")
-        said["verify"] = lab.book("verify", env=ENV).expect(0)
-        said["status"] = lab.book("status", env=ENV).expect(0)
+        results["logs"] = lab.swarmbook("logs", lab.file(), "--json", env=ENV).expect(0)
+        write_init_script(lab, 0)
+        results["fixed"] = lab.book("run", env=ENV).expect(0, "How to connect:")
+        results["verify"] = lab.book("verify", env=ENV).expect(0)
+        results["status"] = lab.book("status", env=ENV).expect(0)
     if os.geteuid() == 0 and watched.seen:
-        assert any(b"mariadbd" in seen for seen in watched.seen), "the run was not watched"
+        assert any(b"mariadbd" in process for process in watched.seen), "no processes were recorded during the run"
 
-    # The canaries are what is in use: the leak did happen, and was masked at each stop of its way.
+    # Check that the script did print the secrets, and that each file has them masked.
     for path in (
         failed / "07_bootstrap_galera.ipynb",
         failed / "ledger.jsonl",
@@ -148,20 +148,20 @@ def test_no_canary_is_found_and_the_search_would_find_them(lab: Lab, watch: type
         text = path.read_text()
         assert "10-talks.sh" in text and "********" in text, path
     assert APP in machine.sh("cat /var/lib/docker/volumes/galera-data/_data/aborted-*/failed-start.log"), (
-        "the script did not talk"
+        "the script did not print the password"
     )
     inside = "docker exec $(docker ps -q --filter label=com.docker.swarm.service.name=galera_c1)"
-    assert KEPT in machine.sh(f"{inside} mariadb -N -e 'SELECT Priv FROM mysql.global_priv'")
-    assert "password" not in machine.sh(f"{inside} ls /run/secrets"), "a member needs none"
+    assert APP_HASH in machine.sh(f"{inside} mariadb -N -e 'SELECT Priv FROM mysql.global_priv'")
+    assert "password" not in machine.sh(f"{inside} ls /run/secrets"), "a member must not have the password"
 
-    places = everywhere(lab, said, watched, talked)
-    assert {f"logs/{lab.name}/{Path(said['logs'].json['folder']).name}/{NODE}.txt"} <= places.keys()
+    places = all_outputs(lab, results, watched, leaking_containers)
+    assert {f"logs/{lab.name}/{Path(results['logs'].json['folder']).name}/{NODE}.txt"} <= places.keys()
     assert min(len(content) for place, content in places.items() if place.startswith(f"{NODE}: ")) > 1000
-    found = search((*CANARIES, KEPT), places)
+    found = search((*CANARIES, APP_HASH), places)
     assert not found, sorted(found)
 
-    # The control: the same step, the same search, no mask.
-    script(lab, 1)
+    # Positive control: the same step and search, with masking turned off.
+    write_init_script(lab, 1)
     lab.book("run", "--only", "07", env={**ENV, "SWARMBOOK_MASK": "off"}, mariadb_cluster_name="open").expect(
         3, "failed to bootstrap", APP
     )
@@ -172,10 +172,10 @@ def test_no_canary_is_found_and_the_search_would_find_them(lab: Lab, watch: type
     }, found
 
 
-def test_logs_refuses_what_it_could_not_mask(lab: Lab) -> None:
-    """Without the variable no one knows what to mask: refused before a node is asked."""
+def test_logs_is_refused_if_a_secret_to_mask_is_missing(lab: Lab) -> None:
+    """Without the environment variable, the secret cannot be masked. The command fails before it contacts a node."""
     if not lab.folder.exists():
-        script(lab, 0)
+        write_init_script(lab, 0)
         lab.book("run", "--to", "01", env=ENV).expect(0)
     folders: list[Any] = list((lab.home / "logs").rglob("*"))
     lab.swarmbook("logs", lab.file()).refused(

@@ -1,6 +1,6 @@
-"""Stock clients that no one here wrote, at the two addresses: MariaDB's own, sysbench, mydumper, pt-table-checksum, pools of connections.
+"""Third-party clients at both endpoints: mariadb, sysbench, mydumper, pt-table-checksum and connection pools.
 
-They are installed as anyone would do it: Debian's packages on this computer, the newest SQLAlchemy from PyPI and mysql2 from npm here and now.
+The tools are Debian's packages. The tests install the latest SQLAlchemy from PyPI and mysql2 from npm.
 """
 
 from __future__ import annotations
@@ -31,40 +31,40 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return make_lab(NODES, lab_disk_gb=8, endpoint_writer_port=WRITER, endpoint_reader_port=READER, with_endpoint=True)
 
 
-def way(lab: Lab, which: str) -> dict[str, Any]:
-    """What ``swarmbook endpoint --json`` tells a program."""
+def endpoint_details(lab: Lab, which: str) -> dict[str, Any]:
+    """Return an endpoint's details from ``swarmbook endpoint --json``, with the password."""
     lab.need()
     found: dict[str, Any] = lab.book("endpoint", "--json").expect(0).json[which]
     return {**found, "password": Path(found["password_file"]).read_text("utf-8").strip()}
 
 
-def end(to: dict[str, Any]) -> str:
-    """The host, for programs that take localhost for a socket; they do not look at the name in the certificate."""
-    return "127.0.0.1" if to["host"] == "localhost" else str(to["host"])
+def tcp_host(endpoint: dict[str, Any]) -> str:
+    """Return the host for programs that treat localhost as a socket. They do not verify the certificate's name."""
+    return "127.0.0.1" if endpoint["host"] == "localhost" else str(endpoint["host"])
 
 
 def settings(lab: Lab, which: str, folder: Path, *, name: bool = True) -> Path:
-    """A file of settings for clients of MariaDB's library, which only we can read; with or without a look at the certificate's name."""
-    to = way(lab, which)
+    """Write a private option file for MariaDB clients. With ``name``, they verify the certificate's host name."""
+    endpoint = endpoint_details(lab, which)
     file = folder / f"{which}{'' if name else '-plain'}.cnf"
     file.touch(0o600)
     file.write_text(
-        f"[client]\nprotocol=tcp\nhost={to['host'] if name else end(to)}\nport={to['port']}\nuser={to['user']}\npassword={to['password']}\n"
-        f"ssl-ca={to['ca']}\n{'ssl-verify-server-cert' if name else ''}\n",
+        f"[client]\nprotocol=tcp\nhost={endpoint['host'] if name else tcp_host(endpoint)}\nport={endpoint['port']}\nuser={endpoint['user']}\npassword={endpoint['password']}\n"
+        f"ssl-ca={endpoint['ca']}\n{'ssl-verify-server-cert' if name else ''}\n",
         "utf-8",
     )
     return file
 
 
 def run(*words: str, seconds: float = 300, env: dict[str, str] | None = None, cwd: Path | None = None) -> str:
-    """Run a program and return what it printed; it has to end well."""
+    """Run a program that must succeed, and return its output."""
     done = subprocess.run(words, capture_output=True, text=True, timeout=seconds, env={**os.environ, **(env or {})}, cwd=cwd)  # fmt: skip
     assert done.returncode == 0, f"{words[0]} ended with {done.returncode}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}"
     return done.stdout + done.stderr
 
 
 def sql(file: Path, query: str) -> str:
-    """Ask by MariaDB's own client."""
+    """Run a query with the mariadb client."""
     return run("mariadb", f"--defaults-file={file}", "--batch", "--skip-column-names", "-e", query, "app").strip()
 
 
@@ -75,33 +75,33 @@ def writer(lab: Lab) -> str:
 
 @contextmanager
 def sysbench(lab: Lab, folder: Path) -> Iterator[Callable[..., str]]:
-    """Sysbench's own tables for the time of a test; the password goes by a file, since a command line shows."""
-    to, file = way(lab, "writer"), folder / "sysbench"
+    """Create sysbench's tables for the duration of a test. The password is in a file, to keep it out of ``ps``."""
+    endpoint, file = endpoint_details(lab, "writer"), folder / "sysbench"
     file.touch(0o600)
-    # It wants a certificate of its own, by these names in its folder, though the server asks for none.
+    # sysbench requires a client certificate under these file names, although the server does not ask for one.
     pki = lab.folder / "pki" / "database"
-    for there, here in (("ca.pem", "cacert.pem"), (f"galera.{ADMIN}.pem", "client-cert.pem"), (f"galera.{ADMIN}.key", "client-key.pem")):  # fmt: skip
-        shutil.copy(pki / there, folder / here)
+    for source, target in (("ca.pem", "cacert.pem"), (f"galera.{ADMIN}.pem", "client-cert.pem"), (f"galera.{ADMIN}.key", "client-key.pem")):  # fmt: skip
+        shutil.copy(pki / source, folder / target)
     options = {
-        "mysql-host": end(to), "mysql-port": to["port"], "mysql-user": to["user"], "mysql-password": to["password"],
-        "mysql-db": to["database"], "mysql-ssl": "REQUIRED", "threads": 4, "time": 5,
+        "mysql-host": tcp_host(endpoint), "mysql-port": endpoint["port"], "mysql-user": endpoint["user"], "mysql-password": endpoint["password"],
+        "mysql-db": endpoint["database"], "mysql-ssl": "REQUIRED", "threads": 4, "time": 5,
     }  # fmt: skip
     file.write_text("".join(f"{key}={value}\n" for key, value in options.items()), "utf-8")
 
-    def one(script: str, verb: str) -> str:
-        # What belongs to a script is not read from the file.
+    def run_sysbench(script: str, verb: str) -> str:
+        # sysbench does not read a script's own options from the file.
         return run(
             "sysbench", f"--config-file={file}", "--tables=2", f"--table-size={ROWS // 2}", script, verb, cwd=folder
         )
 
-    one("oltp_read_write", "prepare")
+    run_sysbench("oltp_read_write", "prepare")
     try:
-        yield one
+        yield run_sysbench
     finally:
-        one("oltp_read_write", "cleanup")
+        run_sysbench("oltp_read_write", "cleanup")
 
 
-def test_mariadbs_own_client(lab: Lab, tmp_path: Path) -> None:
+def test_the_mariadb_client_writes_and_reads(lab: Lab, tmp_path: Path) -> None:
     at_writer, at_reader = settings(lab, "writer", tmp_path), settings(lab, "reader", tmp_path)
     assert sql(at_writer, "SELECT @@wsrep_node_name, @@global.read_only").split() == [f"galera-{writer(lab)}", "0"]
     sql(at_writer, "CREATE OR REPLACE TABLE app.seen (id INT PRIMARY KEY); INSERT INTO app.seen VALUES (1), (2)")
@@ -109,25 +109,25 @@ def test_mariadbs_own_client(lab: Lab, tmp_path: Path) -> None:
     sql(at_writer, "DROP TABLE app.seen")
 
 
-def test_sysbench(lab: Lab, tmp_path: Path) -> None:
+def test_sysbench_runs_without_reconnecting(lab: Lab, tmp_path: Path) -> None:
     with sysbench(lab, tmp_path) as bench:
         for script in ("oltp_read_write", "oltp_read_only", "oltp_insert"):
-            said = bench(script, "run")
-            done = re.search(r"transactions: +(\d+)", said)
-            assert done and int(done[1]) > 10, said
-            assert re.search(r"reconnects: +0 ", said), said
+            output = bench(script, "run")
+            done = re.search(r"transactions: +(\d+)", output)
+            assert done and int(done[1]) > 10, output
+            assert re.search(r"reconnects: +0 ", output), output
 
 
-def test_mydumper_and_myloader(lab: Lab, tmp_path: Path) -> None:
-    """A dump from a reader, and back by the writer: every row."""
+def test_mydumper_and_myloader_preserve_every_row(lab: Lab, tmp_path: Path) -> None:
+    """Dump from a reader, and load through the writer."""
     at_writer, at_reader = settings(lab, "writer", tmp_path), settings(lab, "reader", tmp_path)
     to_writer, to_reader = settings(lab, "writer", tmp_path, name=False), settings(lab, "reader", tmp_path, name=False)
     with sysbench(lab, tmp_path):
         before = sql(at_writer, "CHECKSUM TABLE app.sbtest1, app.sbtest2")
-        # A reader has what was written a moment later.
+        # Replication to the readers is slightly delayed.
         until(lambda: sql(at_reader, "CHECKSUM TABLE app.sbtest1, app.sbtest2") == before, why="a reader lacks rows")
-        # An application's user may not lock all tables; at a member that takes no writes of its own, nothing else is needed.
-        ca = way(lab, "reader")["ca"]
+        # The application's user may not lock all tables. No lock is needed here, because nothing writes meanwhile.
+        ca = endpoint_details(lab, "reader")["ca"]
         tls = ["--ssl", f"--ca={ca}"]
         run(
             "mydumper",
@@ -154,9 +154,9 @@ def test_mydumper_and_myloader(lab: Lab, tmp_path: Path) -> None:
         )
 
 
-def test_a_pool_of_pymysqls_outlives_a_switch(lab: Lab, tmp_path: Path) -> None:
-    """SQLAlchemy's pool, as it comes but for ``pool_pre_ping``, while the writer hands over: each unit of work once, or at a second try."""
-    to = way(lab, "writer")
+def test_a_sqlalchemy_pool_survives_a_switchover(lab: Lab, tmp_path: Path) -> None:
+    """With only ``pool_pre_ping`` added to the defaults, every transaction succeeds after at most one retry."""
+    endpoint = endpoint_details(lab, "writer")
     python = tmp_path / "venv" / "bin" / "python"
     run(sys.executable, "-m", "venv", str(tmp_path / "venv"))
     run(str(python), "-m", "pip", "install", "-q", "sqlalchemy", "pymysql[ed25519]")
@@ -164,17 +164,19 @@ def test_a_pool_of_pymysqls_outlives_a_switch(lab: Lab, tmp_path: Path) -> None:
     script.write_text(POOL, "utf-8")
     with subprocess.Popen(
         [str(python), str(script)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
-    ) as working:
-        assert working.stdin and working.stdout
-        print(json.dumps(to), file=working.stdin, flush=True)
-        assert working.stdout.readline().strip() == "works"
+    ) as process:
+        assert process.stdin and process.stdout
+        print(json.dumps(endpoint), file=process.stdin, flush=True)
+        assert process.stdout.readline().strip() == "works"
         first = writer(lab)
         lab.book("switch-writer", next(node for node in NODES if node != first)).expect(0)
-        working.stdin.close()
-        said = json.loads(working.stdout.read())
-        assert working.wait(60) == 0
-    assert said["done"] > 50 and said["twice"] == 0 and said["there"] == said["done"], json.dumps(said, indent=1)
-    assert len(said["members"]) == 2, said
+        process.stdin.close()
+        output = json.loads(process.stdout.read())
+        assert process.wait(60) == 0
+    assert output["done"] > 50 and output["twice"] == 0 and output["there"] == output["done"], json.dumps(
+        output, indent=1
+    )
+    assert len(output["members"]) == 2, output
 
 
 POOL = """
@@ -228,47 +230,47 @@ print(json.dumps({"done": len(done), "twice": len(twice), "there": len(there & d
 """
 
 
-def test_pt_table_checksum(lab: Lab, tmp_path: Path) -> None:
-    """Percona's comparison of tables, with an administrator's certificate: it writes its sums at the writer, as statements that each member executes."""
+def test_pt_table_checksum_finds_a_member_that_differs(lab: Lab, tmp_path: Path) -> None:
+    """It logs in with an administrator's certificate. Its checksum statements replicate, and run on each member."""
     lab.need()
     lab.book("run", "--only", "07", mariadb_admin="checker").expect(0)
-    to, pki = way(lab, "writer"), lab.folder / "pki" / "database"
+    endpoint, pki = endpoint_details(lab, "writer"), lab.folder / "pki" / "database"
     file = tmp_path / "admin.cnf"
     file.touch(0o600)
     file.write_text(
-        f"[client]\nprotocol=tcp\nhost={end(to)}\nport={to['port']}\nuser=checker\nssl-ca={to['ca']}\n"
+        f"[client]\nprotocol=tcp\nhost={tcp_host(endpoint)}\nport={endpoint['port']}\nuser=checker\nssl-ca={endpoint['ca']}\n"
         f"ssl-cert={pki / 'galera.checker.pem'}\nssl-key={pki / 'galera.checker.key'}\n",
         "utf-8",
     )
 
     def member(node: str, statements: str) -> str:
-        """SQL on one member, as its root."""
+        """Run SQL as root on one member."""
         container = f"$(docker ps -q --filter label=com.docker.swarm.service.name=galera_{node})"
         return lab.machine(node).sh(f'docker exec {container} mariadb -N app -e "{statements}"').strip()
 
-    def differ() -> set[str]:
-        """Compare; return the nodes whose member holds other rows than the writer."""
-        # Without a host of its own it takes a socket, whatever the file says.
+    def differing_nodes() -> set[str]:
+        """Compare the members, and return the nodes whose rows differ from the writer's."""
+        # Without an explicit host, the tool uses a socket and ignores the file.
         words = [
             "pt-table-checksum",
-            f"F={file},h={end(to)},P={to['port']}",
+            f"F={file},h={tcp_host(endpoint)},P={endpoint['port']}",
             "--databases=app",
             "--replicate=app.checksums",
         ]
-        said = run(*words, "--recursion-method=none", "--no-check-binlog-format", "--no-version-check")
-        rows = [line.split() for line in said.splitlines() if "app.sbtest" in line]
-        assert len(rows) == 2 and all(row[1] == "0" and row[3] == str(ROWS // 2) for row in rows), said
+        output = run(*words, "--recursion-method=none", "--no-check-binlog-format", "--no-version-check")
+        rows = [line.split() for line in output.splitlines() if "app.sbtest" in line]
+        assert len(rows) == 2 and all(row[1] == "0" and row[3] == str(ROWS // 2) for row in rows), output
         wrong = "SELECT COUNT(*) FROM checksums WHERE tbl LIKE 'sbtest%' AND (this_cnt <> master_cnt OR this_crc <> master_crc)"
         return {node for node in NODES if member(node, wrong) != "0"}
 
     with sysbench(lab, tmp_path):
-        assert differ() == set()
+        assert differing_nodes() == set()
         other = next(node for node in NODES if member(node, "SELECT @@read_only") == "1")
         change = "SET SESSION wsrep_on = 0; UPDATE sbtest1 SET k = k {} 1 ORDER BY id LIMIT 1"
         member(other, change.format("+"))
-        assert differ() == {other}, "a difference is found"
+        assert differing_nodes() == {other}, "the difference was not found"
         member(other, change.format("-"))
-        assert differ() == set()
+        assert differing_nodes() == set()
         sql(settings(lab, "writer", tmp_path), "DROP TABLE app.checksums")
 
 
@@ -288,14 +290,14 @@ const fs = require('fs'), mysql = require('mysql2/promise');
 """
 
 
-def test_nodes_mysql2(lab: Lab, tmp_path: Path) -> None:
-    """It knows nothing of ed25519: with the parameter that is there for such clients, on a cluster that runs."""
+def test_the_mysql2_client_for_node_connects_with_native_passwords(lab: Lab, tmp_path: Path) -> None:
+    """mysql2 does not support ed25519, so the password plugin is changed on the running cluster."""
     lab.need()
     lab.book("run", "--only", "07", mariadb_password_plugin="mysql_native_password").expect(0)
-    to = way(lab, "writer")
+    endpoint = endpoint_details(lab, "writer")
     run("npm", "install", "--silent", "--no-audit", "--no-fund", "mysql2", cwd=tmp_path)
     (tmp_path / "client.js").write_text(MYSQL2, "utf-8")
-    done = subprocess.run(["node", "client.js"], input=json.dumps(to), capture_output=True, text=True, cwd=tmp_path, timeout=120)  # fmt: skip
+    done = subprocess.run(["node", "client.js"], input=json.dumps(endpoint), capture_output=True, text=True, cwd=tmp_path, timeout=120)  # fmt: skip
     assert done.returncode == 0, done.stderr
     assert json.loads(done.stdout) == {"n": 100, "member": f"galera-{writer(lab)}"}
     lab.book("run", "--only", "07").expect(0)

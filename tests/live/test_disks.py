@@ -1,7 +1,7 @@
-"""Every layout of the second disk on a kernel with device-mapper: made, found again, rebooted, resumed, refused, undone.
+"""The layouts of the second disk, on a kernel with device-mapper.
 
-One machine tells the story, since each boot takes some seconds: a layout is made, survives a reboot in good order or a pulled plug,
-and is taken away by 90 before the next one is made. Its second disk has 3 TiB, more than any table but GPT can hold.
+The tests share one machine, because each boot takes several seconds. Each layout is created, survives a reboot or a
+power cut, and is removed by notebook 90. The second disk has 3 TiB, which requires GPT.
 """
 
 from __future__ import annotations
@@ -32,8 +32,8 @@ B, C = "/dev/ubdb", "/dev/ubdc"
 
 @pytest.fixture(scope="module")
 def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[uml.Machine]:
-    if lacking := uml.lacking():
-        pytest.skip(f"no machine of its own kernel: {lacking}")
+    if reason := uml.skip_reason():
+        pytest.skip(f"User-Mode Linux is unavailable: {reason}")
     folder = tmp_path_factory.mktemp("uml")
     uml.make_root(folder / "root.img")
     machine = uml.Machine(folder / "sw1", folder / "root.img", [3 * 2**40, 8 * 2**30])
@@ -42,16 +42,16 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[uml.Machine]:
     machine.pull_the_plug()
 
 
-def disks(machine: uml.Machine, home: Path, layout: str = "auto", disk: str = B, **more: object) -> StepResult:
+def lay_out(machine: uml.Machine, home: Path, layout: str = "auto", disk: str = B, **more: object) -> StepResult:
     more |= {"storage_driver": "devicemapper"} if layout == "lvm-thin" else {}
     return storage.lay_out(uml.open_book("02", machine, home, {"storage_layout": layout, "docker_disk": disk, **more}))
 
 
-def reported(result: StepResult) -> list[str]:
+def changes_of(result: StepResult) -> list[str]:
     return [sentence(change) for change in result.changes]
 
 
-def undone(machine: uml.Machine, home: Path) -> list[str]:
+def remove_layout(machine: uml.Machine, home: Path) -> list[str]:
     book = uml.open_book("90", machine, home, {"undo_storage": True, "docker_disk": B, "confirm": "DESTROY"})
     return [sentence(change) for change in destroy.destroy(book).changes if change.action is Action.UNDO_LAYOUT]
 
@@ -61,8 +61,8 @@ def mounted(machine: uml.Machine) -> tuple[str, str, set[str]]:
     return kind, source, set(options.split(","))
 
 
-def bytes_of(machine: uml.Machine, number: int) -> str:
-    """What is on a disk: every block that is not all zeroes. Where the file has holes is its file system's business, and changes."""
+def disk_digest(machine: uml.Machine, number: int) -> str:
+    """Return a digest of a disk's non-zero blocks. Holes are ignored, because the host's file system changes them."""
     machine.sh("sync")
     digest, block = hashlib.sha256(), 4096
     with machine.images[number].open("rb") as file:
@@ -80,39 +80,39 @@ def bytes_of(machine: uml.Machine, number: int) -> str:
 
 
 @pytest.mark.long
-def test_a_kernel_that_can_encrypt_an_overlay_says_so(machine: uml.Machine) -> None:
-    """By its modules, which the question loads. That of the lab has none, and says no: there 06 makes a plain network."""
+def test_the_esp_probe_detects_a_kernel_that_can_encrypt_an_overlay(machine: uml.Machine) -> None:
+    """The probe loads the modules. The lab's kernel lacks them, so notebook 06 creates an unencrypted network there."""
     assert machine.sh(f"lsmod | grep -c ^esp4 || true; {HAS_ESP} && echo yes; lsmod | grep -c ^esp4").split() == [
         "0",
         "yes",
         "1",
     ]
-    assert machine.sh("ip xfrm state") == "", "it was asked in a namespace of its own"
+    assert machine.sh("ip xfrm state") == "", "the probe must run in its own network namespace"
 
 
 @pytest.mark.long
-def test_packages_are_there(machine: uml.Machine, tmp_path: Path) -> None:
+def test_the_probe_finds_the_packages_and_kernel_features(machine: uml.Machine, tmp_path: Path) -> None:
     machine.sh("dpkg-query -W ca-certificates >/dev/null 2>&1 || true")
-    seen = software.system.observe(uml.open_book("02", machine, tmp_path, {"docker_disk": B}))["sw1"]
-    assert seen.release["ID"] == "debian"
-    assert {"fdisk", "lvm2", "btrfs-progs", "xfsprogs"} <= set(seen.installed)
-    assert set(seen.disk.kernel or ()) == {"btrfs", "xfs", "dm", "thin"}
+    actual = software.system.observe(uml.open_book("02", machine, tmp_path, {"docker_disk": B}))["sw1"]
+    assert actual.release["ID"] == "debian"
+    assert {"fdisk", "lvm2", "btrfs-progs", "xfsprogs"} <= set(actual.installed)
+    assert set(actual.disk.kernel or ()) == {"btrfs", "xfs", "dm", "thin"}
 
 
 @pytest.mark.long
-def test_which_disk_it_is(machine: uml.Machine, tmp_path: Path) -> None:
+def test_auto_selects_the_only_empty_disk(machine: uml.Machine, tmp_path: Path) -> None:
     with pytest.raises(WorldError) as caught:
-        disks(machine, tmp_path, disk="auto")
+        lay_out(machine, tmp_path, disk="auto")
     assert all(
         words in str(caught.value)
         for words in (f"{B} (3.0 TiB, empty)", f"{C} (8 GiB, empty)", "/dev/ubda", "system disk", "docker_disk")
     )
     with pytest.raises(WorldError, match="is its system disk"):
-        disks(machine, tmp_path, disk="/dev/ubda", wipe_disks=["sw1"], confirm="DESTROY")
+        lay_out(machine, tmp_path, disk="/dev/ubda", wipe_disks=["sw1"], confirm="DESTROY")
     machine.sh(f"mkfs.ext4 -q -L photos {C}")
     book = uml.open_book("02", machine, tmp_path, {})
     assert {name: disk.device for name, disk in storage.lay_out.observe(book).items()} == {"sw1": B}, (
-        "the only empty one"
+        "the only empty disk must be selected"
     )
 
 
@@ -125,29 +125,31 @@ LAYOUTS = [
 
 @pytest.mark.long
 @pytest.mark.parametrize(("layout", "kind", "options"), LAYOUTS, ids=[each[0] for each in LAYOUTS])
-def test_layout(machine: uml.Machine, tmp_path: Path, layout: str, kind: str, options: set[str]) -> None:
-    first = disks(machine, tmp_path, layout)
-    assert len(first.changes) == 2 and reported(first)[0].startswith(f"{layout} created on {B}"), reported(first)
-    assert reported(disks(machine, tmp_path, "auto")) == [], "auto keeps what is there"
+def test_a_layout_survives_a_reboot_and_can_be_removed(
+    machine: uml.Machine, tmp_path: Path, layout: str, kind: str, options: set[str]
+) -> None:
+    first = lay_out(machine, tmp_path, layout)
+    assert len(first.changes) == 2 and changes_of(first)[0].startswith(f"{layout} created on {B}"), changes_of(first)
+    assert changes_of(lay_out(machine, tmp_path, "auto")) == [], "auto must keep the existing layout"
     assert machine.sh(f"blkid -p -o value -s PTTYPE {B}") == "gpt"
     assert int(machine.sh(f"blockdev --getsize64 {B}1")) > 3 * 2**40 - 2**22, (
-        "all of the disk, beyond what a DOS table can hold"
+        "the partition must cover the whole disk, which a DOS table cannot"
     )
     machine.sh("echo kept > /var/lib/docker/letter; systemctl start docker.service")
     machine.reboot()
-    seen, _, how = mounted(machine)
-    assert (seen, how & options) == (kind, options)
+    actual, _, actual_options = mounted(machine)
+    assert (actual, actual_options & options) == (kind, options)
     assert machine.sh("cat /var/lib/docker/letter; systemctl is-active docker.service") == "kept\nactive"
-    assert reported(disks(machine, tmp_path, layout)) == []
+    assert changes_of(lay_out(machine, tmp_path, layout)) == []
     if layout == "lvm-xfs":
         assert "Project" in machine.sh("xfs_quota -x -c state /var/lib/docker") and machine.sh(
             "xfs_info /var/lib/docker | grep -o ftype=1"
         )
         with pytest.raises(ForeignData, match="already has a swarmbook layout"):
-            disks(machine, tmp_path, "lvm-btrfs")
-    assert undone(machine, tmp_path)[0].startswith(f"the disk layout and all data on {B}: GPT")
+            lay_out(machine, tmp_path, "lvm-btrfs")
+    assert remove_layout(machine, tmp_path)[0].startswith(f"the disk layout and all data on {B}: GPT")
     if layout == "btrfs":
-        assert undone(machine, tmp_path) == [], "once is enough"
+        assert remove_layout(machine, tmp_path) == [], "a second removal must change nothing"
     assert (
         machine.sh(
             f"lsblk -n -o NAME {B}; blkid -p {B}; grep docker /etc/fstab; ls /etc/systemd/system/docker.service.d 2>/dev/null; true"
@@ -157,31 +159,34 @@ def test_layout(machine: uml.Machine, tmp_path: Path, layout: str, kind: str, op
 
 
 @pytest.mark.long
-def test_thin_pool(machine: uml.Machine, tmp_path: Path) -> None:
-    assert len(disks(machine, tmp_path, "lvm-thin").changes) == 1
-    assert reported(disks(machine, tmp_path, "lvm-thin")) == []
+def test_a_thin_pool_survives_a_reboot_and_can_be_removed(machine: uml.Machine, tmp_path: Path) -> None:
+    assert len(lay_out(machine, tmp_path, "lvm-thin").changes) == 1
+    assert changes_of(lay_out(machine, tmp_path, "lvm-thin")) == []
     machine.reboot()
-    assert reported(disks(machine, tmp_path, "lvm-thin")) == []
+    assert changes_of(lay_out(machine, tmp_path, "lvm-thin")) == []
     assert machine.sh("lvs --noheadings -o segtype,lv_active,profile docker/thinpool; ls /dev/mapper/docker-thinpool").split() == [
         "thin-pool", "active", "docker-thinpool", "/dev/mapper/docker-thinpool",
     ]  # fmt: skip
-    assert len(undone(machine, tmp_path)) == 1
+    assert len(remove_layout(machine, tmp_path)) == 1
     assert machine.sh(f"lsblk -n -o NAME {B}; blkid -p {B}; true") == "ubdb"
 
 
 @pytest.mark.long
-def test_existing(machine: uml.Machine, tmp_path: Path) -> None:
-    before = machine.sh("cat /etc/fstab; lsblk -f"), bytes_of(machine, 1), bytes_of(machine, 2)
-    result = disks(machine, tmp_path, "existing")
-    assert reported(result) == [] and [check.seen for check in result.table.checks] == ["ext4 /dev/ubda"]  # type: ignore[attr-defined]
-    assert (machine.sh("cat /etc/fstab; lsblk -f"), bytes_of(machine, 1), bytes_of(machine, 2)) == before
+def test_the_existing_layout_changes_nothing(machine: uml.Machine, tmp_path: Path) -> None:
+    before = machine.sh("cat /etc/fstab; lsblk -f"), disk_digest(machine, 1), disk_digest(machine, 2)
+    result = lay_out(machine, tmp_path, "existing")
+    assert changes_of(result) == [] and [check.seen for check in result.table.checks] == ["ext4 /dev/ubda"]  # type: ignore[attr-defined]
+    assert (machine.sh("cat /etc/fstab; lsblk -f"), disk_digest(machine, 1), disk_digest(machine, 2)) == before
 
 
 @pytest.mark.long
-def test_killed_after_every_layer(machine: uml.Machine, tmp_path: Path) -> None:
-    """A run is killed after one more command each time; the next one goes on from there. As lvm-xfs: mkfs.xfs says at once that it was there."""
+def test_an_interrupted_layout_continues_from_each_layer(machine: uml.Machine, tmp_path: Path) -> None:
+    """Each run is interrupted after one more command, and the next run continues from there.
+
+    The layout is lvm-xfs, because mkfs.xfs fails at once if it is run twice.
+    """
     layout = "lvm-xfs"
-    told_then = []
+    device_counts = []
     for _ in range(4):
         left = iter([True])
 
@@ -195,19 +200,19 @@ def test_killed_after_every_layer(machine: uml.Machine, tmp_path: Path) -> None:
 
         machine.before = before
         with pytest.raises(uml.PowerLost):
-            disks(machine, tmp_path, layout)
+            lay_out(machine, tmp_path, layout)
         machine.before = lambda command: None
-        told_then.append(machine.sh(f"lsblk -n -o NAME,TYPE {B} | wc -l"))
-    done = disks(machine, tmp_path, layout)
+        device_counts.append(machine.sh(f"lsblk -n -o NAME,TYPE {B} | wc -l"))
+    done = lay_out(machine, tmp_path, layout)
     kind = layout.removeprefix("lvm-")
-    assert reported(done) == [f"{layout} completed on {B}: {kind}", "mounted at /var/lib/docker"]
-    assert told_then == ["2", "2", "2", "3"]
-    undone(machine, tmp_path)
+    assert changes_of(done) == [f"{layout} completed on {B}: {kind}", "mounted at /var/lib/docker"]
+    assert device_counts == ["2", "2", "2", "3"]
+    remove_layout(machine, tmp_path)
 
 
 @pytest.mark.long
-def test_the_plug_is_pulled(machine: uml.Machine, tmp_path: Path) -> None:
-    """While volumes are made, and nothing was reported as written to the disk."""
+def test_a_layout_is_completed_after_a_power_cut(machine: uml.Machine, tmp_path: Path) -> None:
+    """The power fails after the volumes are created, before anything has been reported as written."""
 
     def before(command: str) -> None:
         if "mkfs.btrfs" in command and "@@" not in command:
@@ -215,33 +220,33 @@ def test_the_plug_is_pulled(machine: uml.Machine, tmp_path: Path) -> None:
 
     machine.before = before
     with pytest.raises(uml.PowerLost):
-        disks(machine, tmp_path, "lvm-btrfs")
+        lay_out(machine, tmp_path, "lvm-btrfs")
     machine.before = lambda command: None
     machine.boot()
-    assert reported(disks(machine, tmp_path, "lvm-btrfs"))[-1] == "mounted at /var/lib/docker"
-    assert reported(disks(machine, tmp_path, "lvm-btrfs")) == []
+    assert changes_of(lay_out(machine, tmp_path, "lvm-btrfs"))[-1] == "mounted at /var/lib/docker"
+    assert changes_of(lay_out(machine, tmp_path, "lvm-btrfs")) == []
 
 
 @pytest.mark.long
-def test_what_was_reported_as_done_outlasts_a_pulled_plug(machine: uml.Machine, tmp_path: Path) -> None:
-    """The line in fstab, and files that were put there, such as an engine's key: one that takes another's place, and a new one."""
-    undone(machine, tmp_path)
+def test_completed_changes_survive_a_power_cut(machine: uml.Machine, tmp_path: Path) -> None:
+    """Covers the fstab entry and uploaded files such as an engine's key, both a replaced file and a new one."""
+    remove_layout(machine, tmp_path)
     machine.sh("echo old > /root/renewed; sync")
-    disks(machine, tmp_path, "lvm-btrfs")
+    lay_out(machine, tmp_path, "lvm-btrfs")
     machine.sh(f"printf onetwo | {{ {taking({'/root/renewed': (3, 0o600), '/root/folder/new': (3, 0o600)})}; }}")
     machine.pull_the_plug()
     machine.boot()
     assert machine.sh("cat /root/renewed /root/folder/new; rm -r /root/renewed /root/folder") == "onetwo"
-    assert reported(disks(machine, tmp_path, "lvm-btrfs")) == []
+    assert changes_of(lay_out(machine, tmp_path, "lvm-btrfs")) == []
 
 
 @pytest.mark.long
-def test_a_disk_that_does_not_come_up(machine: uml.Machine, tmp_path: Path) -> None:
-    """The machine boots and lets one in, and the engine does not start on the bare folder."""
-    disks(machine, tmp_path, "lvm-btrfs")
-    soon = "/run/systemd/system.conf.d/soon.conf"  # it would wait a minute and a half for the device
+def test_docker_does_not_start_without_its_disk(machine: uml.Machine, tmp_path: Path) -> None:
+    """The machine must stay accessible, and Docker must not start on the empty mount point."""
+    lay_out(machine, tmp_path, "lvm-btrfs")
+    timeout_file = "/run/systemd/system.conf.d/soon.conf"  # by default, systemd waits 90 s for the device
     machine.sh(
-        f"mkdir -p {soon.rpartition('/')[0]}; printf '[Manager]\nDefaultDeviceTimeoutSec=5s\n' > {soon}; systemctl daemon-reexec"
+        f"mkdir -p {timeout_file.rpartition('/')[0]}; printf '[Manager]\nDefaultDeviceTimeoutSec=5s\n' > {timeout_file}; systemctl daemon-reexec"
     )
     machine.sh(
         "systemctl stop docker.service; umount /var/lib/docker; vgchange -q -an docker; sed -i s/UUID=./UUID=f/ /etc/fstab; systemctl daemon-reload"
@@ -250,44 +255,44 @@ def test_a_disk_that_does_not_come_up(machine: uml.Machine, tmp_path: Path) -> N
     assert machine.sh(
         "systemctl is-active docker.service; mountpoint /var/lib/docker; ls -A /var/lib/docker; true"
     ).startswith("inactive")
-    machine.sh(f"rm {soon}; systemctl daemon-reexec; vgchange -q -ay docker; udevadm settle")
-    assert reported(disks(machine, tmp_path)) == ["mounted at /var/lib/docker"]
+    machine.sh(f"rm {timeout_file}; systemctl daemon-reexec; vgchange -q -ay docker; udevadm settle")
+    assert changes_of(lay_out(machine, tmp_path)) == ["mounted at /var/lib/docker"]
     machine.sh("systemctl start docker.service")
-    undone(machine, tmp_path)
+    remove_layout(machine, tmp_path)
 
 
 @pytest.mark.long
-def test_what_the_notebook_says_by_hand(machine: uml.Machine, tmp_path: Path) -> None:
-    """The box for a machine with a kernel of its own, typed; what is left is to mount it."""
+def test_the_notebooks_manual_commands_create_the_layout(machine: uml.Machine, tmp_path: Path) -> None:
+    """After the notebook's commands for a real machine, only the mount is left to do."""
     cells = json.loads((Path(__file__).parents[2] / "notebooks" / "02_post_provision.ipynb").read_text())["cells"]
     text = next(cell["source"] for cell in cells if cell["id"] == "02-step2-text")
     (box,) = re.findall(r"```sh\n(echo 'type=lvm.*?)```", text, re.DOTALL)
     machine.sh(f"set -e\n{box.replace('/dev/sdb', B)}")
-    assert reported(disks(machine, tmp_path)) == ["mounted at /var/lib/docker"]
-    undone(machine, tmp_path)
+    assert changes_of(lay_out(machine, tmp_path)) == ["mounted at /var/lib/docker"]
+    remove_layout(machine, tmp_path)
 
 
 @pytest.mark.long
-def test_foreign_data(machine: uml.Machine, tmp_path: Path) -> None:
-    """Refused byte for byte, wiped only when its node is named and DESTROY was said."""
-    # Mounted to read only: ext4 goes on to write by itself for some seconds else, to mark the inode tables that it has zeroed.
+def test_foreign_data_is_wiped_only_after_confirmation(machine: uml.Machine, tmp_path: Path) -> None:
+    """The disk is unchanged unless ``wipe_disks`` names its node and DESTROY is confirmed."""
+    # Mount read-only. Otherwise ext4 writes for several more seconds while it initializes its inode tables.
     machine.sh(f"""set -e
 echo 'size=2G, type=lvm
 type=linux' | sfdisk -q --label gpt {B}; udevadm settle
 pvcreate -q -y {B}1; vgcreate -q -y backup {B}1; lvcreate -q -y -n monday -L 1G backup; mkfs.ext4 -q /dev/backup/monday
 mkdir -p /mnt/monday; mount /dev/backup/monday /mnt/monday; echo precious > /mnt/monday/letter; mount -o remount,ro /mnt/monday
 mkfs.xfs -q -K {B}2; sync""")
-    before = bytes_of(machine, 1)
+    before = disk_digest(machine, 1)
     for layout in ("auto", "btrfs", "lvm-xfs"):
         with pytest.raises(ForeignData, match="contains data that swarmbook did not create"):
-            disks(machine, tmp_path, layout)
+            lay_out(machine, tmp_path, layout)
     with pytest.raises(ConfirmationMissing):
-        disks(machine, tmp_path, wipe_disks=["sw1"])
-    assert undone(machine, tmp_path) == [], "not ours, so 90 leaves it"
-    assert bytes_of(machine, 1) == before
+        lay_out(machine, tmp_path, wipe_disks=["sw1"])
+    assert remove_layout(machine, tmp_path) == [], "notebook 90 must leave a foreign layout alone"
+    assert disk_digest(machine, 1) == before
     assert machine.sh("cat /mnt/monday/letter") == "precious"
-    done = disks(machine, tmp_path, "btrfs", wipe_disks=["sw1"], confirm="DESTROY")
+    done = lay_out(machine, tmp_path, "btrfs", wipe_disks=["sw1"], confirm="DESTROY")
     assert [change.action for change in done.changes] == [Action.WIPE_DISK, Action.LAY_OUT, Action.MOUNT]
-    assert reported(disks(machine, tmp_path, "btrfs")) == []
+    assert changes_of(lay_out(machine, tmp_path, "btrfs")) == []
     assert mounted(machine)[:2] == ("btrfs", f"{B}1")
     assert machine.sh("vgs --noheadings -o vg_name 2>/dev/null") == ""

@@ -15,8 +15,8 @@ from .writer import SQL, Writer, ask
 NODES = ["d1", "d2", "d3"]
 MEMBER = "$(docker ps -q --filter name=galera_d)"
 FOLDER = "/var/lib/docker/volumes/galera-data/_data"
-#: Seconds in which an evicted member may take to serve again.
-BACK_S = 300
+#: Seconds within which an evicted member must serve again.
+REJOIN_S = 300
 
 
 @pytest.fixture(scope="module")
@@ -98,9 +98,10 @@ def test_a_member_that_cannot_apply_a_schema_change_resynchronizes(lab: Lab) -> 
     only_on(lab, "d3", "ALTER TABLE altered ADD added INT")
     lab.book("verify").refused(1, "table app.altered differs")
     ask(lab, "d1", "ALTER TABLE altered ADD added BIGINT")
-    until(lambda: "bigint" in as_root(lab, "d3", "SHOW CREATE TABLE altered"), timeout=BACK_S, pause=1)
+    until(lambda: "bigint" in as_root(lab, "d3", "SHOW CREATE TABLE altered"), timeout=REJOIN_S, pause=1)
     until(
-        lambda: {row.get("galera") for row in lab.book("status", "--json").json} == {"Synced, Primary"}, timeout=BACK_S
+        lambda: {row.get("galera") for row in lab.book("status", "--json").json} == {"Synced, Primary"},
+        timeout=REJOIN_S,
     )
     lab.machine("d3").sh(f"rm -rf {FOLDER}/forked-*")
     lab.book("verify", "--deep").expect(0)
@@ -111,9 +112,10 @@ def test_the_documented_commands_resynchronize_a_member(lab: Lab) -> None:
     lab.need()
     only_on(lab, "d3", "CREATE TABLE stray (id INT PRIMARY KEY)")
     lab.machine("d3").sh(f"cd {FOLDER}; docker stop {MEMBER} && mv data forked-$(date -u +%Y%m%dT%H%M%SZ)")
-    until(lambda: as_root(lab, "d3", "SHOW TABLES LIKE 'stray'") == "", timeout=BACK_S, pause=1)
+    until(lambda: as_root(lab, "d3", "SHOW TABLES LIKE 'stray'") == "", timeout=REJOIN_S, pause=1)
     until(
-        lambda: {row.get("galera") for row in lab.book("status", "--json").json} == {"Synced, Primary"}, timeout=BACK_S
+        lambda: {row.get("galera") for row in lab.book("status", "--json").json} == {"Synced, Primary"},
+        timeout=REJOIN_S,
     )
     lab.machine("d3").sh(f"rm -r {FOLDER}/forked-*")
     lab.book("verify").expect(0)

@@ -1,4 +1,4 @@
-"""Every fault that there is, done to a lab by the command that a person types."""
+"""Run ``swarmbook drill`` with every fault."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from swarmbook.params import Params
 
 from .conftest import Lab
 
-#: What CI sees of it is the notebook in the browser.
+#: CI covers the drill through its notebook, in the browser.
 pytestmark = pytest.mark.long
 FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
 
@@ -22,14 +22,14 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return make_lab(["d1", "d2", "d3"], with_endpoint=True, endpoint_writer_port=3307, endpoint_reader_port=3308)
 
 
-def test_without_an_endpoint_it_says_what_to_do_first(lab: Lab) -> None:
+def test_a_drill_without_an_endpoint_names_the_notebook_to_run(lab: Lab) -> None:
     lab.need(lambda: lab.book("run", "--to", "08"))
     lab.book("drill").refused(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")
     lab.book("run", "--only", "20").expect(0)
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-def test_nothing_that_was_acknowledged_is_lost_and_the_cluster_heals(lab: Lab, fault: str) -> None:
+def test_no_acknowledged_commit_is_lost_and_the_cluster_recovers(lab: Lab, fault: str) -> None:
     lab.need()
     lab.book("drill", "--fault", fault, "--seed", "7").expect(0, "each once", "all members recovered automatically")
     found = json.loads((lab.runs[-1] / "drill.json").read_text())

@@ -1,4 +1,4 @@
-"""No one has run the book for a year: every certificate has ended. What serves goes on, and one run heals the rest."""
+"""All certificates have expired. The members keep running, and one run renews the certificates."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from .writer import SQL, ask, connect
 pytestmark = pytest.mark.long
 NODES = ["y1", "y2", "y3"]
 PURPOSES = ("engine", "consul", "replication", "database")
-#: Seconds for which the first certificates hold: a lab is built, and its certificates are replaced, in half of that.
+#: Lifetime of the short certificates, in seconds. Building a lab and replacing its certificates takes half as long.
 LIFE_S = 300
-#: A year that passes in minutes: where the book signs for a year, it signs for this long. All else is as it always is.
-YEAR = """
+#: A sitecustomize module that shortens the lifetime of long-lived certificates, and changes nothing else.
+SHORT_LIFETIME = """
 import datetime
 from swarmbook.state import pki
 
@@ -39,19 +39,22 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 
 @pytest.fixture(scope="module")
-def a_year(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Callable[[], pymysql.Connection[Any]]:
-    """Runs the book, and lets a year pass; returns a connection that was opened before its end."""
+def expire_certificates(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Callable[[], pymysql.Connection[Any]]:
+    """Return a function that issues short-lived certificates and waits until they expire.
+
+    The function returns a connection that was opened before the expiry.
+    """
     folder = tmp_path_factory.mktemp("year")
-    (folder / "sitecustomize.py").write_text(YEAR.format(life=LIFE_S))
+    (folder / "sitecustomize.py").write_text(SHORT_LIFETIME.format(life=LIFE_S))
     path = os.pathsep.join(filter(None, [str(folder), os.environ.get("PYTHONPATH", "")]))
 
-    def passes() -> pymysql.Connection[Any]:
+    def expire() -> pymysql.Connection[Any]:
         for file in (lab.folder / "pki").glob("*/*.pem"):
             if not file.stem.startswith("ca"):
                 file.unlink()
         lab.book("run", env={"PYTHONPATH": path}).expect(0)
         opened = connect(lab, "y1")
-        # What was signed last is deployed last, and ends last.
+        # The certificates that are signed last are deployed last, and expire last.
         until(
             lambda: lab.book("status").out.count("expired within the last day") == len(PURPOSES),
             timeout=LIFE_S + BOUND_S,
@@ -59,7 +62,7 @@ def a_year(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Callable[[], p
         )
         return opened
 
-    return passes
+    return expire
 
 
 def containers(lab: Lab) -> dict[str, str]:
@@ -67,7 +70,7 @@ def containers(lab: Lab) -> dict[str, str]:
 
 
 def states(lab: Lab) -> set[str]:
-    """What root hears in each member's container."""
+    """Return the members' states, queried as root inside each container."""
     query = "SHOW STATUS LIKE 'wsrep_local_state_comment'"
     return {
         lab.machine(node).sh(f'docker exec {container} mariadb -N -e "{query}"').split()[-1]
@@ -75,8 +78,8 @@ def states(lab: Lab) -> set[str]:
     }
 
 
-def renewed(lab: Lab) -> None:
-    """All is as it was a year ago, and another run finds nothing to do."""
+def assert_renewed(lab: Lab) -> None:
+    """Assert that the cluster is healthy, and that another run changes nothing."""
     assert states(lab) == {"Synced"}
     assert "expired" not in lab.book("status").expect(0).out
     lab.book("verify").expect(0)
@@ -84,13 +87,15 @@ def renewed(lab: Lab) -> None:
     assert lab.summary()["changes"] == 0
 
 
-def test_what_serves_goes_on_and_says_so(lab: Lab, a_year: Callable[[], pymysql.Connection[Any]]) -> None:
-    with contextlib.closing(a_year()) as opened, opened.cursor() as cursor:
+def test_members_keep_running_and_status_reports_the_expiry(
+    lab: Lab, expire_certificates: Callable[[], pymysql.Connection[Any]]
+) -> None:
+    with contextlib.closing(expire_certificates()) as opened, opened.cursor() as cursor:
         before = containers(lab)
         cursor.execute("CREATE TABLE kept (number INT PRIMARY KEY)")
         with pytest.raises(pymysql.OperationalError, match="certificate has expired"):
             ask(lab, "y1", "SELECT 1")
-        # Longer than the swarm gives a container that is not healthy.
+        # Longer than Swarm tolerates an unhealthy container.
         threading.Event().wait(90)
         cursor.execute("INSERT INTO kept VALUES (1)")
     assert containers(lab) == before
@@ -99,20 +104,20 @@ def test_what_serves_goes_on_and_says_so(lab: Lab, a_year: Callable[[], pymysql.
     lab.book("verify").refused(1, "swarmbook run PARAMS")
 
 
-def test_one_run_renews_all(lab: Lab) -> None:
+def test_one_run_renews_all_certificates(lab: Lab) -> None:
     lab.need()
     assert ask(lab, "y2", "SELECT number FROM kept") == [(1,)]
-    renewed(lab)
+    assert_renewed(lab)
 
 
-def test_machines_that_come_back_after_their_certificates_have_ended(
-    lab: Lab, a_year: Callable[[], pymysql.Connection[Any]]
+def test_a_run_recovers_machines_that_restart_with_expired_certificates(
+    lab: Lab, expire_certificates: Callable[[], pymysql.Connection[Any]]
 ) -> None:
     lab.need()
     ask(lab, "y1", "CREATE OR REPLACE TABLE kept (number INT PRIMARY KEY)")
-    a_year().close()
+    expire_certificates().close()
     for node in NODES:
         lab.docker.api.kill(lab.machine(node).container)
     lab.book("run").expect(0)
     assert ask(lab, "y2", "SELECT COUNT(*) FROM kept") == [(0,)]
-    renewed(lab)
+    assert_renewed(lab)

@@ -1,6 +1,6 @@
-"""Three nodes and one address: who takes writes while members are killed, stopped, frozen and asked to hand over, under load.
+"""Failover and handover under load, while members are killed, stopped or frozen.
 
-What is believed is what the servers say, asked ten times a second, and the commits that were acknowledged.
+The tests rely only on acknowledged commits, and on the servers' own state, which is sampled ten times a second.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from .conftest import ROOT, Lab, until
 
 NODES = ["e1", "e2", "e3"]
 WRITER, READER = 3307, 3308
-#: What was measured, a line each.
+#: The measurements, one line per test.
 RESULTS = ROOT / "test-results" / "endpoint.jsonl"
 
 
@@ -42,32 +42,32 @@ def inside(lab: Lab, node: str, command: str) -> str:
     return lab.machine(node).sh(f"docker exec {container(lab, node)} {command}")
 
 
-def word(lab: Lab, node: str) -> dict[str, Any]:
-    """What the agent of a member says; nothing while there is none."""
-    code, said = lab.machine(node).try_sh(
+def agent_status(lab: Lab, node: str) -> dict[str, Any]:
+    """Return the status from a member's agent, or an empty dictionary if it does not respond."""
+    code, output = lab.machine(node).try_sh(
         f"docker exec $(docker ps -q --filter label=com.docker.swarm.service.name=galera_{node} | head -n 1) "
         "curl -s -m 2 http://127.0.0.1:9200/"
     )
-    found: dict[str, Any] = json.loads(said) if code == 0 and said.startswith("{") else {}
+    found: dict[str, Any] = json.loads(output) if code == 0 and output.startswith("{") else {}
     return found
 
 
 def writer(lab: Lab) -> str:
-    """The node of the writer, once all members are Synced and just one is open."""
+    """Wait until all members are Synced and exactly one is writable, and return that member's node."""
 
     def settled() -> str:
-        words = {node: word(lab, node) for node in NODES}
-        if not all(said.get("reader") for said in words.values()):
+        statuses = {node: agent_status(lab, node) for node in NODES}
+        if not all(output.get("reader") for output in statuses.values()):
             return ""
-        found = [node for node, said in words.items() if said["writer"]]
-        fenced = [node for node, said in words.items() if said["read_only"]]
+        found = [node for node, output in statuses.items() if output["writer"]]
+        fenced = [node for node, output in statuses.items() if output["read_only"]]
         return found[0] if len(found) == 1 and len(fenced) == len(NODES) - 1 else ""
 
-    return str(until(settled, pause=0.3, why=lambda: str({node: word(lab, node) for node in NODES})))
+    return str(until(settled, pause=0.3, why=lambda: str({node: agent_status(lab, node) for node in NODES})))
 
 
 def connect(lab: Lab, node: str, port: int) -> Any:
-    """As an application does: by the port of a node, with the password and a certificate of the database's CA."""
+    """Connect to a node's port as the application, with its password and the database's CA."""
     context = ssl.create_default_context(cafile=str(lab.ca("database")))
     return pymysql.connect(
         host="localhost", port=int(lab.end(node, port).rpartition(":")[2]), user="app", password=lab.secret("galera-password"),
@@ -77,21 +77,19 @@ def connect(lab: Lab, node: str, port: int) -> Any:
 
 @dataclass
 class Load:
-    """Clients that write rows at the writer's port, one transaction each, and run one that failed again.
+    """Clients that insert one row per transaction through the writer's port, and retry after a failure.
 
-    Args:
-        lab: The lab.
-        name: Of this load; begins the ids of its rows.
+    ``name`` is the prefix of the row IDs.
     """
 
     lab: Lab
     name: str
     commits: list[tuple[float, str]] = field(default_factory=list)
     errors: list[tuple[float, str]] = field(default_factory=list)
-    open: list[tuple[float, float, str]] = field(default_factory=list)
-    #: Transactions that failed twice, though nothing was lost with a connection.
-    twice: list[str] = field(default_factory=list)
-    #: For how long Consul's names led to a member that was gone, seconds.
+    writable: list[tuple[float, float, str]] = field(default_factory=list)
+    #: Transactions that failed twice.
+    failed_twice: list[str] = field(default_factory=list)
+    #: Seconds for which each Consul name still resolved to the dead member.
     named: dict[str, float] = field(default_factory=dict)
 
     def __enter__(self) -> Load:
@@ -102,7 +100,7 @@ class Load:
         self._threads += [threading.Thread(target=self._sample, args=(node,)) for node in NODES]
         for thread in self._threads:
             thread.start()
-        self.more()
+        self.wait_for_commits()
         return self
 
     def __exit__(self, *exc: object) -> None:
@@ -110,8 +108,8 @@ class Load:
         for thread in self._threads:
             thread.join()
 
-    def more(self) -> None:
-        """Wait until commits go on, from now on."""
+    def wait_for_commits(self) -> None:
+        """Wait for 50 more commits."""
         before = len(self.commits)
         until(lambda: len(self.commits) > before + 50, why=lambda: f"no commits: {self.errors[-5:]}")
 
@@ -127,12 +125,12 @@ class Load:
                         cursor.execute("INSERT INTO rows_of_load VALUES (%s)", (row,))
                     connection.commit()
                 except pymysql.err.IntegrityError:
-                    break  # the connection broke during COMMIT, and it had been done
+                    break  # the connection broke during a COMMIT that succeeded
                 except (pymysql.err.MySQLError, OSError) as error:
                     self.errors.append((time.time(), str(error)))
                     failed += 1
                     if failed == 2:
-                        self.twice.append(f"{row}: {error}")
+                        self.failed_twice.append(f"{row}: {error}")
                     if connection is not None:
                         with contextlib.suppress(Exception):
                             connection.close()
@@ -142,40 +140,40 @@ class Load:
                     break
 
     def _sample(self, node: str) -> None:
-        """Ask a member again and again whether it would take a write."""
+        """Keep sampling whether a member is writable."""
         query = (
             "SET SESSION wsrep_sync_wait = 0, wsrep_dirty_reads = ON; SHOW GLOBAL VARIABLES LIKE 'read_only'; "
             "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_status'"
         )
         while not self._done.wait(0.1):
             began = time.time()
-            code, said = self.lab.machine(node).try_sh(
+            code, output = self.lab.machine(node).try_sh(
                 f"docker exec $(docker ps -q --filter label=com.docker.swarm.service.name=galera_{node} | head -n 1) "
                 f'timeout 2 mariadb -N -e "{query}" 2>/dev/null'
             )
-            if code == 0 and "OFF" in said and "Primary" in said:
-                self.open.append((began, time.time(), node))
+            if code == 0 and "OFF" in output and "Primary" in output:
+                self.writable.append((began, time.time(), node))
 
     @property
     def gap(self) -> float:
-        """The longest time without a commit, seconds."""
+        """The longest time without a commit, in seconds."""
         at = sorted(moment for moment, _ in self.commits)
         return max((later - earlier for earlier, later in itertools.pairwise(at)), default=0.0)
 
     @property
     def overlap(self) -> float:
-        """For how long the writer before was seen open after the next one had been, seconds."""
-        first = min(self.open)[2]
-        after = [ended for _, ended, node in self.open if node != first]
-        return max(0.0, max(began for began, _, node in self.open if node == first) - min(after)) if after else 0.0
+        """Seconds for which the old writer was still writable after the new one had become writable."""
+        first = min(self.writable)[2]
+        after = [ended for _, ended, node in self.writable if node != first]
+        return max(0.0, max(began for began, _, node in self.writable if node == first) - min(after)) if after else 0.0
 
-    def proven(self) -> None:
-        """Every acknowledged commit is on every member; the figures are kept."""
+    def assert_no_commit_lost(self) -> None:
+        """Assert that every member has every acknowledged commit, and save the measurements."""
         rows = {row for _, row in self.commits}
         for node in NODES:
             query = f"SET SESSION wsrep_sync_wait = 1; SELECT id FROM app.rows_of_load WHERE id LIKE '{self.name}-%'"
-            there = set(inside(self.lab, node, f'mariadb -N -e "{query}"').split())
-            assert not rows - there, f"{len(rows - there)} acknowledged commits are not on {node}"
+            present = set(inside(self.lab, node, f'mariadb -N -e "{query}"').split())
+            assert not rows - present, f"{len(rows - present)} acknowledged commits are not on {node}"
         RESULTS.parent.mkdir(exist_ok=True)
         figures = {
             "what": self.name, "commits": len(rows), "longest gap": round(self.gap, 3), "errors": len(self.errors), "overlap": round(self.overlap, 3),
@@ -185,39 +183,39 @@ class Load:
             file.write(json.dumps(figures) + "\n")
 
 
-def still_named(lab: Lab, address: str, asked: str) -> dict[str, float]:
-    """For how long Consul's names still lead to a member that was just killed, seconds, as another member's resolver says."""
+def dns_removal_times(lab: Lab, address: str, asked: str) -> dict[str, float]:
+    """Return the seconds for which each Consul name still resolves to a killed member, as seen from ``asked``."""
     began, gone = time.monotonic(), dict[str, float]()
 
-    def forgotten() -> bool:
+    def both_removed() -> bool:
         for role in {"writer", "reader"} - gone.keys():
-            code, said = lab.machine(asked).try_sh(
+            code, output = lab.machine(asked).try_sh(
                 f"docker exec {container(lab, asked)} getent ahostsv4 galera-{role}.service.consul"
             )
-            if code in (0, 2) and address not in {line.split()[0] for line in said.splitlines() if line}:
+            if code in (0, 2) and address not in {line.split()[0] for line in output.splitlines() if line}:
                 gone[role] = round(time.monotonic() - began, 1)
         return len(gone) == 2
 
-    until(forgotten, pause=0.1, why="Consul's names lead to a member that is gone")
+    until(both_removed, pause=0.1, why="Consul still resolves to the dead member")
     return gone
 
 
 @contextlib.contextmanager
-def newcomers(lab: Lab) -> Iterator[None]:
-    """Clients that do nothing but connect: each is greeted or turned away, and none is forgotten.
+def connecting_clients(lab: Lab) -> Iterator[None]:
+    """Connect continuously, and assert that every attempt is accepted or refused instead of hanging.
 
-    HAProxy's own way to cut the sessions of a server that is down forgets those that are just being connected.
+    When HAProxy closes the sessions of a failed server, it misses those that are still connecting.
     """
     done, waited = threading.Event(), [0.0]
 
-    def come(node: str) -> None:
+    def connect_repeatedly(node: str) -> None:
         while not done.is_set():
             began = time.monotonic()
             with contextlib.suppress(pymysql.err.MySQLError, OSError), contextlib.closing(connect(lab, node, WRITER)):
                 pass
             waited.append(time.monotonic() - began)
 
-    threads = [threading.Thread(target=come, args=(node,)) for node in NODES * 3]
+    threads = [threading.Thread(target=connect_repeatedly, args=(node,)) for node in NODES * 3]
     for thread in threads:
         thread.start()
     try:
@@ -226,7 +224,7 @@ def newcomers(lab: Lab) -> Iterator[None]:
         done.set()
         for thread in threads:
             thread.join()
-    assert max(waited) < 25, f"of {len(waited)} that came, one had no answer for {max(waited):.0f} s"
+    assert max(waited) < 25, f"one of {len(waited)} connection attempts hung for {max(waited):.0f} s"
 
 
 @pytest.fixture
@@ -236,21 +234,26 @@ def load(lab: Lab, request: pytest.FixtureRequest) -> Iterator[Callable[[], Load
 
 
 def test_a_run_ends_with_the_endpoint(lab: Lab) -> None:
-    said = lab.need().said
-    assert "20 endpoint" in said
-    assert "writer" in said, "it says how applications get there"
+    output = lab.need().said
+    assert "20 endpoint" in output
+    assert "writer" in output, "the output must show how applications connect"
     found = lab.book("endpoint", "--json").expect(0).json
     assert found["writer"].pop("member") == f"galera-{writer(lab)}"
     assert set(found) == {"writer", "reader"}
-    assert {key for way in found.values() for key in way} == {
+    assert {key for endpoint in found.values() for key in endpoint} == {
         "host", "port", "network", "others", "user", "database", "ca", "password_file",
     }  # fmt: skip
-    way = found["writer"]
-    context = ssl.create_default_context(cafile=way["ca"])
-    with open(way["password_file"]) as file:
+    endpoint = found["writer"]
+    context = ssl.create_default_context(cafile=endpoint["ca"])
+    with open(endpoint["password_file"]) as file:
         password = file.read().strip()
     connection = pymysql.connect(
-        host=way["host"], port=way["port"], user=way["user"], password=password, database=way["database"], ssl=context
+        host=endpoint["host"],
+        port=endpoint["port"],
+        user=endpoint["user"],
+        password=password,
+        database=endpoint["database"],
+        ssl=context,
     )
     with contextlib.closing(connection), connection.cursor() as cursor:
         cursor.execute("SELECT @@wsrep_node_name, @@read_only")
@@ -267,7 +270,7 @@ def test_a_run_ends_with_the_endpoint(lab: Lab) -> None:
     lab.book("verify", "--quiet").expect(0, f"{lab.name}: fine: ")
 
 
-def test_the_others_are_fenced(lab: Lab) -> None:
+def test_all_members_except_the_writer_are_read_only(lab: Lab) -> None:
     lab.need()
     first = writer(lab)
     for node in NODES:
@@ -282,7 +285,7 @@ def test_the_others_are_fenced(lab: Lab) -> None:
         ]
         return len(found[0]) == 1 and found[0][0] in own[first] and len(found[1]) == len(NODES) - 1
 
-    until(in_consul, why="Consul does not name the writer alone, and the other members as readers")
+    until(in_consul, why="Consul must list exactly one writer, and the other members as readers")
 
 
 def test_a_myisam_table_is_replicated_and_the_reader_rejects_writes(lab):
@@ -308,7 +311,7 @@ def test_a_member_that_is_not_synced_does_not_become_the_writer(lab: Lab) -> Non
     lab.book("switch-writer", "e9").refused(2, "e9 has no Galera member", "e1, e2, e3")
     inside(lab, other, "mariadb -e 'SET GLOBAL wsrep_desync = 1'")
     try:
-        until(lambda: word(lab, other).get("reader") is False, why="it is still Synced")
+        until(lambda: agent_status(lab, other).get("reader") is False, why="the member is still Synced")
         lab.book("switch-writer", other).refused(
             3, f"the member on {other} is not Synced", "Donor/Desynced", "swarmbook explain writer-not-synced"
         )
@@ -324,17 +327,17 @@ def test_the_writer_hands_over_under_load(lab: Lab, load: Callable[[], Load]) ->
     with load() as running:
         done = lab.book("switch-writer", after, "--json").expect(0).json
         assert (done["before"], done["after"]) == (first, after)
-        running.more()
-    assert not running.twice, "one retry carries each transaction"
-    assert not running.overlap, "the writer before is fenced first"
-    running.proven()
+        running.wait_for_commits()
+    assert not running.failed_twice, "every transaction must succeed after one retry"
+    assert not running.overlap, "the old writer must be fenced first"
+    running.assert_no_commit_lost()
     assert writer(lab) == after
     lab.book("switch-writer", after).expect(0, "is already the writer")
 
 
 @pytest.mark.long
 def test_transactions_that_wait_for_each_other_do_not_hold_up_the_handover(lab: Lab) -> None:
-    """One holds a row that another one waits for, and stands still before the fence, which comes behind both."""
+    """One transaction holds a row lock and waits for the fence, while the fence waits for one that needs that row."""
     lab.need()
     first = writer(lab)
     after = next(node for node in NODES if node != first)
@@ -346,7 +349,7 @@ def test_transactions_that_wait_for_each_other_do_not_hold_up_the_handover(lab: 
         holder.execute("UPDATE knot SET value = 1 WHERE id = 1")
 
         def work(cursor: Any, row: int) -> None:
-            with contextlib.suppress(pymysql.MySQLError):  # it is sent away
+            with contextlib.suppress(pymysql.MySQLError):  # the fence kills the session
                 while True:
                     cursor.execute("UPDATE knot SET value = value + 1 WHERE id = %s", (row,))
 
@@ -361,37 +364,37 @@ def test_transactions_that_wait_for_each_other_do_not_hold_up_the_handover(lab: 
 
 
 @pytest.mark.long
-def test_the_writer_is_killed(lab: Lab, load: Callable[[], Load]) -> None:
+def test_a_killed_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[[], Load]) -> None:
     lab.need()
     first = writer(lab)
     address, other = inside(lab, first, "hostname -i").split()[0], next(node for node in NODES if node != first)
-    with load() as running, newcomers(lab):
+    with load() as running, connecting_clients(lab):
         lab.machine(first).sh(f"docker kill {container(lab, first)}")
-        running.named = still_named(lab, address, other)
-        running.more()
+        running.named = dns_removal_times(lab, address, other)
+        running.wait_for_commits()
         after = writer(lab)
         assert after != first
     assert not running.overlap
-    running.proven()
-    assert writer(lab) == after, "who comes back takes nothing back"
+    running.assert_no_commit_lost()
+    assert writer(lab) == after, "a returning member must not take the role back"
 
 
 @pytest.mark.long
-def test_the_writer_stops_cleanly(lab: Lab, load: Callable[[], Load]) -> None:
+def test_a_writer_hands_over_when_it_is_stopped(lab: Lab, load: Callable[[], Load]) -> None:
     lab.need()
     first = writer(lab)
     with load() as running:
         lab.machine(first).sh(f"docker stop -t 120 {container(lab, first)}")
-        running.more()
+        running.wait_for_commits()
         assert writer(lab) != first
-    assert not running.twice, "one retry carries each transaction"
-    assert not running.overlap, "the writer before is fenced first"
-    running.proven()
+    assert not running.failed_twice, "every transaction must succeed after one retry"
+    assert not running.overlap, "the old writer must be fenced first"
+    running.assert_no_commit_lost()
 
 
 @pytest.mark.long
-def test_the_writer_is_frozen(lab: Lab, load: Callable[[], Load]) -> None:
-    """It comes back to life, still believes that it is the writer, and has to learn that it is not."""
+def test_a_frozen_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[[], Load]) -> None:
+    """When the old writer resumes, it must discover that it has lost the role."""
     lab.need()
     first = writer(lab)
     frozen = container(lab, first)
@@ -399,15 +402,15 @@ def test_the_writer_is_frozen(lab: Lab, load: Callable[[], Load]) -> None:
         lab.machine(first).sh(f"docker pause {frozen}")
         try:
             until(
-                lambda: any(word(lab, node).get("writer") for node in NODES if node != first),
-                why="no one took its place",
+                lambda: any(agent_status(lab, node).get("writer") for node in NODES if node != first),
+                why="no other member became the writer",
             )
-            running.more()
+            running.wait_for_commits()
         finally:
             lab.machine(first).sh(f"docker unpause {frozen}")
-        running.more()
+        running.wait_for_commits()
         assert writer(lab) != first
-    running.proven()
+    running.assert_no_commit_lost()
 
 
 @pytest.mark.long
@@ -416,40 +419,43 @@ def test_a_donor_hands_over(lab: Lab, load: Callable[[], Load]) -> None:
     first = writer(lab)
     with load() as running:
         inside(lab, first, "mariadb -e 'SET GLOBAL wsrep_desync = 1'")
-        until(lambda: any(word(lab, node).get("writer") for node in NODES if node != first), why="it did not hand over")
-        running.more()
+        until(
+            lambda: any(agent_status(lab, node).get("writer") for node in NODES if node != first),
+            why="the writer did not hand over",
+        )
+        running.wait_for_commits()
         inside(lab, first, "mariadb -e 'SET GLOBAL wsrep_desync = 0'")
-    assert not running.twice, "one retry carries each transaction"
-    assert not running.overlap, "the writer before is fenced first"
-    running.proven()
+    assert not running.failed_twice, "every transaction must succeed after one retry"
+    assert not running.overlap, "the old writer must be fenced first"
+    running.assert_no_commit_lost()
 
 
-def test_a_drill(lab: Lab) -> None:
-    """One in CI; all others are in test_drills.py."""
+def test_the_kill_drill_passes(lab: Lab) -> None:
+    """CI runs this one drill. test_drills.py runs all of them."""
     lab.need()
     lab.book("drill", "--fault", "kill", "--seed", "7").expect(0, "each once", "all members recovered automatically")
 
 
-def test_there_is_no_writer_to_hand_over(lab: Lab) -> None:
-    """The agent of the writer does not run: no one else takes its place, since it could still commit; and it comes back."""
+def test_a_writer_with_a_frozen_agent_is_not_replaced(lab: Lab) -> None:
+    """No other member takes over, because the writer could still commit. It serves again when its agent resumes."""
     lab.need()
     first = writer(lab)
     other = next(node for node in NODES if node != first)
     stop = "bash -c 'kill -STOP $(pgrep -f [g]alera-agent)'"
     try:
         inside(lab, first, stop)
-        until(lambda: not word(lab, first), why="the agent still answers")
+        until(lambda: not agent_status(lab, first), why="the agent still answers")
         lab.book("switch-writer", other).refused(3, "no writer", "swarmbook explain no-writer")
     finally:
         inside(lab, first, "bash -c 'kill -CONT $(pgrep -f [g]alera-agent)'")
     assert writer(lab) == first
 
 
-def test_destroy_takes_it_away(lab: Lab) -> None:
+def test_destroy_removes_the_endpoint(lab: Lab) -> None:
     lab.need()
     lab.book("destroy", "--yes").expect(0)
     for node in NODES:
-        # The engine is set back to what it was, and here it did not run.
+        # Docker is returned to its original state, which here is stopped.
         lab.machine(node).sh('! systemctl is-active -q docker.service || test -z "$(docker ps -aq)"')
     lab.unbuilt()
     lab.book("endpoint").refused(3, "no member responds")

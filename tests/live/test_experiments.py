@@ -33,7 +33,7 @@ def predict(notebook: Session, prediction: str) -> None:
 
 
 @pytest.mark.parametrize("name", EXPERIMENTS)
-def test_an_experiment(lab: Lab, name: str) -> None:
+def test_an_experiment_checks_the_prediction(lab: Lab, name: str) -> None:
     right, wrong, explanation, shown, plots = EXPERIMENTS[name]
     with opened(lab, f"exercises/experiment_{name}.ipynb") as notebook:
         notebook.run("parameters").passed()

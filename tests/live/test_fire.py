@@ -1,7 +1,8 @@
-"""Truth under fire: kernels, runners and helpers are killed at every border of the notebooks' cells and inside them.
+"""Kill kernels, runners and helper processes at every cell boundary and inside cells.
 
-After each kill nothing is claimed that a witness has not seen, every file is readable, and a resume ends in the same verified cluster.
-`make test-long` takes a sample; `make fire` all of them (SWARMBOOK_FIRE=all), by the seed in SWARMBOOK_FIRE_SEED.
+After each kill, the record must match the trace, every file must be readable, and a resume must give the same verified
+cluster. `make test-long` runs a sample. `make fire` runs all kills (SWARMBOOK_FIRE=all), with the seed in
+SWARMBOOK_FIRE_SEED.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from .kills import LIMIT, Journey, Kill, journeys, sample
 
 SEED = int(os.environ.get("SWARMBOOK_FIRE_SEED", "905"))
 ALL = os.environ.get("SWARMBOOK_FIRE") == "all"
-#: In CI, test_hardship.py kills runs at single moments.
+#: In CI, test_hardship.py kills runs at a few fixed points.
 pytestmark = pytest.mark.long
 JOURNEYS = journeys(SEED) if ALL else sample(SEED)
 
@@ -34,7 +35,7 @@ def fire(
     fire = Fire(make_lab(["n1", "n2"], swarm_managers=1, lab_disk_gb=3, mariadb_port=3306, wait_timeout=120), results)
     yield fire
     fire.close()
-    fire.tell()
+    fire.write_outcomes()
     seconds = time.monotonic() - began
     plugins = request.config.pluginmanager
     with plugins.get_plugin("capturemanager").global_and_fixture_disabled():
@@ -48,32 +49,36 @@ def fire(
 @pytest.mark.parametrize(
     "journey", JOURNEYS, ids=[f"{number}-{journey.kind}" for number, journey in enumerate(JOURNEYS, 1)]
 )
-def test_truth_under_fire(fire: Fire, journey: Journey, request: pytest.FixtureRequest) -> None:
+def test_the_record_stays_truthful_after_every_kill(
+    fire: Fire, journey: Journey, request: pytest.FixtureRequest
+) -> None:
     name = request.node.callspec.id
     before = len(fire.outcomes)
     {"build": build, "rebuild": rebuild, "finished": finished, "cancel": cancel}[journey.kind](fire, journey, name)
-    untrue = [str(outcome) for outcome in fire.outcomes[before:] if outcome.untruths]
-    assert not untrue, "\n".join(untrue)
+    failures = [str(outcome) for outcome in fire.outcomes[before:] if outcome.untruths]
+    assert not failures, "\n".join(failures)
 
 
-def chain(fire: Fire, kills: Sequence[Kill], name: str, *first: str) -> None:
-    """Each run meets the next kill, each is resumed by the next, and the last one ends well."""
+def kill_and_resume(fire: Fire, kills: Sequence[Kill], name: str, *first: str) -> None:
+    """Kill and resume a run once for each kill. The last run must succeed."""
     command, waiting = first, list[Outcome]()
     if (
         len(kills) > 1 and kills[0].way == LIMIT and first[0] != "run"
-    ):  # only `run` takes a time limit, also to resume the others
+    ):  # only `run` accepts a time limit, and it can also resume the other commands
         kills = [kills[1], kills[0], *kills[2:]]
     for kill in kills:
-        if waiting and (gone(fire) if first[0] == "cancel" else first[0] == "rebuild" and waiting[-1].exit_code == 0):
-            # The last kill stopped nothing, or came when all was done: the next one needs something to take away.
-            ready(fire)
+        if waiting and (
+            is_removed(fire) if first[0] == "cancel" else first[0] == "rebuild" and waiting[-1].exit_code == 0
+        ):
+            # The teardown completed despite the last kill, so rebuild the cluster for the next one.
+            ensure_cluster(fire)
             fire.identity.forget(machines=False)
             command = first
         waiting.append(fire.shoot(kill, name, True, *command))
         if kill.notebook < "90":
             fire.identity.note()
         command = fire.again(*command)
-    if first[0] == "cancel" and gone(fire):
+    if first[0] == "cancel" and is_removed(fire):
         fire.start("", *command)[0].wait().expect(0, "Nothing to cancel.")
     else:
         fire.run(*command)
@@ -81,12 +86,12 @@ def chain(fire: Fire, kills: Sequence[Kill], name: str, *first: str) -> None:
         outcome.resumed = "resumed"
 
 
-def gone(fire: Fire) -> bool:
+def is_removed(fire: Fire) -> bool:
     return not fire.lab.folder.exists() and not fire.lab.leftovers()
 
 
-def ready(fire: Fire) -> None:
-    """A finished cluster, as it was left or as it has to be built."""
+def ensure_cluster(fire: Fire) -> None:
+    """Build the cluster, unless a complete one exists."""
     if fire.identity.marker and fire.lab.folder.exists():
         return
     fire.identity.forget(machines=not fire.lab.folder.exists())
@@ -95,24 +100,24 @@ def ready(fire: Fire) -> None:
 
 
 def build(fire: Fire, journey: Journey, name: str) -> None:
-    away = Journey("cancel", tuple(kill for kill in journey.kills if kill.notebook == "91"))
-    if away.kills or fire.lab.folder.exists():
-        cancel(fire, away, name)
-    chain(fire, journey.kills[len(away.kills) :], name, "run")
+    teardown = Journey("cancel", tuple(kill for kill in journey.kills if kill.notebook == "91"))
+    if teardown.kills or fire.lab.folder.exists():
+        cancel(fire, teardown, name)
+    kill_and_resume(fire, journey.kills[len(teardown.kills) :], name, "run")
     fire.same_cluster()
     fire.sweep()
 
 
 def rebuild(fire: Fire, journey: Journey, name: str) -> None:
-    ready(fire)
+    ensure_cluster(fire)
     fire.identity.forget(machines=False)
-    chain(fire, journey.kills, name, "rebuild", "--yes")
+    kill_and_resume(fire, journey.kills, name, "rebuild", "--yes")
     fire.same_cluster()
     fire.sweep()
 
 
 def finished(fire: Fire, journey: Journey, name: str) -> None:
-    ready(fire)
+    ensure_cluster(fire)
     for kill in journey.kills:
         command = ("run", "--only", kill.notebook)
         outcome = fire.shoot(kill, name, False, *command)
@@ -127,9 +132,9 @@ def finished(fire: Fire, journey: Journey, name: str) -> None:
 
 
 def cancel(fire: Fire, journey: Journey, name: str) -> None:
-    ready(fire)
+    ensure_cluster(fire)
     kept = fire.lab.folder
-    chain(fire, journey.kills, name, "cancel", "--yes")
+    kill_and_resume(fire, journey.kills, name, "cancel", "--yes")
     assert fire.lab.leftovers() == []
     assert not kept.exists()
     fire.identity.forget(machines=True)

@@ -1,4 +1,4 @@
-"""Three members that begin together with a new database, and what may come between."""
+"""Bootstrapping a new database on three members at once, and failures during the bootstrap."""
 
 from __future__ import annotations
 
@@ -29,15 +29,15 @@ def built(make_lab: Callable[..., Lab]) -> Lab:
 def lab(built: Lab) -> Lab:
     """A swarm without a database."""
     built.machine("g1").sh("docker service rm $(docker service ls -q --filter name=galera_) 2>/dev/null || true")
-    gone = "timeout 200 sh -c 'while docker ps -aq --filter name=galera_g | xargs -r docker rm -f >/dev/null 2>&1; ! docker volume rm -f galera-data >/dev/null 2>&1; do sleep 0.2; done'"
+    remove_volume = "timeout 200 sh -c 'while docker ps -aq --filter name=galera_g | xargs -r docker rm -f >/dev/null 2>&1; ! docker volume rm -f galera-data >/dev/null 2>&1; do sleep 0.2; done'"
     for node in NODES:
-        built.machine(node).sh(gone)
+        built.machine(node).sh(remove_volume)
     (built.folder / "positions.json").unlink(missing_ok=True)
     return built
 
 
-def founded(lab: Lab) -> Running:
-    """A run, at the moment when the first member has made the database and the others are to have it."""
+def run_until_bootstrapped(lab: Lab) -> Running:
+    """Start a run, and return it when the first member has created the database."""
     run = lab.start("run", "--from", "07")
     run.until(lambda: lab.machine("g1").try_sh(f"ls {VOLUME}/bootstrapped")[0] == 0)
     return run
@@ -47,53 +47,52 @@ def log(lab: Lab, node: str) -> str:
     return lab.machine(node).sh(f"docker logs {CONTAINER} 2>&1")
 
 
-def is_one_cluster(lab: Lab, **params: Any) -> None:
+def assert_one_cluster(lab: Lab, **params: Any) -> None:
     lab.book("verify", **params).expect(0)
     states = {lab.machine(node).sh(f"sed -n 's/^uuid: *//p' {VOLUME}/data/grastate.dat") for node in NODES}
     assert len(states) == 1, states
     assert not [node for node in NODES if lab.machine(node).try_sh(f"ls {VOLUME}/together")[0] == 0]
 
 
-def in_its_domain(lab: Lab) -> None:
-    """A new transaction is counted in the cluster's own domain, which archives and standbys go by."""
+def assert_gtid_domain(lab: Lab) -> None:
+    """Assert that a new transaction gets the cluster's GTID domain, on which archives and standbys depend."""
     write = "CREATE OR REPLACE TABLE app.counted (id INT PRIMARY KEY)"
     lab.machine("g1").sh(f"docker exec {CONTAINER} mariadb -e '{write}'")
     last = "SELECT WSREP_LAST_SEEN_GTID(), @@wsrep_gtid_domain_id"
 
-    def seen() -> set[str]:
+    def last_gtids() -> set[str]:
         return {lab.machine(node).sh(f"docker exec {CONTAINER} mariadb -Ne '{last}'").strip() for node in NODES}
 
-    until(lambda: len(seen()) == 1, why=lambda: str(seen()))
-    gtid, domain = seen().pop().split()
+    until(lambda: len(last_gtids()) == 1, why=lambda: str(last_gtids()))
+    gtid, domain = last_gtids().pop().split()
     assert gtid.startswith(f"{domain}-{domain}-"), gtid
 
 
 @pytest.mark.parametrize("version", ["10.11", "11.8"])
-def test_no_state_is_transferred(lab: Lab, version: str) -> None:
-    """Neither at the founding nor after a power cut of all."""
+def test_neither_a_bootstrap_nor_a_full_restart_needs_a_state_transfer(lab: Lab, version: str) -> None:
     params = {"mariadb_version": version, "mariadb_binlog_days": 1}
     lab.book("run", "--from", "07", **params).expect(0)
     for node in NODES[1:]:
-        said = log(lab, node)
-        assert "copied the data of galera-g1" in said and "state transfer needed: yes" not in said, said
+        output = log(lab, node)
+        assert "copied the data of galera-g1" in output and "state transfer needed: yes" not in output, output
     assert all(f"Starting MariaDB {version}" in log(lab, node) for node in NODES)
-    is_one_cluster(lab, **params)
-    in_its_domain(lab)
+    assert_one_cluster(lab, **params)
+    assert_gtid_domain(lab)
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda node: lab.machine(node).sh(f"docker kill {CONTAINER}"), NODES))
-    said: list[str] = []
+    output: list[str] = []
 
     def verified() -> bool:
         done = lab.book("verify", **params)
-        said[:] = [str(done)]
+        output[:] = [str(done)]
         return done.code == 0
 
-    until(verified, why=lambda: said[0])
+    until(verified, why=lambda: output[0])
     assert all("state transfer needed: yes" not in log(lab, node) for node in NODES)
-    in_its_domain(lab)
+    assert_gtid_domain(lab)
 
 
-#: Rests after the log, so that the rest of a database that goes on meanwhile would be newer than it.
+#: Pauses after copying the redo log. If the database changed meanwhile, the other files would be newer than the log.
 SLOW_CP = """#!/bin/bash
 [[ $* == *--sparse* ]] || exec quick-cp "$@"
 for each in "${@:3:$#-3}"; do
@@ -103,8 +102,11 @@ done
 """
 
 
-def test_a_slow_copy_is_of_one_moment(lab: Lab) -> None:
-    """With binary logs the first member asks InnoDB for its position, which writes to the data: not while that is being copied."""
+def test_a_slow_copy_of_the_new_database_is_consistent(lab: Lab) -> None:
+    """With binary logs, the first member queries InnoDB for its position.
+
+    That writes data, so it must not overlap the copy.
+    """
     new = f"printf %s {shlex.quote(SLOW_CP)} > /bin/cp.new && chmod +x /bin/cp.new"
     slow = f"mount -o remount,rw / && cp /bin/cp /bin/quick-cp && {new} && mv /bin/cp.new /bin/cp"
     inside = f"nsenter -m -t $(docker inspect -f '{{{{.State.Pid}}}}' {CONTAINER}) sh -c {shlex.quote(slow)}"
@@ -112,20 +114,20 @@ def test_a_slow_copy_is_of_one_moment(lab: Lab) -> None:
     run.until(lambda: lab.machine("g1").try_sh(inside)[0] == 0)
     run.wait().expect(0)
     assert all("copied the data of galera-g1" in log(lab, node) for node in NODES[1:])
-    is_one_cluster(lab, mariadb_binlog_days=1)
+    assert_one_cluster(lab, mariadb_binlog_days=1)
 
 
-@pytest.mark.parametrize("whom", [["g1"], ["g2"], NODES], ids=["the-first", "another", "all"])
-def test_killed_as_they_begin(lab: Lab, whom: list[str]) -> None:
-    run = founded(lab)
-    for node in whom:
+@pytest.mark.parametrize("victims", [["g1"], ["g2"], NODES], ids=["the-first", "another", "all"])
+def test_the_bootstrap_completes_when_members_are_killed(lab: Lab, victims: list[str]) -> None:
+    run = run_until_bootstrapped(lab)
+    for node in victims:
         lab.machine(node).try_sh(f"docker kill {CONTAINER}")
     run.wait().expect(0)
-    is_one_cluster(lab)
+    assert_one_cluster(lab)
 
 
-def test_one_that_is_late_joins(lab: Lab) -> None:
-    """The first waits for it for half a minute, and goes on."""
+def test_a_late_member_joins_after_the_others_have_started(lab: Lab) -> None:
+    """The first member waits 30 s for it, and then continues."""
     run = lab.start("run", "--from", "07")
     late = lab.machine("g3")
     run.until(lambda: late.sh(f"echo {CONTAINER}"))
@@ -133,10 +135,10 @@ def test_one_that_is_late_joins(lab: Lab) -> None:
     run.until(lambda: "continuing galera: the database is new, and no report from galera-g3" in log(lab, "g1"))
     late.sh(f"docker unpause {CONTAINER}")
     run.wait().expect(0)
-    is_one_cluster(lab)
+    assert_one_cluster(lab)
 
 
-def test_a_run_that_was_killed_goes_on(lab: Lab) -> None:
-    founded(lab).process.kill()
+def test_a_killed_run_completes_the_bootstrap_when_it_is_run_again(lab: Lab) -> None:
+    run_until_bootstrapped(lab).process.kill()
     until(lambda: lab.book("run", "--from", "07").code == 0)
-    is_one_cluster(lab)
+    assert_one_cluster(lab)

@@ -1,4 +1,4 @@
-"""Each task of the hard way fails untouched, explains a typical mistake, and passes with the notebook's solution."""
+"""Each task of the hard-way exercise fails at first, explains a typical mistake, and passes with its solution."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from .conftest import Lab, until
 from .kernel import Session, opened
-from .test_by_hand import NODES, typed
+from .test_by_hand import NODES, run_script
 
 pytestmark = pytest.mark.long
 
@@ -32,7 +32,7 @@ def answer(lab: Lab, notebook: Session, task: str, right: str = "", wrong: str =
     """Type the notebook's solution, with a mistake if one is given."""
     (solution,) = notebook.boxes(f"{task}-solution")
     assert right in solution
-    typed(lab, solution.replace(right, wrong, 1)).expect(0)
+    run_script(lab, solution.replace(right, wrong, 1)).expect(0)
 
 
 def eventually(notebook: Session, task: str, advice: str = "") -> None:
@@ -50,7 +50,7 @@ def test_preparing_again_changes_nothing(notebook: Session) -> None:
     assert [step["changes"] for step in notebook.run("prepare").passed().steps] == [[], [], []]
 
 
-def test_swarm(lab: Lab, notebook: Session) -> None:
+def test_the_swarm_task(lab: Lab, notebook: Session) -> None:
     notebook.run("swarm").failed("On sw1, create a swarm")
     answer(lab, notebook, "swarm", "-q manager", "-q worker")
     notebook.run("swarm").failed("docker node promote sw2")
@@ -60,7 +60,7 @@ def test_swarm(lab: Lab, notebook: Session) -> None:
     eventually(notebook, "swarm")
 
 
-def test_consul(lab: Lab, notebook: Session) -> None:
+def test_the_consul_task(lab: Lab, notebook: Session) -> None:
     notebook.run("consul").failed("On sw1, start a container named consul")
     answer(lab, notebook, "consul", " -retry-join $FIRST", "")
     notebook.run("consul").failed("-retry-join")
@@ -70,7 +70,7 @@ def test_consul(lab: Lab, notebook: Session) -> None:
     eventually(notebook, "consul")
 
 
-def test_overlay(lab: Lab, notebook: Session) -> None:
+def test_the_overlay_task(lab: Lab, notebook: Session) -> None:
     notebook.run("overlay").failed("create a network named backend")
     manager = lab.machine("sw1")
     manager.sh("docker network create --driver overlay backend")
@@ -81,7 +81,7 @@ def test_overlay(lab: Lab, notebook: Session) -> None:
     eventually(notebook, "overlay")
 
 
-def test_bootstrap(lab: Lab, notebook: Session) -> None:
+def test_the_bootstrap_task(lab: Lab, notebook: Session) -> None:
     notebook.run("bootstrap").failed("start a container named db1")
     answer(lab, notebook, "bootstrap", " --wsrep-new-cluster", "")
     notebook.run("bootstrap").failed("Without --wsrep-new-cluster")
@@ -90,7 +90,7 @@ def test_bootstrap(lab: Lab, notebook: Session) -> None:
     eventually(notebook, "bootstrap")
 
 
-def test_join(lab: Lab, notebook: Session) -> None:
+def test_the_join_task(lab: Lab, notebook: Session) -> None:
     notebook.run("join").failed("start a container named db2")
     answer(lab, notebook, "join", "localhost/galera", "localhost/galera --wsrep-new-cluster")
     eventually(notebook, "join", "db2 has bootstrapped a second cluster")

@@ -1,4 +1,4 @@
-"""The main job, by the very commands that README gives: `make run` from nothing to a verified cluster, again, and `make destroy`."""
+"""The commands in the README: `make run` from scratch, a second `make run`, and `make destroy`."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from swarmbook.record.reader import read_record
 from .conftest import ROOT, Done, Lab
 
 NODES = ["sw1", "sw2", "sw3"]
-#: Runs, and who signed them: CI has `make docs` show them.
-SHOWN = ROOT / "test-results" / "shown"
+#: Runs and their signers' keys, which `make docs` publishes in CI.
+SITE_RUNS = ROOT / "test-results" / "shown"
 
 
 @pytest.fixture(scope="module")
@@ -29,26 +29,26 @@ def built(lab: Lab) -> Done:
     return lab.need(lambda: lab.make("run"))
 
 
-def test_make_run(lab: Lab) -> None:
+def test_make_run_builds_a_cluster(lab: Lab) -> None:
     built(lab).expect(0, "How to connect:", 'eval "$(swarmbook env sw1)"')
     summary = lab.summary()
     assert (summary["status"], summary["exit_code"]) == ("completed", 0)
     assert [chapter["number"] for chapter in summary["chapters"]] == ["01", "02", "03", "04", "05", "06", "07", "08"]
     steps = [step for chapter in summary["chapters"] for step in chapter["steps"]]
     assert summary["changes"] > 0 and all((step["status"], step["failed"]) == ("completed", 0) for step in steps), steps
-    shutil.rmtree(SHOWN, ignore_errors=True)
+    shutil.rmtree(SITE_RUNS, ignore_errors=True)
     signers = f"clusters/.records/{lab.name}/allowed_signers"
-    (SHOWN / signers).parent.mkdir(parents=True)
-    shutil.copy(lab.home / signers, SHOWN / signers)
-    show(lab)
+    (SITE_RUNS / signers).parent.mkdir(parents=True)
+    shutil.copy(lab.home / signers, SITE_RUNS / signers)
+    save_for_site(lab)
 
 
-def show(lab: Lab) -> None:
+def save_for_site(lab: Lab) -> None:
     """Keep the last run for the site."""
-    shutil.copytree(lab.runs[-1], SHOWN / "runs" / lab.name / lab.runs[-1].name)
+    shutil.copytree(lab.runs[-1], SITE_RUNS / "runs" / lab.name / lab.runs[-1].name)
 
 
-def test_it_can_be_reached(lab: Lab) -> None:
+def test_the_cluster_is_healthy_and_reachable(lab: Lab) -> None:
     built(lab)
     lab.book("verify", "--quiet").expect(0, f"{lab.name}: ", " 0 failed; ")
     rows = lab.book("status", "--json").expect(0).json
@@ -63,12 +63,12 @@ def test_make_run_again_changes_nothing(lab: Lab) -> None:
     assert len(lab.runs) == runs + 1 and lab.summary()["changes"] == 0
 
 
-def test_an_application_is_given_an_address_and_works(lab: Lab) -> None:
-    """With 00, what a reader of the site sees beyond the walkthrough."""
+def test_the_endpoint_and_application_notebooks_run(lab: Lab) -> None:
+    """The site shows these runs, and that of notebook 00, in addition to the first run."""
     built(lab)
     for number in ("00", "20", "09"):
         lab.book("run", "--only", number).expect(0)
-        show(lab)
+        save_for_site(lab)
 
 
 def test_the_examples_of_the_api_page_run(lab: Lab) -> None:
@@ -109,15 +109,15 @@ with swarmbook.open_book({lab.file()!r}) as book:
     lab.call([sys.executable, "-c", code]).expect(0, "2 fenced")
 
 
-def test_a_profile_gets_the_calls_to_every_node(lab: Lab) -> None:
+def test_profiling_records_the_calls_to_every_node(lab: Lab) -> None:
     built(lab)
-    noted = lab.home / "calls"
-    lab.book("run", "--only", "03", env={FILE: str(noted)}).expect(0)
-    called = {(call.host, call.kind) for call in read_calls(noted.read_text())}
+    calls_file = lab.home / "calls"
+    lab.book("run", "--only", "03", env={FILE: str(calls_file)}).expect(0)
+    called = {(call.host, call.kind) for call in read_calls(calls_file.read_text())}
     assert called >= {(node, kind) for node in NODES for kind in (Kind.LOGIN, Kind.SSH, Kind.DOCKER)}
 
 
-def test_what_is_in_the_images_is_listed_by_size(lab: Lab) -> None:
+def test_image_contents_are_listed_by_size(lab: Lab) -> None:
     built(lab)
     rows = lab.book("images", "--sizes", "--json").expect(0).json
     largest = {row["image"]: row["package or file"] for row in reversed(rows)}

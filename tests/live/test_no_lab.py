@@ -1,4 +1,4 @@
-"""What is refused before there is a machine. Needs no lab, and leaves none."""
+"""Errors that are reported before any machine exists. These tests create no lab."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def untouched(lab: Any) -> bool:
     return not lab.leftovers() and not (lab.home / "clusters").exists() and not (lab.home / "runs").exists()
 
 
-def test_all_mistakes_are_told_at_once(lab: Any) -> None:
+def test_all_parameter_mistakes_are_reported_at_once(lab: Any) -> None:
     path = lab.home / "params" / "mistakes.yaml"
     path.write_text(MISTAKES.format(name=lab.name))
     done = lab.swarmbook("run", "params/mistakes.yaml").expect(
@@ -52,8 +52,8 @@ def test_all_mistakes_are_told_at_once(lab: Any) -> None:
         assert any(part in line for line in done.said.splitlines()), f"{part}:{done}"
         assert number in reported, f"line {number} is not reported:{done}"
     assert done.said.count("fix:") == len(reported)
-    assert "hunter2" not in done.said, "the secret that stood where a reference should"
-    # What the message says, typed: the parameters are listed, and with its lines corrected nothing is wrong any more.
+    assert "hunter2" not in done.said, "the output shows a secret that was given instead of a reference"
+    # Follow the message's advice: list the parameters, and correct the lines.
     listed = lab.swarmbook("params").expect(0).said
     assert all(name in listed for name in ("mariadb_port", "lab_disk_gb", "overlay_subnet", "mariadb_password"))
     path.write_text(
@@ -73,12 +73,12 @@ def test_all_mistakes_are_told_at_once(lab: Any) -> None:
     ],
     ids=lambda value: next(iter(value)) if isinstance(value, dict) else "",
 )
-def test_what_only_shows_in_the_whole(lab: Any, changes: dict[str, Any], parts: list[str]) -> None:
+def test_parameters_that_contradict_each_other_are_refused(lab: Any, changes: dict[str, Any], parts: list[str]) -> None:
     lab.swarmbook("run", lab.file(**changes)).expect(2, "line ", "fix:", "next:", *parts)
     assert untouched(lab)
 
 
-def test_a_parameter_file_that_is_not_there(lab: Any) -> None:
+def test_a_missing_parameter_file_is_reported(lab: Any) -> None:
     lab.swarmbook("run", "params/nowhere.yaml").refused(
         2, "params/nowhere.yaml", "swarmbook explain parameters-not-read"
     )
@@ -90,7 +90,7 @@ def test_a_parameter_file_that_is_not_there(lab: Any) -> None:
     shutil.rmtree(lab.home / "mybook")
 
 
-def test_a_folder_without_the_book(lab: Any, tmp_path: Path) -> None:
+def test_a_folder_without_notebooks_is_reported(lab: Any, tmp_path: Path) -> None:
     lab.call([*_swarmbook(), "run", str(lab.home / lab.file())], env={"SWARMBOOK_HOME": str(tmp_path)}).refused(
         2, str(tmp_path), "SWARMBOOK_HOME", "swarmbook explain book-not-here"
     )
@@ -101,24 +101,26 @@ def test_a_folder_without_the_book(lab: Any, tmp_path: Path) -> None:
     shutil.rmtree(lab.home / "mine")
 
 
-def test_a_secret_reference_that_leads_nowhere(lab: Any) -> None:
+def test_an_unresolved_secret_reference_is_reported(lab: Any) -> None:
     lab.swarmbook("run", lab.file(mariadb_password="env:NO_SUCH_VARIABLE")).expect(2, "NO_SUCH_VARIABLE", "next:")
     assert untouched(lab)
 
 
 @pytest.mark.parametrize("value", ["galera", "Galera-2026!", "bootstrap_galera", "7 chars", "two\nlines of it"])
-def test_a_secret_that_may_not_be_one(lab: Any, value: str) -> None:
+def test_an_unsuitable_secret_is_refused(lab: Any, value: str) -> None:
     done = lab.swarmbook("run", lab.file(mariadb_password="env:MY_PW"), env={"MY_PW": value})
     done.refused(
         2, "mariadb_password", "environment variable MY_PW", "nothing was changed", "swarmbook explain secret-unfit"
     )
-    assert value not in done.said or value == "galera", "it is in the address of a page, too"
+    assert value not in done.said or value == "galera", (
+        "the output shows the secret (galera is exempt, because it occurs in a URL)"
+    )
     lab.swarmbook("plan", lab.file(mariadb_password="env:MY_PW"), env={"MY_PW": secrets.token_urlsafe(18)}).expect(0)
     lab.swarmbook("plan", lab.file(mariadb_password="generate")).expect(0)
     assert untouched(lab)
 
 
-def test_init_scripts_that_are_not_there(lab: Any) -> None:
+def test_a_missing_init_script_folder_is_reported(lab: Any) -> None:
     lab.swarmbook("run", lab.file(mariadb_init_scripts="no/such/folder")).refused(
         2, "no/such/folder", "mariadb_init_scripts", "swarmbook explain init-scripts-not-there"
     )
@@ -130,7 +132,7 @@ def test_init_scripts_that_are_not_there(lab: Any) -> None:
     assert untouched(lab)
 
 
-def test_init_scripts_that_would_not_be_loaded(lab: Any) -> None:
+def test_init_scripts_that_cannot_be_loaded_are_refused(lab: Any) -> None:
     (lab.home / "init").mkdir()
     (lab.home / "init" / "seed.zip").write_bytes(b"PK")
     (lab.home / "init" / "a.sql").write_text("source b.dump;\n")
@@ -144,7 +146,7 @@ def test_init_scripts_that_would_not_be_loaded(lab: Any) -> None:
     assert untouched(lab)
 
 
-def test_a_plan_that_nothing_vouches_for(lab: Any) -> None:
+def test_an_unsigned_plan_is_refused(lab: Any) -> None:
     lab.swarmbook("plan", lab.file(), "--out", "sent.json").expect(0, "no signing key yet")
     lab.swarmbook("run", "--plan", "sent.json").refused(
         2, "the plan is not trusted", "unsigned", "--approve sha256:", "swarmbook explain record-not-believed"
@@ -153,7 +155,7 @@ def test_a_plan_that_nothing_vouches_for(lab: Any) -> None:
 
 
 @pytest.mark.parametrize("verb", ["verify", "status", "rebuild"])
-def test_no_cluster_yet(lab: Any, verb: str) -> None:
+def test_commands_without_a_cluster_suggest_run(lab: Any, verb: str) -> None:
     done = lab.swarmbook(verb, lab.file())
     done.refused(
         2,
@@ -163,15 +165,15 @@ def test_no_cluster_yet(lab: Any, verb: str) -> None:
     assert not lab.leftovers()
 
 
-def test_out_of_order_without_machines(lab: Any) -> None:
+def test_a_notebook_that_needs_machines_suggests_notebook_01(lab: Any) -> None:
     lab.swarmbook("run", lab.file(), "--only", "03").refused(
         2, "run notebook 01 first", "sw1, sw2, sw3", "swarmbook run PARAMS --only 01", "swarmbook explain out-of-order"
     )
     assert not lab.leftovers()
-    assert not lab.folder.exists(), "keys of a cluster that is not there"
+    assert not lab.folder.exists(), "keys were created for a cluster that does not exist"
 
 
-def test_what_costs_is_not_ordered_unasked(lab: Any) -> None:
+def test_paid_machines_are_not_ordered_without_approval(lab: Any) -> None:
     file, runs = lab.file(lab_hourly_cost=0.1), len(lab.runs)
     lab.swarmbook("plan", file).expect(0, "machine created, 0.100 an hour", "requires ORDER", "3 machines", "0.300")
     lab.swarmbook("run", file).expect(
@@ -181,22 +183,22 @@ def test_what_costs_is_not_ordered_unasked(lab: Any) -> None:
     assert not lab.leftovers() and not lab.folder.exists() and len(lab.runs) == runs
 
 
-def test_nothing_to_take_away(lab: Any) -> None:
+def test_destroy_and_cancel_succeed_without_a_cluster(lab: Any) -> None:
     lab.swarmbook("destroy", lab.file(), "--yes").expect(0, "Nothing to destroy.")
     lab.swarmbook("cancel", lab.file(), "--yes").expect(0, "Nothing to cancel.")
 
 
-def test_no_engine(lab: Any) -> None:
-    nowhere = f"unix://{lab.home}/no.sock"
-    lab.swarmbook("run", lab.file(), env={"DOCKER_HOST": nowhere}).refused(
-        3, "EngineUnavailable", "DOCKER_HOST", nowhere, "swarmbook explain engine-not-there"
+def test_an_unreachable_engine_is_reported(lab: Any) -> None:
+    missing_socket = f"unix://{lab.home}/no.sock"
+    lab.swarmbook("run", lab.file(), env={"DOCKER_HOST": missing_socket}).refused(
+        3, "EngineUnavailable", "DOCKER_HOST", missing_socket, "swarmbook explain engine-not-there"
     )
-    # Only the key had been made; what is taken away without an engine is just that.
-    lab.swarmbook("cancel", lab.file(), "--yes", env={"DOCKER_HOST": nowhere}).expect(0)
+    # Only the key was created, and it can be removed without an engine.
+    lab.swarmbook("cancel", lab.file(), "--yes", env={"DOCKER_HOST": missing_socket}).expect(0)
     assert not lab.folder.exists()
-    nowhere_else = "unset DOCKER_HOST; exec swarmbook plan"  # as the message says it
-    path = {"DOCKER_HOST": nowhere, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
-    lab.call(["sh", "-c", f"{nowhere_else} {lab.file()}"], env=path).expect(0, "machine created")
+    suggested_command = "unset DOCKER_HOST; exec swarmbook plan"  # the command that the message suggests
+    path = {"DOCKER_HOST": missing_socket, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+    lab.call(["sh", "-c", f"{suggested_command} {lab.file()}"], env=path).expect(0, "machine created")
 
 
 def _swarmbook() -> list[str]:

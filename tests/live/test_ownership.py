@@ -10,7 +10,7 @@ OWNERS_SWARM = """docker swarm init --advertise-addr eth0 > /dev/null
 echo secret | docker secret create theirs -
 docker service create -d --no-resolve-image --replicas 0 --name consul_web --label com.docker.stack.namespace=consul localhost:1/web
 docker volume create --label com.docker.stack.namespace=consul consul_data"""
-OWNERS_THINGS = """docker info -f '{{.Swarm.LocalNodeState}} {{.Swarm.Cluster.ID}}'
+LIST_OWNERS_OBJECTS = """docker info -f '{{.Swarm.LocalNodeState}} {{.Swarm.Cluster.ID}}'
 docker service ls -q; docker secret ls -q; docker volume ls -q"""
 
 
@@ -36,11 +36,11 @@ def lab(make_lab):
 def test_the_owners_swarm_survives_a_destroy_after_the_preflight_refused(lab):
     host = lab.host("h1")
     host.sh(OWNERS_SWARM)
-    before = host.sh(OWNERS_THINGS)
+    before = host.sh(LIST_OWNERS_OBJECTS)
     assert before.startswith("active ") and before.endswith("consul_data")
     lab.book("run").refused(1, "swarmbook explain port-held")
     lab.book("destroy", "--yes").expect(0)
-    assert (host.sh(OWNERS_THINGS), host.sh("cat /etc/docker/daemon.json")) == (before, SETTINGS)
+    assert (host.sh(LIST_OWNERS_OBJECTS), host.sh("cat /etc/docker/daemon.json")) == (before, SETTINGS)
     host.sh("docker swarm leave --force")
 
 
@@ -52,8 +52,8 @@ def test_a_host_of_another_cluster_is_refused_and_left_alone(lab):
     assert lab.host("h1").sh("docker info -f '{{.Swarm.LocalNodeState}}'") == "active"
 
 
-def test_a_cluster_without_records_gets_them(lab):
-    """Version 0.1.0 wrote none."""
+def test_a_run_adds_missing_ownership_records(lab):
+    """Version 0.1.0 wrote no ownership records."""
     host = lab.host("h1")
     swarm = host.sh("rm /etc/swarmbook/cluster /etc/swarmbook/swarm; docker info -f '{{.Swarm.Cluster.ID}}'")
     lab.book("run", "--only", "03").expect(0)
@@ -63,11 +63,11 @@ def test_a_cluster_without_records_gets_them(lab):
 def test_a_swarm_that_the_owner_formed_in_place_of_ours_survives(lab):
     host = lab.host("h1")
     host.sh(f"docker swarm leave --force\n{OWNERS_SWARM}")
-    before = host.sh(OWNERS_THINGS)
+    before = host.sh(LIST_OWNERS_OBJECTS)
     lab.book("run", "--only", "03").refused(3, "swarmbook explain engine-in-a-swarm")
     lab.book("destroy", "--yes").expect(0)
     assert host.sh("ls -d /etc/swarmbook /etc/docker/swarmbook 2>/dev/null; cat /etc/docker/daemon.json") == SETTINGS
-    assert host.sh(OWNERS_THINGS) == before
+    assert host.sh(LIST_OWNERS_OBJECTS) == before
 
 
 def test_the_owners_settings_survive_a_destroy_that_was_interrupted(lab):

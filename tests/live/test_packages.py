@@ -1,4 +1,4 @@
-"""Packages on hosts of one's own: what was there stays, what the book has added goes, but for what someone else needs by now."""
+"""``destroy`` removes the packages that swarmbook added to a user's hosts, unless something else needs them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import yaml
 
 from .conftest import NO_PROFILE, Lab, free_ports
 
-#: Three labs of hosts, each built and taken away again.
+#: Each of the three tests builds and destroys the cluster.
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
@@ -19,7 +19,7 @@ _PURGE = "DEBIAN_FRONTEND=noninteractive apt-get -qq -y purge"
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    """Two hosts: h1 has nothing of what the book installs, h2 all but the engine, whose settings its owner has kept."""
+    """Two hosts. h1 has none of the required packages. h2 has all except Docker, whose configuration files remain."""
     shipped = yaml.safe_load((ROOT / "params" / "generic.yaml").read_text())
     lab = make_lab(["h1", "h2"])
     hosts = [f"{name}=deploy@127.0.0.1:{port}" for name, port in zip(("h1", "h2"), free_ports(2))]
@@ -37,20 +37,22 @@ def packages(lab: Lab, name: str) -> str:
     return lab.host(name).sh("dpkg-query -W -f '${binary:Package} ${Version} ${db:Status-Abbrev}\n'")
 
 
-def test_hosts_have_the_packages_that_they_had(lab: Lab) -> None:
+def test_destroy_restores_the_original_package_list(lab: Lab) -> None:
     before = {name: packages(lab, name) for name in ("h1", "h2")}
     assert "docker.io" not in before["h1"] and "nftables" not in before["h1"] and "nftables" in before["h2"]
     lab.book("run", "--to", "03").expect(0)
     assert all("docker.io" in packages(lab, name) for name in before)
     lab.book("plan", "--for", "destroy", undo_storage=True).expect(0, "packages btrfs-progs", "containerd", "nftables")
     lab.book("destroy", "--yes", undo_storage=True).expect(0)
-    assert {name: packages(lab, name) for name in before} == before, "byte for byte"
+    assert {name: packages(lab, name) for name in before} == before, "the package lists must be identical"
     for name in before:
         assert lab.host(name).sh("ls -d /etc/swarmbook* 2>/dev/null || true") == ""
-        assert lab.host(name).sh("ls -A /var/lib/docker") == "", "docker.io leaves a script of its own there"
+        assert lab.host(name).sh("ls -A /var/lib/docker") == "", (
+            "docker.io leaves a script there, which must be removed too"
+        )
 
 
-def test_what_someone_needs_by_now_stays_and_is_named(lab: Lab) -> None:
+def test_a_package_that_is_still_needed_is_kept_and_reported(lab: Lab) -> None:
     lab.book("run", "--from", "02", "--to", "03").expect(0)
     h1 = lab.host("h1")
     h1.sh(
@@ -67,17 +69,17 @@ def test_what_someone_needs_by_now_stays_and_is_named(lab: Lab) -> None:
     left = packages(lab, "h1")
     assert "nftables" in left and "docker.io" not in left and "web 1 ii" in left
     assert "docker.io" in packages(lab, "h2") and "mine" in lab.host("h2").sh("ls /var/lib/docker/volumes")
-    # The note is gone: what stays is its owner's.
+    # The record has been deleted, so the remaining packages belong to the owner.
     lab.book("destroy", "--yes").expect(0)
     assert packages(lab, "h1") == left
 
 
-def test_they_stay_where_the_machines_are_built_on_again(lab: Lab) -> None:
+def test_undo_packages_never_keeps_the_packages_and_their_record(lab: Lab) -> None:
     lab.host("h2").sh("systemctl start docker && docker volume rm mine")
     lab.book("run", "--from", "02", "--to", "03").expect(0)
-    there = packages(lab, "h1")
+    installed = packages(lab, "h1")
     lab.book("destroy", "--yes", undo_packages="never").expect(0)
-    assert packages(lab, "h1") == there and "docker.io" in lab.host("h1").sh("cat /etc/swarmbook-packages/added")
+    assert packages(lab, "h1") == installed and "docker.io" in lab.host("h1").sh("cat /etc/swarmbook-packages/added")
     lab.book("destroy", "--yes", undo_storage=True).expect(0, "packages")
     assert "docker.io" not in packages(lab, "h1")
     lab.book("cancel", "--yes").expect(0)

@@ -1,4 +1,4 @@
-"""The DAG for Airflow, by an Airflow from PyPI, on a cluster that is there."""
+"""Run the example DAG with Airflow from PyPI, against an existing cluster."""
 
 from __future__ import annotations
 
@@ -47,6 +47,6 @@ def test_airflow_runs_the_dag(lab: Lab, tmp_path: Path) -> None:
         return done.stdout + done.stderr
 
     airflow("db", "migrate")
-    said = airflow("dags", "test", "swarmbook")
-    assert said.count("new_state=success") == 3, said[-4000:]
+    output = airflow("dags", "test", "swarmbook")
+    assert output.count("new_state=success") == 3, output[-4000:]
     assert (lab.home / "backups" / lab.name / "config").exists()

@@ -1,4 +1,4 @@
-"""A lab's machines come with the images. Where that fails the lab works all the same, only slower: no other test would notice."""
+"""Lab machines start with the images preloaded. A failure would only slow the lab, so no other test would notice."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from .conftest import Lab
 PACKED = "/var/lib/lab-images/"
 
 
-def test_from_the_second_lab_on_no_engine_loads_a_layer(make_lab: Callable[..., Lab]) -> None:
+def test_a_second_lab_uses_the_preloaded_image_layers(make_lab: Callable[..., Lab]) -> None:
     first, second = (make_lab(["p1"], swarm_managers=1, lab_disk_gb=3) for _ in range(2))
-    first.book("run", "--to", "01").expect(0)  # it may be the one that builds the images
+    first.book("run", "--to", "01").expect(0)  # this run may have to build the images
     second.book("run", "--to", "03").expect(0)
     machine = second.machine("p1")
     layers = machine.sh("readlink -f $(docker image inspect -f '{{.GraphDriver.Data.UpperDir}}' $(docker image ls -q))")
     ledger = (second.runs[-1] / "ledger.jsonl").read_text().splitlines()
-    why = [line for line in ledger if "lab-machine pack" in line]
-    assert [each.startswith(PACKED) for each in layers.split()] == [True, True], why or layers
+    pack_commands = [line for line in ledger if "lab-machine pack" in line]
+    assert [each.startswith(PACKED) for each in layers.split()] == [True, True], pack_commands or layers

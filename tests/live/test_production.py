@@ -1,4 +1,4 @@
-"""A cluster backs up, archives and pages with no swarmbook process running, and is rebuilt from its kit and repository."""
+"""Backups, archiving and paging run unattended, and a lost cluster is rebuilt from its kit and repository."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def test_a_colleague_operates_the_cluster_from_a_kit(lab, outside, tmp_path):
     lab.swarmbook("switch-writer", file, "p2", env=env).expect(0)
 
 
-def lose(lab, outside, victim):
+def kill_node(lab, outside, victim):
     """Kill a node, and expect a page. Return the other nodes."""
     outside.hooks.received.clear()
     outside.mail.received.clear()
@@ -112,7 +112,7 @@ def lose(lab, outside, victim):
 @pytest.mark.long
 def test_losing_the_node_that_sends_alerts_still_pages(lab, outside):
     lab.need()
-    lose(
+    kill_node(
         lab,
         outside,
         next(node for node in NODES if lab.machine(node).sh("docker ps -q --filter name=watch_prometheus")),
@@ -126,11 +126,11 @@ def test_a_lost_node_pages_and_a_lost_cluster_is_recovered(lab, outside, tmp_pat
     kit, key = str(tmp_path / "kit"), str(outside.folder / "colleague")
     lab.book("export-kit", "--to", f"{key}.pub", "--out", kit).expect(0)
     archiver = archived(lab).member
-    survivors = lose(lab, outside, archiver.partition("-")[2])
+    survivors = kill_node(lab, outside, archiver.partition("-")[2])
     with Writer(lab, survivors, WRITER) as journal:
         until(lambda: len(journal.acknowledged) >= 20)
     assert archived(lab).member != archiver
-    certain = set(journal.acknowledged)
+    archived_rows = set(journal.acknowledged)
     # Commits continue until the machines die. Those after the last archive run may be lost, but only from the end.
     later = []
     for number in range(10**6, 10**6 + 30):
@@ -153,7 +153,7 @@ def test_a_lost_node_pages_and_a_lost_cluster_is_recovered(lab, outside, tmp_pat
     )
     assert (new.secret("galera-password"), new.ca("database").read_bytes()) == (password, ca)
     rows = {row[0] for row in ask(new, "p1", "SELECT number FROM rows_written", at=WRITER)}
-    assert certain <= rows
+    assert archived_rows <= rows
     new.swarmbook("audit", str(new.runs[-1])).expect(0)
     ledger = (new.runs[-1] / "ledger.jsonl").read_text()
     (recorded,) = [json.loads(line)["seen"] for line in ledger.splitlines() if '"name":"last commit recovered"' in line]

@@ -1,4 +1,4 @@
-"""The lab's provider and the generic one keep what every provider has to keep, with real machines."""
+"""Run the provider contract against the lab and generic providers, with real machines."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ from .conftest import LABEL, free_ports
 
 
 def nodes_of(cluster: str) -> list[str]:
-    """As the contract wants them: other names for the second cluster."""
+    """Return a cluster's node names. The contract requires different names for the second cluster."""
     return [f"{'n' if cluster == 'one' else 'm'}{number}" for number in (1, 2, 3)]
 
 
-# Every other test makes and removes labs as well.
+# Marked long, because every other live test also creates and removes labs.
 @pytest.mark.long
 class TestLab(ProviderContract):
     @pytest.fixture
@@ -48,7 +48,7 @@ class TestLab(ProviderContract):
         api, image = docker_engine.api, f"swarmbook-test-{mark}:stranger"
 
         def stranger() -> Callable[[], bool]:
-            """A container whose name and label begin like those of a cluster's machines; it holds one empty file and runs nothing."""
+            """Create an unrelated container whose name and label start like those of the cluster's machines."""
             content = io.BytesIO()
             with tarfile.open(fileobj=content, mode="w") as archive:
                 archive.addfile(tarfile.TarInfo("empty"))
@@ -100,7 +100,7 @@ class TestGeneric(ProviderContract):
             return f"swarmbook-t-{mark}-one-hosts-{node}"
 
         def stranger() -> Callable[[], bool]:
-            """The second host: it is in the parameters of both, and in neither cluster."""
+            """Use the second host, which is in the parameters of both clusters but belongs to neither."""
             before = docker_engine.api.inspect_container(container("n2"))["State"]["StartedAt"]
 
             def unharmed() -> bool:

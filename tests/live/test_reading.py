@@ -1,4 +1,4 @@
-"""A reader of the book before there is a cluster: ``make book`` serves the whole folder, and what a notebook links to opens."""
+"""Reading the notebooks without a cluster: ``make book`` serves the project, and the notebooks' links open."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ import pytest
 
 from swarmbook.model.phases import PHASES
 
-from .browser import Notebook, browser_page, jupyter_server, lacking
+from .browser import Notebook, browser_page, jupyter_server, skip_reason
 from .conftest import ROOT, SOON_S, environment, until
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(lacking()), reason=lacking() or "-")]
+pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(skip_reason()), reason=skip_reason() or "-")]
 FIRST = PHASES["00"].file
 RUN = "runs/lab/2026-11-25T09-00-00Z"
 
 
 @pytest.fixture(scope="module")
 def home(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A book with a run in it."""
+    """A project that contains one run."""
     home = tmp_path_factory.mktemp("reading")
     for name in ("notebooks", "params"):
         shutil.copytree(ROOT / name, home / name, ignore=shutil.ignore_patterns(".ipynb_checkpoints"))
@@ -41,19 +41,19 @@ def page() -> Iterator[Any]:
         yield page
 
 
-def test_it_opens_at_the_first_notebook(home: Path, address: str, page: Any) -> None:
+def test_jupyterlab_opens_at_the_first_notebook(home: Path, address: str, page: Any) -> None:
     page.goto(address.format(""))
     page.locator(".jp-Notebook .jp-Cell").first.wait_for()
     assert page.url.partition("?")[0].endswith(f"/lab/tree/notebooks/{FIRST}")
 
 
 @pytest.mark.parametrize(
-    ("link", "said"), [("limits.md", "Limits and known problems"), ("troubleshooting.md", "Troubleshooting")]
+    ("link", "title"), [("limits.md", "Limits and known problems"), ("troubleshooting.md", "Troubleshooting")]
 )
-def test_a_notebooks_links_open_the_pages(home: Path, address: str, page: Any, link: str, said: str) -> None:
+def test_a_notebooks_links_open_the_pages(home: Path, address: str, page: Any, link: str, title: str) -> None:
     Notebook(page, address, home, FIRST)
     page.locator(f'.jp-RenderedMarkdown a[href*="{link}"]').first.click()
-    page.locator(".jp-MarkdownViewer h1", has_text=said).wait_for()
+    page.locator(".jp-MarkdownViewer h1", has_text=title).wait_for()
 
 
 def test_parameters_and_reports_open(address: str, page: Any) -> None:
@@ -63,8 +63,8 @@ def test_parameters_and_reports_open(address: str, page: Any) -> None:
     page.frame_locator(".jp-HTMLViewer iframe").locator("h1", has_text="Run of lab").wait_for()
 
 
-def test_its_terminal_knows_the_command_and_the_book(home: Path, address: str, page: Any) -> None:
-    """Also where the file browser is in notebooks/, as it is at first."""
+def test_the_terminal_starts_in_the_project_and_finds_swarmbook(home: Path, address: str, page: Any) -> None:
+    """This must hold although the file browser starts in notebooks/."""
     Notebook(page, address, home, FIRST)
     page.locator('[data-command="launcher:create"], jp-button[title*="New Launcher"]').first.click()
     page.locator('.jp-LauncherCard[title*="terminal"]').first.click()
@@ -72,11 +72,13 @@ def test_its_terminal_knows_the_command_and_the_book(home: Path, address: str, p
     page.locator(".jp-Terminal").click()
     file = home / "said.txt"
     page.keyboard.type(f"{{ pwd; swarmbook --help; }} > {file}.tmp 2>&1; mv {file}.tmp {file}\n")
-    said = until(lambda: file.exists() and file.read_text(), timeout=SOON_S, why="nothing came back")
-    assert said.startswith(f"{home}\n") and "Usage: swarmbook" in said, said
+    output = until(
+        lambda: file.exists() and file.read_text(), timeout=SOON_S, why="the terminal did not run the command"
+    )
+    assert output.startswith(f"{home}\n") and "Usage: swarmbook" in output, output
 
 
-def test_notebook_7_opens_the_same(address: str, page: Any) -> None:
+def test_links_open_in_jupyter_notebook_7(address: str, page: Any) -> None:
     page.goto(address.format(f"notebooks/notebooks/{FIRST}"))
     with page.expect_popup() as opened:
         page.locator('.jp-RenderedMarkdown a[href*="limits.md"]').first.click()

@@ -1,4 +1,4 @@
-"""`make release` in a clean clone, and what a stranger checks of it with his own tools."""
+"""Run `make release` in a clean clone, and verify the result with standard tools."""
 
 from __future__ import annotations
 
@@ -16,20 +16,23 @@ import pytest
 from swarmbook.docker.api import Engine
 from swarmbook.images.bases import find_base
 
-#: Two installations from the package index, and an environment of the clone's own.
+#: Installs from the package index twice, and creates a virtual environment in the clone.
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
 VERSION = "7.8.9"
 
 
-def typed(command: str, cwd: Path, **environment: str) -> subprocess.CompletedProcess[str]:
+def sh(command: str, cwd: Path, **environment: str) -> subprocess.CompletedProcess[str]:
     environment = {**os.environ, **environment}
     return subprocess.run(["sh", "-c", command], cwd=cwd, env=environment, capture_output=True, text=True, timeout=900)
 
 
-def runs_in_a_container(dist: Path, tmp_path: Path, docker: Any) -> None:
-    """The image for pipelines, built as docs/ci.md says; on a base that trusts whom this computer trusts, since pip asks the index from there."""
+def check_ci_image(dist: Path, tmp_path: Path, docker: Any) -> None:
+    """Build and run the CI image, as docs/ci.md describes.
+
+    The base image gets this computer's CA certificates, because pip contacts the index from inside it.
+    """
     (tmp_path / "base").mkdir()
     for file in Path("/usr/local/share/ca-certificates").glob("*.crt"):
         shutil.copy(file, tmp_path / "base")
@@ -41,29 +44,29 @@ def runs_in_a_container(dist: Path, tmp_path: Path, docker: Any) -> None:
             f"docker build -q -t {tag}-base {tmp_path}/base",
             f"docker build -q --network host --build-arg BASE={tag}-base -f {ROOT}/docs/ci/Dockerfile -t {tag} {dist}",
         ):
-            done = typed(command, tmp_path)
+            done = sh(command, tmp_path)
             assert done.returncode == 0, done.stdout + done.stderr
-        said = typed(f"docker run --rm --network none {tag} swarmbook --version", tmp_path)
-        assert VERSION in said.stdout, said
+        result = sh(f"docker run --rm --network none {tag} swarmbook --version", tmp_path)
+        assert VERSION in result.stdout, result
     finally:
-        typed(f"docker rmi -f {tag} {tag}-base", tmp_path)
+        sh(f"docker rmi -f {tag} {tag}-base", tmp_path)
 
 
-def test_a_release_is_one_command_and_makes_a_runner(tmp_path: Path, docker_engine: Any) -> None:
+def test_make_release_builds_signed_artifacts_and_a_working_ci_image(tmp_path: Path, docker_engine: Any) -> None:
     clone, dist = tmp_path / "clone", tmp_path / "clone" / "dist"
     key = tmp_path / "key"
-    made = typed(f"git clone -q {ROOT} {clone} && ssh-keygen -q -t ed25519 -N '' -C maker -f {key}", tmp_path)
+    made = sh(f"git clone -q {ROOT} {clone} && ssh-keygen -q -t ed25519 -N '' -C maker -f {key}", tmp_path)
     assert made.returncode == 0, made.stderr
     who = {f"GIT_{who}_{what}": "maker" for who in ("AUTHOR", "COMMITTER") for what in ("NAME", "EMAIL")}
-    before = typed("git rev-parse HEAD", clone).stdout
+    before = sh("git rev-parse HEAD", clone).stdout
 
-    refused = typed(f"make release VERSION=nothing SIGNING_KEY={key} PYTHON={sys.executable}", clone, **who)
+    refused = sh(f"make release VERSION=nothing SIGNING_KEY={key} PYTHON={sys.executable}", clone, **who)
     assert refused.returncode == 2 and "nothing is not a valid version" in refused.stderr, refused
-    assert (typed("git rev-parse HEAD; git tag", clone).stdout, dist.exists()) == (before, False)
+    assert (sh("git rev-parse HEAD; git tag", clone).stdout, dist.exists()) == (before, False)
 
-    done = typed(f"make release VERSION={VERSION} SIGNING_KEY={key}", clone, **who)
+    done = sh(f"make release VERSION={VERSION} SIGNING_KEY={key}", clone, **who)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert typed("git status --porcelain; git log -1 --format=%s; git describe", clone).stdout.splitlines() == [
+    assert sh("git status --porcelain; git log -1 --format=%s; git describe", clone).stdout.splitlines() == [
         f"Release {VERSION}",
         f"v{VERSION}",
     ]
@@ -73,20 +76,20 @@ def test_a_release_is_one_command_and_makes_a_runner(tmp_path: Path, docker_engi
         *(f"swarmbook-{VERSION}{end}" for end in (".tar.gz", ".cdx.json", ".requirements.txt", "-site.tar.gz")),
     }
     assert {file.name for file in dist.iterdir()} == {*names, "SHA256SUMS", "SHA256SUMS.sig"}
-    bill = json.loads((dist / f"swarmbook-{VERSION}.cdx.json").read_text())
-    assert bill["metadata"]["component"]["name"] == "swarmbook" and len(bill["components"]) > 50
+    sbom = json.loads((dist / f"swarmbook-{VERSION}.cdx.json").read_text())
+    assert sbom["metadata"]["component"]["name"] == "swarmbook" and len(sbom["components"]) > 50
 
     with zipfile.ZipFile(dist / wheel) as archive:
         assert any(name.endswith("share/man/man1/swarmbook-run.1") for name in archive.namelist())
 
-    # As CONTRIBUTING says that it is checked:
-    runs_in_a_container(dist, tmp_path, docker_engine)
+    # The checks that CONTRIBUTING.md describes:
+    check_ci_image(dist, tmp_path, docker_engine)
 
     (tmp_path / "signers").write_text(f"maker {key.with_suffix('.pub').read_text()}")
     check = f"sha256sum -c SHA256SUMS && ssh-keygen -Y verify -f {tmp_path}/signers -I maker -n file -s SHA256SUMS.sig < SHA256SUMS"
-    assert typed(check, dist).returncode == 0
+    assert sh(check, dist).returncode == 0
     (dist / wheel).write_bytes(b"another one")
-    assert typed(check, dist).returncode != 0
+    assert sh(check, dist).returncode != 0
 
-    again = typed(f"make release VERSION={VERSION} SIGNING_KEY={key}", clone, **who)
+    again = sh(f"make release VERSION={VERSION} SIGNING_KEY={key}", clone, **who)
     assert again.returncode == 2 and f"{VERSION} is released already" in again.stderr, again

@@ -1,4 +1,4 @@
-"""Places for backups that are no folder: SFTP through a real sshd, S3 by a server from PyPI, restic's own protocol by rclone."""
+"""Remote backup repositories: SFTP with a real sshd, S3 with moto, and restic's REST protocol with rclone."""
 
 from __future__ import annotations
 
@@ -28,15 +28,15 @@ from tests.unit.sshd import Server, free_port
 pytestmark = pytest.mark.long
 PASSWORD = Secret("backup-password", "a-Password-of-ours-1")
 FILE = "galera.mbstream"
-#: Of which nothing is known yet.
-BEGUN = Snapshot("", datetime(2030, 1, 2, tzinfo=timezone.utc), "lab", "galera", "sw2")
-#: More than one pack of restic's, so that it writes while it reads.
+#: A snapshot that has just started, so its details are unknown.
+NEW_SNAPSHOT = Snapshot("", datetime(2030, 1, 2, tzinfo=timezone.utc), "lab", "galera", "sw2")
+#: Larger than one restic pack, so that restic writes while it is still reading.
 STREAM = random.Random(1).randbytes(40 << 20)
 
 
 @pytest.fixture
 def sftp(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
-    """A folder behind an sshd, named in an SSH configuration as a reader's own would be."""
+    """An SFTP repository, whose host is defined in an SSH configuration file as a user's would be."""
     server = Server(tmp_path)
     generate_key(tmp_path / "key", "test")
     server.authorized.write_text((tmp_path / "key.pub").read_text("utf-8"), "utf-8")
@@ -47,7 +47,7 @@ def sftp(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
         f"Host nas\n HostName 127.0.0.1\n Port {server.port}\n IdentityFile {tmp_path / 'key'}\n UserKnownHostsFile {known}\n BatchMode yes\n",
         "utf-8",
     )
-    # ssh reads ~/.ssh/config of the account that runs it, and no variable leads it elsewhere.
+    # ssh always reads the account's ~/.ssh/config, and no environment variable overrides that.
     ssh = tmp_path / "path" / "ssh"
     ssh.parent.mkdir()
     ssh.write_text(f'#!/bin/sh\nexec /usr/bin/ssh -F {config} "$@"\n', "utf-8")
@@ -59,7 +59,7 @@ def sftp(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
 
 @pytest.fixture(scope="module")
 def moto(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with a server that speaks S3, installed as anyone would do it."""
+    """Install moto in a virtual environment, and return the path of its server."""
     folder = tmp_path_factory.mktemp("moto")
     subprocess.run([sys.executable, "-m", "venv", str(folder)], check=True, timeout=300)
     subprocess.run([str(folder / "bin" / "pip"), "install", "--quiet", "moto[server,s3]"], check=True, timeout=600)
@@ -75,13 +75,13 @@ def s3(moto: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "AKIATEST")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "a-secret-of-the-test")
     try:
-        until = time.monotonic() + 60
+        deadline = time.monotonic() + 60
         while True:
             try:
                 with urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=5):
                     break
             except (urllib.error.URLError, OSError):
-                assert time.monotonic() < until, "the server does not answer"
+                assert time.monotonic() < deadline, "the server does not answer"
                 time.sleep(0.2)
         yield f"s3:http://127.0.0.1:{port}/backups/galera"
     finally:
@@ -95,11 +95,11 @@ def rest(tmp_path: Path) -> Iterator[str]:
     words = ["rclone", "serve", "restic", "--addr", f"127.0.0.1:{port}", str(tmp_path / "far")]
     server = subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
-        until = time.monotonic() + 60
+        deadline = time.monotonic() + 60
         while True:
             with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), 5):
                 break
-            assert time.monotonic() < until and server.poll() is None, "the server does not answer"
+            assert time.monotonic() < deadline and server.poll() is None, "the server does not answer"
             time.sleep(0.2)
         yield f"rest:http://127.0.0.1:{port}/galera"
     finally:
@@ -108,7 +108,7 @@ def rest(tmp_path: Path) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("place", ["sftp", "s3", "rest"])
-def test_a_backup_lies_there_and_comes_back(
+def test_a_backup_is_stored_and_read_back(
     place: str, request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("RESTIC_CACHE_DIR", str(tmp_path / "cache"))
@@ -117,11 +117,11 @@ def test_a_backup_lies_there_and_comes_back(
     assert repository.contents() is None
     repository.make()
     assert repository.contents() == Contents([], [])
-    with pytest.raises(ZeroDivisionError), repository.intake("lab", tags_of(BEGUN), FILE) as intake:
+    with pytest.raises(ZeroDivisionError), repository.intake("lab", tags_of(NEW_SNAPSHOT), FILE) as intake:
         intake.write(STREAM[: 20 << 20])
         _ = 1 / 0
-    assert repository.contents() == Contents([], []), "a stream that broke off is no snapshot"
-    with repository.intake("lab", tags_of(BEGUN), FILE) as intake:
+    assert repository.contents() == Contents([], []), "an interrupted stream must not leave a snapshot"
+    with repository.intake("lab", tags_of(NEW_SNAPSHOT), FILE) as intake:
         intake.write(STREAM)
         intake.commit(120)
     assert b"".join(repository.stream(intake.id, FILE)) == STREAM

@@ -63,22 +63,17 @@ def contents(cursor: Any) -> Contents:
 
 @dataclass
 class Model:
-    """A workload, and the contents that each of its transactions left.
-
-    Args:
-        connect: Opens a connection to the writer.
-        draw: The source of randomness.
-    """
+    """A workload, and the table contents after each of its transactions. ``connect`` connects to the writer."""
 
     connect: Callable[[], Any]
-    draw: random.Random
+    rng: random.Random
     #: For each transaction: the earliest and latest time of its commit, and the contents afterwards.
     commits: list[tuple[float, float, Contents]] = field(default_factory=list)
     #: Seconds at which a slow transaction had started and had not committed.
     during_slow: list[int] = field(default_factory=list)
 
     def run(self, statements: list[str]) -> None:
-        values = {"key": self.draw.randint(1, 9), "value": self.draw.randint(1, 10**6)}
+        values = {"key": self.rng.randint(1, 9), "value": self.rng.randint(1, 10**6)}
         with contextlib.closing(self.connect()) as connection, connection.cursor() as cursor:
             began = time.time()
             try:
@@ -99,9 +94,9 @@ class Model:
 
     def work(self, count: int) -> None:
         """Run one slow transaction among some quick ones, with pauses that spread them over several seconds."""
-        for statements in self.draw.sample([*self.draw.choices(QUICK, k=count), self.draw.choice(SLOW)], count + 1):
+        for statements in self.rng.sample([*self.rng.choices(QUICK, k=count), self.rng.choice(SLOW)], count + 1):
             self.run(statements)
-            time.sleep(self.draw.choice([0, 0, 0.3, 1.2]))
+            time.sleep(self.rng.choice([0, 0, 0.3, 1.2]))
 
     def allowed(self, second: int) -> list[Contents]:
         """Return the contents that the database may have had in the last second before a given second."""
@@ -137,7 +132,7 @@ def readers(lab: Lab) -> list[str]:
     return [node for node in NODES if node != writer]
 
 
-def started(lab: Lab) -> Model:
+def start_workload(lab: Lab) -> Model:
     """Create the tables and take the first backup."""
     lab.need()
     model = Model(lambda: at_writer(lab), random.Random(SEED))
@@ -146,7 +141,7 @@ def started(lab: Lab) -> Model:
     return model
 
 
-def restores_exactly(lab: Lab, model: Model, seconds: list[int]) -> None:
+def assert_exact_restore(lab: Lab, model: Model, seconds: list[int]) -> None:
     """Restore to the first of these seconds that a member recorded. A stalled machine may have missed some."""
     for second in seconds:
         zone = timezone(timedelta(minutes=30 * (second % 9 - 4)))
@@ -163,7 +158,7 @@ def restores_exactly(lab: Lab, model: Model, seconds: list[int]) -> None:
 
 
 def test_a_restore_leaves_out_a_transaction_that_was_still_running(lab: Lab) -> None:
-    model = started(lab)
+    model = start_workload(lab)
     model.run(["CREATE TABLE model (id INT PRIMARY KEY)"])
     model.work(5)
     lab.book("switch-writer", readers(lab)[0]).expect(0)
@@ -172,24 +167,24 @@ def test_a_restore_leaves_out_a_transaction_that_was_still_running(lab: Lab) -> 
     lab.book("archive").expect(0)
     (found,) = lab.book("find-statement", "drop table model", "--json").expect(0).json
     lab.book("plan", "--for", "restore", "-p", f"restore_to={found['before']}").expect(0, found["before"])
-    restores_exactly(lab, model, model.during_slow[::-1])
+    assert_exact_restore(lab, model, model.during_slow[::-1])
 
 
 @pytest.fixture(scope="module")
 def history(lab: Lab) -> tuple[Model, list[int]]:
     """A long workload with every kind of event, and its seconds in the order in which they are tried."""
-    model = started(lab)
+    model = start_workload(lab)
     events = ["switch-writer", "archive"] * 3 + ["backup", "replace"]
     seconds: set[int] = set()
-    for event in [*model.draw.sample(events, len(events)), "archive"]:
+    for event in [*model.rng.sample(events, len(events)), "archive"]:
         began = int(time.time()) + 1
         model.work(12)
         seconds.update(range(began, int(time.time()) + 1))
         # The archive prefers the last reader, so replacing that node forces it to ask another member.
-        arguments = {"switch-writer": [model.draw.choice(readers(lab))], "replace": [readers(lab)[-1], "--yes"]}
+        arguments = {"switch-writer": [model.rng.choice(readers(lab))], "replace": [readers(lab)[-1], "--yes"]}
         lab.book(event, *arguments.get(event, [])).expect(0)
     others = sorted(seconds - set(model.during_slow))
-    return model, [*model.during_slow, *model.draw.sample(others, len(others))]
+    return model, [*model.during_slow, *model.rng.sample(others, len(others))]
 
 
 @pytest.mark.long
@@ -197,4 +192,4 @@ def history(lab: Lab) -> tuple[Model, list[int]]:
 @pytest.mark.parametrize("number", range(RESTORES))
 def test_a_restore_to_a_random_second_is_exact(lab: Lab, history: tuple[Model, list[int]], number: int) -> None:
     model, seconds = history
-    restores_exactly(lab, model, seconds[number::RESTORES])
+    assert_exact_restore(lab, model, seconds[number::RESTORES])

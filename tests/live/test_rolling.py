@@ -1,4 +1,4 @@
-"""Restarts and updates, node after node, while the cluster is written to."""
+"""Rolling restarts and updates under write load."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .writer import SQL, ask, written
 
 pytestmark = pytest.mark.long
 NODES = ["r1", "r2", "r3"]
-#: Where applications write.
+#: The endpoint's writer port.
 ENDPOINT = 3307
 MEMBER = "label=com.docker.swarm.service.name=galera_"
 
@@ -25,21 +25,21 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 
 def members(lab: Lab) -> dict[str, str]:
-    """The id of each member's container."""
+    """Return the container ID of each member."""
     return {node: lab.machine(node).sh(f"docker ps -q --filter {MEMBER}{node}").strip() for node in NODES}
 
 
-def began(lab: Lab, unit: str) -> dict[str, str]:
-    """When a unit began, on each node."""
-    ask_when = f"systemctl show -p ActiveEnterTimestampMonotonic --value {unit}"
-    return {node: lab.machine(node).sh(ask_when).strip() for node in NODES}
+def start_times(lab: Lab, unit: str) -> dict[str, str]:
+    """Return the start time of a systemd unit on each node."""
+    command = f"systemctl show -p ActiveEnterTimestampMonotonic --value {unit}"
+    return {node: lab.machine(node).sh(command).strip() for node in NODES}
 
 
 def availability(lab: Lab) -> set[str]:
     return set(lab.machine("r1").sh("docker node ls --format '{{.Availability}} {{.Status}}'").splitlines())
 
 
-def test_members(lab: Lab) -> None:
+def test_roll_members_restarts_the_writer_last(lab: Lab) -> None:
     lab.need()
     before, writer = members(lab), lab.book("endpoint", "--json").expect(0).json["writer"]["member"]
     with written(lab, NODES, NODES, ENDPOINT):
@@ -47,11 +47,11 @@ def test_members(lab: Lab) -> None:
     now = members(lab)
     assert all(now[node] and now[node] != before[node] for node in NODES)
     since = {node: lab.machine(node).sh(f"docker inspect -f '{{{{.Created}}}}' {now[node]}") for node in NODES}
-    assert f"galera-{max(since, key=lambda node: since[node])}" == writer, "it handed over once, and last"
+    assert f"galera-{max(since, key=lambda node: since[node])}" == writer, "the writer must be restarted last"
     lab.book("verify").expect(0)
 
 
-def test_a_gate_that_does_not_open_stops_it_and_it_goes_on_from_there(lab: Lab) -> None:
+def test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it(lab: Lab) -> None:
     lab.need()
     before, r1 = members(lab), lab.machine("r1")
     r1.sh("docker service scale -d galera_r2=0")
@@ -60,7 +60,7 @@ def test_a_gate_that_does_not_open_stops_it_and_it_goes_on_from_there(lab: Lab) 
         3, "the health check before r", "all members Synced", "r2: not running", "swarmbook explain gate-closed"
     )
     now = members(lab)
-    assert (now["r1"], now["r3"]) == (before["r1"], before["r3"]), "a member went while another was down"
+    assert (now["r1"], now["r3"]) == (before["r1"], before["r3"]), "a member was restarted while another was down"
     lab.book("roll", "engines").refused(
         2, "a rolling change of members is still unfinished", "swarmbook explain rolling-under-way"
     )
@@ -71,32 +71,32 @@ def test_a_gate_that_does_not_open_stops_it_and_it_goes_on_from_there(lab: Lab) 
     assert not (lab.folder / "rolling.json").exists()
 
 
-def test_engines(lab: Lab) -> None:
+def test_roll_engines_restarts_every_engine(lab: Lab) -> None:
     lab.need()
-    before = began(lab, "docker.service")
+    before = start_times(lab, "docker.service")
     with written(lab, NODES, NODES, ENDPOINT):
         lab.book("roll", "engines").expect(0)
-    now = began(lab, "docker.service")
+    now = start_times(lab, "docker.service")
     assert all(now[node] != before[node] for node in NODES)
 
 
-def test_system_with_a_reboot_and_a_kill_while_a_node_is_drained(lab: Lab) -> None:
+def test_roll_system_continues_after_being_killed_with_a_node_drained(lab: Lab) -> None:
     lab.need()
-    before = began(lab, "lab-machine.service")
+    before = start_times(lab, "lab-machine.service")
     with written(lab, NODES, NODES, ENDPOINT):
         run = lab.start("roll", "system")
-        kept = lab.folder / "rolling.json"
-        run.until(lambda: kept.exists() and json.loads(kept.read_text())["drained"])
+        progress_file = lab.folder / "rolling.json"
+        run.until(lambda: progress_file.exists() and json.loads(progress_file.read_text())["drained"])
         run.until(lambda: any("Drain" in line for line in availability(lab)))
         run.send(signal.SIGKILL)
         lab.book("roll", "system").expect(0)
-    now = began(lab, "lab-machine.service")
-    assert all(now[node] != before[node] for node in NODES), "each was booted again"
+    now = start_times(lab, "lab-machine.service")
+    assert all(now[node] != before[node] for node in NODES), "every node must be rebooted"
     assert availability(lab) == {"Active Ready"}
     lab.book("verify").expect(0)
     lab.book("run").expect(0)
     assert lab.summary()["changes"] == 0
 
 
-def test_what_is_no_change_is_refused(lab: Lab) -> None:
+def test_an_unknown_roll_target_is_refused(lab: Lab) -> None:
     lab.swarmbook("roll", lab.file(), "everything").expect(2, "is not one of")

@@ -80,7 +80,7 @@ def test_a_member_with_other_time_zones_loads_those_of_its_image(lab):
     lab.machine(node).sh(f"docker stop $(docker ps -qf name=galera_{node})")
     writer(lab)
     until(lambda: root(lab, node, "SELECT COUNT(*) FROM mysql.time_zone_name WHERE Name = 'Asia/Tokyo'") == "1")
-    assert everywhere(lab, "SELECT @@gtid_binlog_pos").count("-") == 2, "the member logged nothing of its own"
+    assert everywhere(lab, "SELECT @@gtid_binlog_pos").count("-") == 2, "the member must not log any local transaction"
 
 
 @pytest.mark.parametrize(

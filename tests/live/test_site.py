@@ -1,4 +1,4 @@
-"""The site in a browser: wide and narrow, light, dark and printed. ``make docs`` has built it, with a run's results where it could."""
+"""The site in a browser: wide and narrow, light, dark and printed. It is built with ``make docs`` if necessary."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from .browser import browser_page, lacking
+from .browser import browser_page, skip_reason
 from .conftest import ROOT
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(lacking()), reason=lacking())]
+pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(skip_reason()), reason=skip_reason())]
 SHOTS = ROOT / "test-results" / "screenshots"
 PAGES = (
     "index.html",
@@ -22,7 +22,7 @@ PAGES = (
     "docs/parameters.html",
     "reference/api.html",
 )
-#: Of what is wider than the window, and cannot be scrolled by itself.
+#: Finds elements that are wider than the window and have no scroll container.
 _TOO_WIDE = """() => [...document.querySelectorAll('body *')].filter(one => {
   const box = one.getBoundingClientRect();
   if (box.width === 0 || box.right <= document.documentElement.clientWidth + 1 || box.left >= document.documentElement.clientWidth) return false;
@@ -47,17 +47,17 @@ def page() -> Iterator[Any]:
 
 
 def pages(site: Path) -> list[str]:
-    """The pages above, and the report of the run that is shown."""
+    """Return the sample pages, and the report of the first published run."""
     reports = [f"{path.parent.relative_to(site)}/report.html" for path in sorted(site.glob("runs/**/summary.json"))[:1]]
     return [*PAGES, *reports]
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("width", [390, 1440])
-def test_it_fits_its_window(site: Path, page: Any, width: int, scheme: str) -> None:
+def test_no_page_is_wider_than_the_window(site: Path, page: Any, width: int, scheme: str) -> None:
     page.set_viewport_size({"width": width, "height": 900})
     page.emulate_media(color_scheme=scheme, media="screen")
-    wrong: dict[str, Any] = {}
+    too_wide: dict[str, Any] = {}
     errors: list[str] = []
     page.on("pageerror", lambda error: errors.append(str(error)))
     for name in pages(site):
@@ -65,13 +65,13 @@ def test_it_fits_its_window(site: Path, page: Any, width: int, scheme: str) -> N
         page.locator("h1").first.wait_for()
         page.screenshot(path=SHOTS / f"site-{name.replace('/', '-')[:-5]}-{width}-{scheme}.png")
         if found := page.evaluate(_TOO_WIDE):
-            wrong[name] = found
-    assert not wrong and not errors, (wrong, errors)
+            too_wide[name] = found
+    assert not too_wide and not errors, (too_wide, errors)
 
 
-def test_dark_is_dark_and_paper_is_white(site: Path, page: Any) -> None:
-    def ground() -> int:
-        """How light the page is behind its words: 0 to 765."""
+def test_the_background_is_dark_in_dark_mode_and_white_in_print(site: Path, page: Any) -> None:
+    def background_brightness() -> int:
+        """Return the brightness of the page's background, from 0 to 765."""
         colour = page.evaluate(
             "() => { for (let one = document.querySelector('h1'); one; one = one.parentElement) { const c = getComputedStyle(one).backgroundColor; if (!/, 0\\)|transparent/.test(c)) return c } return 'rgb(255, 255, 255)' }"
         )
@@ -82,14 +82,14 @@ def test_dark_is_dark_and_paper_is_white(site: Path, page: Any) -> None:
         page.emulate_media(color_scheme="dark", media="screen")
         page.wait_for_function("matchMedia('(prefers-color-scheme: dark)').matches")
         page.reload()
-        assert ground() < 200, f"{name} in the dark"
+        assert background_brightness() < 200, f"{name} is not dark in dark mode"
         page.emulate_media(color_scheme="light", media="print")
         page.reload()
-        assert ground() > 700, f"{name} on paper"
+        assert background_brightness() > 700, f"{name} is not white in print"
     page.emulate_media(color_scheme="light", media="screen")
 
 
-def test_a_word_is_found(site: Path, page: Any) -> None:
+def test_the_search_finds_a_word(site: Path, page: Any) -> None:
     page.set_viewport_size({"width": 1440, "height": 900})
     page.goto((site / "search.html").as_uri() + "?q=quorum")
     page.locator("#search-results li a").first.wait_for()

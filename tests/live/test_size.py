@@ -1,4 +1,4 @@
-"""Fifteen nodes, and a computer that is busy: slow is not closed."""
+"""The preflight on fifteen nodes and a busy computer must not mistake a slow port for a closed one."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from .conftest import Lab
 
 pytestmark = pytest.mark.long
 NAMES = [f"s{number}" for number in range(1, 16)]
-#: Processes that do nothing but keep the computer from doing something else.
+#: The number of busy-looping processes.
 BUSY = 12
 
 
@@ -25,7 +25,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 
 @contextlib.contextmanager
-def busy() -> Iterator[None]:
+def cpu_load() -> Iterator[None]:
     loops = [subprocess.Popen([sys.executable, "-c", "while True: pass"]) for _ in range(BUSY)]
     try:
         yield
@@ -35,8 +35,8 @@ def busy() -> Iterator[None]:
             loop.wait()
 
 
-def reached(lab: Lab) -> dict[str, str]:
-    """What the last run's preflight said of the ports of the others, by node; ``reached`` for all of them."""
+def port_results(lab: Lab) -> dict[str, str]:
+    """Return each node's result of the last preflight's port check: ``reached`` if it reached all ports."""
     (notebook,) = lab.runs[-1].glob("01_*.ipynb")
     return {
         check["host"]: re.sub(r"^(\d+) of \1 reached$", "reached", check["seen"])
@@ -47,23 +47,23 @@ def reached(lab: Lab) -> dict[str, str]:
     }
 
 
-def test_fifteen_nodes_reach_each_other_and_the_preflight_says_so(lab: Lab) -> None:
+def test_the_preflight_passes_on_fifteen_nodes(lab: Lab) -> None:
     lab.book("run", "--only", "01").expect(0)
-    assert reached(lab) == dict.fromkeys(NAMES, "reached")
+    assert port_results(lab) == dict.fromkeys(NAMES, "reached")
 
 
-def test_so_it_does_on_a_computer_that_is_busy(lab: Lab) -> None:
-    with busy():
+def test_the_preflight_passes_under_cpu_load(lab: Lab) -> None:
+    with cpu_load():
         lab.book("run", "--only", "01").expect(0)
-    assert reached(lab) == dict.fromkeys(NAMES, "reached")
+    assert port_results(lab) == dict.fromkeys(NAMES, "reached")
 
 
-def test_a_port_that_is_closed_among_fifteen_is_found_on_a_busy_computer_too(lab: Lab) -> None:
+def test_a_closed_port_is_found_under_cpu_load(lab: Lab) -> None:
     s7 = lab.machine("s7")
     s7.sh("iptables -A INPUT -p tcp --dport 8300 -j DROP")
-    with busy():
+    with cpu_load():
         lab.book("run", "--only", "01").refused(1, "s1: ports on the other nodes", "actual not reached: 8300/tcp of s7")
     s7.sh("iptables -D INPUT -p tcp --dport 8300 -j DROP")
-    found = reached(lab)
+    found = port_results(lab)
     assert found.pop("s7") == "reached"
-    assert all(seen.startswith("not reached: 8300/tcp of s7; allow these ports") for seen in found.values()), found
+    assert all(result.startswith("not reached: 8300/tcp of s7; allow these ports") for result in found.values()), found

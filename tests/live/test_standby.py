@@ -1,4 +1,4 @@
-"""Two clusters side by side: the second one follows the first, takes its place, and gives it back."""
+"""A standby cluster replicates from its source, takes over, and switches back."""
 
 from __future__ import annotations
 
@@ -11,20 +11,21 @@ import pymysql
 import pytest
 
 from .conftest import LABEL, Lab, until
-from .test_by_hand import BOXES, typed
-from .test_watch import goes_out, named
+from .test_by_hand import BOXES, run_script
+from .test_watch import alerts_named, wait_until_cleared
 from .writer import SQL, ask
 
-#: Eighteen minutes: six machines, and each change of the one is awaited in the other.
+#: Takes 18 minutes: there are six machines, and each change must reach the other cluster.
 pytestmark = pytest.mark.long
 FIRST, SECOND = ["o1", "o2", "o3"], ["s1", "s2", "s3"]
 
 
 @dataclass(frozen=True)
 class Two:
-    """Both labs, in one home, and a network between them; each has routes to the other one's addresses over it.
+    """Two labs in one project, with a network that routes between them.
 
-    Its name sorts behind those of the labs: an engine leads published ports to the first network of a container.
+    That network's name must sort after the labs' networks, because Docker forwards published ports to a container's
+    first network.
     """
 
     first: Lab
@@ -35,7 +36,7 @@ class Two:
         if self.second._built is not None:
             return
         self.first.need()
-        self.first.book("backup").expect(0)  # which makes the password that the second one's file names
+        self.first.book("backup").expect(0)  # creates the backup password that the second lab's parameters refer to
         self.second.need()
         (self.second.folder / "secrets" / "galera-password").write_text(self.first.secret("galera-password"))
         api = self.first.docker.api
@@ -46,18 +47,18 @@ class Two:
         self.routes()
 
     def routes(self) -> None:
-        """Set the routes; a machine that was started again has lost them.
+        """Add the routes between the labs. A machine loses them when it restarts.
 
-        An engine's docker_gwbridge may have taken the very subnet that the other lab's machines are in: a member would look for them on its
-        own node, which therefore answers for them.
+        A node's docker_gwbridge may have the same subnet as the other lab. A member would then look for those machines
+        on its own node, so proxy ARP is enabled.
         """
         for lab, other in ((self.first, self.second), (self.second, self.first)):
             for node in other.params["nodes"]:
                 networks = other.machine(node).inspect()["NetworkSettings"]["Networks"]
-                private, gate = (networks[name]["IPAddress"] for name in (f"swarmbook-{other.name}", self.between))
+                private, gateway = (networks[name]["IPAddress"] for name in (f"swarmbook-{other.name}", self.between))
                 for from_node in lab.params["nodes"]:
                     lab.machine(from_node).sh(
-                        f"ip route replace {private}/32 via {gate} && echo 1 > /proc/sys/net/ipv4/conf/all/proxy_arp"
+                        f"ip route replace {private}/32 via {gateway} && echo 1 > /proc/sys/net/ipv4/conf/all/proxy_arp"
                     )
 
     def close(self) -> None:
@@ -87,20 +88,20 @@ def two(make_lab: Callable[..., Lab]) -> Iterator[Two]:
 
 
 def write(lab: Lab, *statements: str) -> None:
-    """As an application that tries every member until one takes writes; a machine may just be starting."""
+    """Run each statement on whichever member accepts writes. Retry, because a machine may still be starting."""
     for sql in statements:
-        said: dict[str, str] = {}
+        output: dict[str, str] = {}
 
-        def done(sql: str = sql, said: dict[str, str] = said) -> bool:
+        def done(sql: str = sql, output: dict[str, str] = output) -> bool:
             for node in lab.params["nodes"]:
                 try:
                     ask(lab, node, sql)
                     return True
                 except (pymysql.MySQLError, OSError) as error:
-                    said[node] = str(error)
+                    output[node] = str(error)
             return False
 
-        until(done, timeout=60, why=lambda sql=sql, said=said: f"{sql}: {said}")
+        until(done, timeout=60, why=lambda sql=sql, output=output: f"{sql}: {output}")
 
 
 def takes_writes(lab: Lab) -> list[str]:
@@ -108,31 +109,31 @@ def takes_writes(lab: Lab) -> list[str]:
 
 
 def rows(lab: Lab, nodes: list[str]) -> list[Any]:
-    """What is in the table, on every member."""
+    """Return the rows on each node, or an empty list if a query fails."""
     with contextlib.suppress(pymysql.MySQLError):
         return [sorted(number for (number,) in ask(lab, node, "SELECT number FROM kept")) for node in nodes]
     return []
 
 
-def arrived(two: Two, wanted: list[int]) -> None:
-    until(lambda: rows(two.second, SECOND) == [wanted] * 3, timeout=60, why=lambda: f"{rows(two.second, SECOND)}")
+def wait_for_rows(two: Two, expected: list[int]) -> None:
+    until(lambda: rows(two.second, SECOND) == [expected] * 3, timeout=60, why=lambda: f"{rows(two.second, SECOND)}")
 
 
 def replica(two: Two) -> list[dict[str, str]]:
-    """Where the replica runs, and which address it reads from."""
+    """Return the node and source address of each running replica."""
     found = []
     for node in SECOND:
-        said = two.second.machine(node).sh(
+        output = two.second.machine(node).sh(
             f'docker exec $(docker ps -q --filter label=com.docker.swarm.service.name=galera_{node}) mariadb -E -e "SHOW SLAVE STATUS"'
         )
-        facts = {key.strip(): value.strip() for key, _, value in (line.partition(":") for line in said.splitlines())}
+        facts = {key.strip(): value.strip() for key, _, value in (line.partition(":") for line in output.splitlines())}
         if facts.get("Slave_IO_Running") == "Yes":
             found.append({"node": node, "host": facts["Master_Host"]})
     return found
 
 
-def following(two: Two) -> None:
-    """The first cluster with some rows, and the second one, which was restored from its backup and follows."""
+def ensure_replicating(two: Two) -> None:
+    """Ensure that the source has rows, and that the standby was restored from its backup and is replicating."""
     two.need()
     if rows(two.second, SECOND) and replica(two):
         return
@@ -144,7 +145,7 @@ def following(two: Two) -> None:
     two.second.book("standby").expect(0, "Start replication")
 
 
-def test_what_cannot_be_followed_is_refused(two: Two) -> None:
+def test_standby_is_refused_without_a_usable_source_or_backup(two: Two) -> None:
     two.need()
     two.first.book("standby").refused(2, "standby_of: ''", "swarmbook explain standby-of-nothing")
     bare = two.first.file(mariadb_port=0)
@@ -155,19 +156,19 @@ def test_what_cannot_be_followed_is_refused(two: Two) -> None:
         f"restore PARAMS --of {two.first.name}",
         "swarmbook explain standby-not-seeded",
     )
-    assert len(takes_writes(two.second)) == 1, "nothing was fenced"
+    assert len(takes_writes(two.second)) == 1, "a refused command must not fence the writer"
 
 
-def test_what_the_notebook_has_one_type_shows_the_replica(two: Two) -> None:
-    following(two)
+def test_the_notebooks_command_shows_the_replica_status(two: Two) -> None:
+    ensure_replicating(two)
     (look,) = (box for box in BOXES if box.cell == "standby-how")
-    done = typed(two.second, look.script.replace("sw1", replica(two)[0]["node"]))
+    done = run_script(two.second, look.script.replace("sw1", replica(two)[0]["node"]))
     done.expect(0, "Slave_IO_Running: Yes", "Seconds_Behind_Master: ")
 
 
-def test_it_follows_on_another_member_and_from_another_one(two: Two) -> None:
-    following(two)
-    arrived(two, list(range(1, 12)))
+def test_replication_survives_the_loss_of_the_replica_and_of_its_source_member(two: Two) -> None:
+    ensure_replicating(two)
+    wait_for_rows(two, list(range(1, 12)))
     assert takes_writes(two.second) == []
     two.second.book("verify", "--quiet").expect(0, " 0 failed; ")
     two.second.book("run", "--only", "20").expect(0)
@@ -178,37 +179,37 @@ def test_it_follows_on_another_member_and_from_another_one(two: Two) -> None:
     assert "replica" in two.second.book("status").said
     before = replica(two)
     assert len(before) == 1
-    # A schema change, a large transaction, and one that touches what belongs to one cluster alone.
+    # A schema change and two large transactions.
     write(
         two.first, "ALTER TABLE kept ADD COLUMN v VARCHAR(200)", "INSERT INTO kept SELECT seq + 100, MD5(seq) FROM seq_1_to_20000",
         "DELETE FROM kept WHERE number > 100",
     )  # fmt: skip
-    arrived(two, list(range(1, 12)))
+    wait_for_rows(two, list(range(1, 12)))
 
     holder = two.second.machine(before[0]["node"])
     holder.sh(f"docker kill $(docker ps -q --filter label=com.docker.swarm.service.name=galera_{before[0]['node']})")
     write(two.first, "INSERT INTO kept (number) VALUES (12)")
-    arrived(two, list(range(1, 13)))
+    wait_for_rows(two, list(range(1, 13)))
 
-    reads_from = until(lambda: replica(two), why="no member follows")[0]["host"]
+    reads_from = until(lambda: replica(two), why="no member is replicating")[0]["host"]
     node = next(
         name for name in FIRST if reads_from in [net["IPAddress"] for net in two.first.machine(name).inspect()["NetworkSettings"]["Networks"].values()]
     )  # fmt: skip
     two.first.machine(node).stop()
     two.first.machine(node).start()
     write(two.first, "INSERT INTO kept (number) VALUES (13)")
-    arrived(two, list(range(1, 14)))
+    wait_for_rows(two, list(range(1, 14)))
     two.second.book("standby").expect(0)
     assert not [step for chapter in two.second.summary()["chapters"] for step in chapter["steps"] if step["changes"]]
 
 
-def test_one_that_lags_or_has_lost_its_source_calls_someone(two: Two) -> None:
-    """What holds a replica up here is a table that someone has locked; what cuts it off, a route that is gone."""
-    following(two)
+def test_a_lagging_or_disconnected_standby_raises_an_alert(two: Two) -> None:
+    """A table lock causes the lag, and a blackhole route causes the disconnection."""
+    ensure_replicating(two)
     two.second.book("run", "--only", "24").expect(0)
-    assert not named(two.second, "StandbyBehind") and not named(two.second, "StandbyStopped")
+    assert not alerts_named(two.second, "StandbyBehind") and not alerts_named(two.second, "StandbyStopped")
     (holder,) = (each["node"] for each in replica(two))
-    # A machine of the first cluster was stopped a moment ago, and its member may still be on its way.
+    # The previous test restarted a machine of the source, whose member may still be joining.
     number = until(lambda: rows(two.first, FIRST), why="not every member of the first cluster serves")[0][-1] + 1
     shell = two.second.machine(holder).sh
     client = f"$(docker ps -q --filter label=com.docker.swarm.service.name=galera_{holder}) mariadb app -Ne"
@@ -217,10 +218,10 @@ def test_one_that_lags_or_has_lost_its_source_calls_someone(two: Two) -> None:
     session = until(lambda: shell(f'docker exec {client} "{sleeping}"').strip(), why="the table is not locked")
     try:
         write(two.first, f"INSERT INTO kept (number) VALUES ({number})")
-        until(lambda: named(two.second, "StandbyBehind"), pause=1, why="the lag raises no alert")
+        until(lambda: alerts_named(two.second, "StandbyBehind"), pause=1, why="the lag raises no alert")
     finally:
         shell(f"docker exec {client} 'KILL {session}'")
-    goes_out(two.second, "StandbyBehind")
+    wait_until_cleared(two.second, "StandbyBehind")
     assert number in rows(two.second, SECOND)[0]
 
     network = f"swarmbook-{two.first.name}"
@@ -229,20 +230,20 @@ def test_one_that_lags_or_has_lost_its_source_calls_someone(two: Two) -> None:
         for node in SECOND:
             two.second.machine(node).sh("; ".join(f"ip route replace blackhole {address}/32" for address in sources))
         until(
-            lambda: named(two.second, "StandbyStopped"),
+            lambda: alerts_named(two.second, "StandbyStopped"),
             timeout=150,
             pause=1,
-            why="it follows no one, and no one hears of it",
+            why="the disconnection raises no alert",
         )
     finally:
         for node in SECOND:
             two.second.machine(node).sh("; ".join(f"ip route del blackhole {address}/32" for address in sources))
         two.routes()
-    goes_out(two.second, "StandbyStopped")
+    wait_until_cleared(two.second, "StandbyStopped")
 
 
-def test_a_source_that_serves_is_not_lost(two: Two) -> None:
-    following(two)
+def test_take_over_lost_is_refused_while_the_source_accepts_writes(two: Two) -> None:
+    ensure_replicating(two)
     two.second.book("standby", "--take-over", "lost", "--yes").refused(
         3, "still accepts writes", "--take-over switch", "swarmbook explain standby-lags"
     )
@@ -250,8 +251,8 @@ def test_a_source_that_serves_is_not_lost(two: Two) -> None:
     assert takes_writes(two.second) == [] and len(takes_writes(two.first)) == 1
 
 
-def test_there_and_back(two: Two) -> None:
-    following(two)
+def test_a_switchover_and_a_switchback_lose_no_rows(two: Two) -> None:
+    ensure_replicating(two)
     two.routes()
     before = rows(two.first, FIRST)[0]
     two.second.book("standby", "--take-over", "switch", "--yes").expect(0)
@@ -268,14 +269,14 @@ def test_there_and_back(two: Two) -> None:
     assert takes_writes(two.second) == [] and len(takes_writes(two.first)) == 1
     write(two.first, "INSERT INTO kept (number) VALUES (1002)")
     two.second.book("standby").expect(0)
-    arrived(two, [*before, 1001, 1002])
+    wait_for_rows(two, [*before, 1001, 1002])
 
 
-def test_a_source_that_is_lost(two: Two) -> None:
-    following(two)
+def test_the_standby_takes_over_from_a_lost_source(two: Two) -> None:
+    ensure_replicating(two)
     write(two.first, "INSERT INTO kept (number) VALUES (2001)")
     before = rows(two.first, FIRST)[0]
-    arrived(two, before)
+    wait_for_rows(two, before)
     for node in FIRST:
         two.first.machine(node).stop()
     two.second.book("standby", "--take-over", "switch", "--yes").refused(

@@ -147,7 +147,10 @@ def test_debian_12_with_its_own_docker_is_refused(hosts):
 
 
 def test_a_kernel_without_netfilter_modules_or_btrfs_is_refused(hosts):
-    """Imitates a RHEL 10 cloud image. A container cannot change its kernel, so it gets an empty module tree and its own list of file systems."""
+    """Imitates a RHEL 10 cloud image.
+
+    A container cannot change its kernel, so it gets an empty module tree and its own list of file systems.
+    """
     lab = hosts(
         f"""{APT} purge iptables && {APT} update && {APT} install kmod
 mkdir -p /lib/modules/$(uname -r) && depmod 2>/dev/null
@@ -188,5 +191,5 @@ def test_an_image_is_built_for_nodes_of_another_architecture(docker_engine):
     native, _ = ensure_image(engine, recipe)
     for tag, architecture in ((foreign, other), (native, engine.about().architecture)):
         assert docker_engine.api.inspect_image(tag)["Architecture"] == architecture
-        said = docker_engine.containers.run(tag, entrypoint=["dpkg", "--print-architecture"], remove=True)
-        assert said.decode().strip() == architecture
+        output = docker_engine.containers.run(tag, entrypoint=["dpkg", "--print-architecture"], remove=True)
+        assert output.decode().strip() == architecture

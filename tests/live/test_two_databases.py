@@ -1,4 +1,4 @@
-"""Three nodes and two databases side by side: what is done to the one does not touch the other."""
+"""Two databases on the same three nodes. An operation on one must not affect the other."""
 
 from __future__ import annotations
 
@@ -22,28 +22,28 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return make_lab(NODES, swarm_managers=3, lab_disk_gb=4, mariadb_port=SQL, with_endpoint=True)
 
 
-def both(lab: Lab) -> None:
-    """The second database is there as well."""
+def ensure_both(lab: Lab) -> None:
+    """Ensure that both databases exist."""
     lab.need()
     if "shop_t1" not in lab.machine("t1").sh("docker service ls --format '{{.Name}}'"):
         lab.book("run", "--from", "07", **SHOP).expect(0)
 
 
 def containers(lab: Lab, database: str) -> dict[str, str]:
-    """The id of each member's container."""
+    """Return the container ID of each member."""
     name = f"label=com.docker.swarm.service.name={database}_"
     return {node: lab.machine(node).sh(f"docker ps -q --filter {name}{node}").strip() for node in NODES}
 
 
-def of_shop(lab: Lab, node: str, sql: str) -> str:
+def shop_sql(lab: Lab, node: str, sql: str) -> str:
     return lab.machine(node).sh(
         f'docker exec $(docker ps -q --filter label=com.docker.swarm.service.name=shop_{node}) mariadb -N -B app -e "{sql}"'
     )
 
 
 @contextlib.contextmanager
-def not_touched(lab: Lab) -> Iterator[None]:
-    """The first database serves all the time, and its members are the same ones."""
+def first_database_unaffected(lab: Lab) -> Iterator[None]:
+    """Assert that the first database keeps serving, and that its members are not restarted."""
     before = containers(lab, "galera")
     assert all(before.values())
     with written(lab, NODES, NODES[:1]):
@@ -52,22 +52,22 @@ def not_touched(lab: Lab) -> Iterator[None]:
 
 
 def test_each_has_an_endpoint_of_its_own(lab: Lab) -> None:
-    both(lab)
-    ways = {
+    ensure_both(lab)
+    endpoints = {
         name: lab.book("endpoint", "--json", **params).expect(0).json
         for name, params in (("galera", {}), ("shop", SHOP))
     }
-    assert ways["galera"]["writer"]["password_file"] != ways["shop"]["writer"]["password_file"]
+    assert endpoints["galera"]["writer"]["password_file"] != endpoints["shop"]["writer"]["password_file"]
     for params in ({}, SHOP):
         lab.book("verify", "--quiet", **params).expect(0, " 0 failed; ")
         lab.book("use", "--seconds", "3", **params).expect(0)
         lab.book("plan", "--check", **params).expect(0, "nothing to change")
 
 
-def test_each_is_watched(lab: Lab) -> None:
-    """24 checks that just the members of its own database are asked, and that all answer."""
-    both(lab)
-    with not_touched(lab):
+def test_each_database_has_its_own_monitoring(lab: Lab) -> None:
+    """Notebook 24 checks that exactly its own database's members are scraped, and that all of them respond."""
+    ensure_both(lab)
+    with first_database_unaffected(lab):
         for params in (SHOP, {}):
             lab.book("run", "--only", "24", **params).expect(0)
     names = lab.machine("t1").sh("docker service ls --format '{{.Name}}'").split()
@@ -75,15 +75,15 @@ def test_each_is_watched(lab: Lab) -> None:
 
 
 def test_the_second_is_switched_restarted_and_scaled(lab: Lab) -> None:
-    both(lab)
-    of_shop(lab, "t1", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY); REPLACE INTO kept VALUES (42)")
-    begun = lab.folder / "rolling.json"  # as a run that was killed leaves it
-    begun.write_text(json.dumps({"what": "members", "done": ["t1"], "drained": "", "database": "shop"}))
+    ensure_both(lab)
+    shop_sql(lab, "t1", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY); REPLACE INTO kept VALUES (42)")
+    progress_file = lab.folder / "rolling.json"  # simulates an interrupted roll
+    progress_file.write_text(json.dumps({"what": "members", "done": ["t1"], "drained": "", "database": "shop"}))
     lab.book("roll", "members").refused(
         2, "a rolling change of members of the database shop is still unfinished", "with mariadb_cluster_name: shop"
     )
-    begun.unlink()
-    with not_touched(lab):
+    progress_file.unlink()
+    with first_database_unaffected(lab):
         old = containers(lab, "shop")
         lab.book("switch-writer", "t2", **SHOP).expect(0)
         lab.book("roll", "members", **SHOP).expect(0)
@@ -92,11 +92,11 @@ def test_the_second_is_switched_restarted_and_scaled(lab: Lab) -> None:
         lab.book("scale", "--yes", **SHOP, galera_nodes=["t1", "t2"]).expect(0)
         assert not containers(lab, "shop")["t3"]
         lab.book("run", "--from", "07", **SHOP).expect(0)
-    assert {of_shop(lab, node, "SELECT id FROM kept") for node in NODES} == {"42"}
+    assert {shop_sql(lab, node, "SELECT id FROM kept") for node in NODES} == {"42"}
 
 
-def test_a_node_waits_for_the_members_of_both(lab: Lab) -> None:
-    both(lab)
+def test_rolling_the_engines_waits_for_the_members_of_both_databases(lab: Lab) -> None:
+    ensure_both(lab)
     t1, nowhere = lab.machine("t1"), "node.labels.name==nowhere"
     t1.sh(f"docker service update -d --constraint-add {nowhere} shop_t2")
     until(lambda: not containers(lab, "shop")["t2"])
@@ -109,36 +109,36 @@ def test_a_node_waits_for_the_members_of_both(lab: Lab) -> None:
 
 
 def test_the_second_is_restored_and_recovered(lab: Lab) -> None:
-    both(lab)
-    of_shop(lab, "t1", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY); REPLACE INTO kept VALUES (42)")
-    with not_touched(lab):
+    ensure_both(lab)
+    shop_sql(lab, "t1", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY); REPLACE INTO kept VALUES (42)")
+    with first_database_unaffected(lab):
         lab.book("backup", **SHOP).expect(0)
-        of_shop(lab, "t2", "DROP TABLE kept")
+        shop_sql(lab, "t2", "DROP TABLE kept")
         lab.book("restore", "--yes", **SHOP).expect(0)
-        assert {of_shop(lab, node, "SELECT id FROM kept") for node in NODES} == {"42"}
+        assert {shop_sql(lab, node, "SELECT id FROM kept") for node in NODES} == {"42"}
         for node in NODES:
             lab.machine("t1").sh(f"docker service scale -d shop_{node}=0")
         until(lambda: not any(containers(lab, "shop").values()))
         for node in NODES:
             lab.machine("t1").sh(f"docker service scale -d shop_{node}=1")
         lab.book("recover", "--yes", **SHOP).expect(0)
-    assert {of_shop(lab, node, "SELECT id FROM kept") for node in NODES} == {"42"}
+    assert {shop_sql(lab, node, "SELECT id FROM kept") for node in NODES} == {"42"}
 
 
 def test_a_node_that_carries_both_is_replaced(lab: Lab) -> None:
-    both(lab)
-    of_shop(lab, "t1", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY); REPLACE INTO kept VALUES (42)")
+    ensure_both(lab)
+    shop_sql(lab, "t1", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY); REPLACE INTO kept VALUES (42)")
     with written(lab, NODES, ["t1", "t2"]):
         lab.docker.api.kill(lab.machine("t3").container)
         lab.book("replace", "t3", "--yes").expect(0)
         lab.book("run", "--from", "07", **SHOP).expect(0)
-    assert of_shop(lab, "t3", "SELECT id FROM kept") == "42"
+    assert shop_sql(lab, "t3", "SELECT id FROM kept") == "42"
     for params in ({}, SHOP):
         lab.book("verify", "--quiet", **params).expect(0, " 0 failed; ")
 
 
-def test_what_goes_is_named_for_both(lab: Lab) -> None:
-    both(lab)
-    said = lab.book("destroy").expect(2).said
-    assert "galera-data" in said and "shop-data" in said
+def test_destroy_lists_the_data_of_both_databases(lab: Lab) -> None:
+    ensure_both(lab)
+    output = lab.book("destroy").expect(2).said
+    assert "galera-data" in output and "shop-data" in output
     assert ask(lab, "t1", "SELECT 1") == [(1,)]

@@ -1,6 +1,6 @@
-"""Three nodes with MariaDB 10.11: upgraded to 11.8 member after member, while an application works; and no way leads back.
+"""A rolling upgrade from MariaDB 10.11 to 11.8 under load. A downgrade is refused.
 
-Debian 12 has the one and Debian 13 the other: both images are built here.
+Both images are built here, from Debian 12 and Debian 13.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ OLD = {"mariadb_version": "10.11"}
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    """It begins with the earlier series, and with an endpoint."""
+    """A lab with an endpoint. :func:`built` builds it with the older series."""
     return make_lab(NODES, with_endpoint=True)
 
 
@@ -29,7 +29,7 @@ def built(lab: Lab) -> None:
     lab.need(lambda: lab.book("run", **OLD))
 
 
-def of_member(lab: Lab, node: str, sql: str) -> str:
+def member_sql(lab: Lab, node: str, sql: str) -> str:
     return lab.machine(node).sh(
         f'docker exec $(docker ps -q --filter name=galera_{node}) mariadb -u root -N -B -e "{sql}"'
     )
@@ -43,7 +43,10 @@ def status(lab: Lab, node: str) -> dict[str, Any]:
 
 
 def missing_edits(lab: Lab) -> list[str]:
-    """Return which of the Dockerfile's edits a member's transfer script lacks. If Debian rewords it, the build only prints a note."""
+    """Return the Dockerfile's edits that are missing from a member's SST script.
+
+    If Debian changes the script, the build only prints a note.
+    """
     script = lab.machine("u1").sh(
         "docker exec $(docker ps -q --filter name=galera_u1) cat /usr/bin/wsrep_sst_mariabackup"
     )
@@ -51,7 +54,7 @@ def missing_edits(lab: Lab) -> list[str]:
     return [edit for edit in edits if edit not in script]
 
 
-def test_the_earlier_series_is_built(lab: Lab) -> None:
+def test_a_cluster_is_built_with_the_older_series(lab: Lab) -> None:
     built(lab)
     assert not missing_edits(lab)
     for node in NODES:
@@ -60,8 +63,8 @@ def test_the_earlier_series_is_built(lab: Lab) -> None:
     lab.book("plan", "--check", **OLD).expect(0, "nothing to change")
 
 
-def test_a_backup_from_before_the_upgrade(lab: Lab) -> None:
-    """It is tried by the series that it is of, and refused by another one, before and after the members have changed."""
+def test_a_backup_is_not_restored_by_another_series(lab: Lab) -> None:
+    """The backup passes a test restore with its own series."""
     built(lab)
     lab.book("backup", "--verify", **OLD).expect(0)
     lab.book("restore").refused(2, "was taken with MariaDB 10.11", "swarmbook explain snapshot-of-another-series")
@@ -69,13 +72,13 @@ def test_a_backup_from_before_the_upgrade(lab: Lab) -> None:
 
 def test_members_are_upgraded_one_after_the_other_and_nothing_is_lost(lab: Lab) -> None:
     built(lab)
-    of_member(
+    member_sql(
         lab,
         "u1",
         "CREATE TABLE app.kept (id INT PRIMARY KEY, text VARCHAR(20)); INSERT INTO app.kept VALUES (7, 'seven')",
     )
-    working = lab.start("use", "--seconds", "900", "--json")
-    working.until(
+    application = lab.start("use", "--seconds", "900", "--json")
+    application.until(
         lambda: any(
             "acknowledged" in path.read_text() for path in (lab.home / "use" / lab.name).glob("*/writer-*.jsonl")
         )
@@ -85,21 +88,21 @@ def test_members_are_upgraded_one_after_the_other_and_nothing_is_lost(lab: Lab) 
         found = status(lab, node)
         assert found["version"].startswith("11.8."), node
         assert (found["state_comment"], found["cluster_size"]) == ("Synced", 3)
-        assert of_member(lab, node, "SELECT text FROM app.kept") == "seven"
+        assert member_sql(lab, node, "SELECT text FROM app.kept") == "seven"
         log = lab.machine(node).sh(
             f"docker logs $(docker ps -q --filter name=galera_{node}) 2>&1 | grep -c 'upgrading the system tables to MariaDB 11.8'"
         )
         assert log == "1", node
-    done = working.send(signal.SIGINT).expect(0)
+    done = application.send(signal.SIGINT).expect(0)
     found = json.loads(done.out[done.out.index("{\n") :])
     assert found["holds"] and not found["wrong"] and not found["undone"], done
-    assert len(found["writers"]) == 2, "the writer went last, and handed over once"
+    assert len(found["writers"]) == 2, "the writer must be upgraded last, with one handover"
     assert not missing_edits(lab)
     lab.book("run").expect(0)
     lab.book("plan", "--check").expect(0, "nothing to change")
 
 
-def test_no_way_leads_back(lab: Lab) -> None:
+def test_a_downgrade_is_refused(lab: Lab) -> None:
     built(lab)
     if status(lab, "u1")["version"].startswith("10.11."):
         lab.book("run", "--only", "07").expect(0)

@@ -34,7 +34,7 @@ def lab(vms, make_lab):
 
 
 def book(lab, verb, *arguments, **changes):
-    """Like ``lab.book``, with time for slow machines."""
+    """Like ``lab.book``, with a longer timeout for the slow machines."""
     return lab.call([*program("swarmbook"), verb, lab.file(**changes), *arguments], timeout=3000)
 
 
@@ -76,7 +76,7 @@ def test_the_cluster_runs_on_lvm_and_an_encrypted_overlay(lab, vms):
     assert lab.summary()["changes"] == 0
 
 
-def test_a_rolling_reboot(lab, vms):
+def test_roll_system_reboots_every_machine(lab, vms):
     before = on_all(vms, BOOT_ID)
     book(lab, "roll", "system").expect(0)
     assert not set(before) & set(on_all(vms, BOOT_ID))

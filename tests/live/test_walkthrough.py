@@ -1,4 +1,4 @@
-"""Follow the Next links from notebook 00 to 09. Run every cell, and type every command where it stands."""
+"""Follow the Next links from notebook 00 to 09, running every cell and every shell command in order."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from swarmbook.model.phases import PHASES
 
 from .conftest import Lab, until
 from .kernel import Session, opened
-from .test_by_hand import BOXES, NODES, typed
+from .test_by_hand import BOXES, NODES, run_script
 
 pytestmark = pytest.mark.long
 
@@ -85,9 +85,9 @@ def run(lab: Lab, notebook: Session, id: str) -> None:
 def type_commands(lab: Lab, id: str) -> None:
     # test_disks.py types the commands for a machine with its own kernel.
     for box in (box for box in BOXES if box.cell == id and "/dev/sdb" not in box.script):
-        done = typed(lab, box.script).expect(0)
+        done = run_script(lab, box.script).expect(0)
         if not box.instead and "nft list" not in box.script:
-            assert done.out.strip(), f"it shows nothing:{done}"
+            assert done.out.strip(), f"the command printed nothing:{done}"
         if id == "08-break" and not box.instead:
             done.expect(0, "wsrep_cluster_size\t2", "wsrep_cluster_status\tPrimary")
 
@@ -111,11 +111,11 @@ def watch_a_failover(lab: Lab, notebook: Session) -> None:
     request = notebook.start(notebook.sources["09-step2"])
     try:
         until(lambda: transfers(lab) > 20, pause=1, why="the application does not commit")
-        typed(lab, kill).expect(0)
+        run_script(lab, kill).expect(0)
         second = until(
             lambda: (node := writer(lab)) != first and node, pause=1, why="no other member became the writer"
         )
-        typed(lab, switch.replace("sw2", "sw3") if second == "sw2" else switch).expect(0)
+        run_script(lab, switch.replace("sw2", "sw3") if second == "sw2" else switch).expect(0)
         before = transfers(lab)
         until(lambda: transfers(lab) > before + 100, pause=1, why="the application does not continue")
     finally:

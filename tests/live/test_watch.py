@@ -1,6 +1,6 @@
-"""Three nodes that are watched: all targets answer, each alert fires by a fault and goes out again, nothing is published, nothing stays.
+"""Monitoring on three nodes. Each alert fires after a real fault, and clears after the repair.
 
-What is believed is what Prometheus says by `swarmbook alerts`. The one short story is in CI; the sweep over all alerts is for the night.
+The tests read the alerts from Prometheus, through `swarmbook alerts`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from swarmbook.params import load_params
 
 from .conftest import Lab, until
 
-#: What CI sees of it are the notebooks in the browser.
+#: CI covers monitoring through its notebook, in the browser.
 pytestmark = pytest.mark.long
 
 NODES = ["p1", "p2", "p3"]
@@ -31,7 +31,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return make_lab(NODES, lab_disk_gb=8, with_endpoint=True, with_watch=True, watch_interval=2, watch_alert_for=2)
 
 
-#: What the server keeps of the exporters' password.
+#: Selects the hash of the exporters' password.
 HASH = "SELECT JSON_VALUE(Priv, '$.authentication_string') FROM mysql.global_priv WHERE User = 'swarmbook_watch'"
 
 
@@ -51,21 +51,21 @@ def firing(lab: Lab) -> list[dict[str, Any]]:
     return found
 
 
-def named(lab: Lab, alert: str, node: str = "") -> list[dict[str, Any]]:
+def alerts_named(lab: Lab, alert: str, node: str = "") -> list[dict[str, Any]]:
     return [each for each in firing(lab) if each["name"] == alert and node in ("", each["node"])]
 
 
 @contextlib.contextmanager
 def fires(lab: Lab, alert: str, node: str = "") -> Iterator[None]:
-    """An alert that does not fire does so after the fault that is made inside, and goes out when that is repaired, outside."""
-    assert not named(lab, alert, node), "it fires before there is a fault"
+    """Assert that an alert does not fire before the context, and wait for it to fire after the context's fault."""
+    assert not alerts_named(lab, alert, node), "the alert fires before the fault"
     yield
-    until(lambda: named(lab, alert, node), pause=0.5, why=lambda: f"{alert} does not fire: {firing(lab)}")
-    for each in named(lab, alert, node):
+    until(lambda: alerts_named(lab, alert, node), pause=0.5, why=lambda: f"{alert} does not fire: {firing(lab)}")
+    for each in alerts_named(lab, alert, node):
         assert each["what"] and "swarmbook " in each["next"]
 
 
-def goes_out(lab: Lab, *alerts: str) -> None:
+def wait_until_cleared(lab: Lab, *alerts: str) -> None:
     until(
         lambda: not [each for each in firing(lab) if each["name"] in alerts],
         pause=0.5,
@@ -76,14 +76,14 @@ def goes_out(lab: Lab, *alerts: str) -> None:
 def writer(lab: Lab) -> str:
     def found() -> str:
         numbers = lab.book("metrics", "--json").expect(0).json
-        there = [m["labels"]["node"] for m in numbers if m["name"] == "swarmbook_member_writer" and m["value"] == 1]
-        return there[0] if len(there) == 1 else ""
+        writers = [m["labels"]["node"] for m in numbers if m["name"] == "swarmbook_member_writer" and m["value"] == 1]
+        return writers[0] if len(writers) == 1 else ""
 
     return str(until(found, pause=0.5, why="no writer"))
 
 
-def ask(lab: Lab, code: str, **changes: Any) -> Any:
-    """What Prometheus answers, by the library, as a process of its own: `asked` is its API."""
+def query_prometheus(lab: Lab, code: str, **changes: Any) -> Any:
+    """Evaluate ``code`` in a subprocess, where ``asked`` is the Prometheus client, and return the result."""
     script = (
         "import json, sys\nfrom swarmbook.book.book import Book\nfrom swarmbook.params import load_params\n"
         "from swarmbook.components.monitoring.api import prometheus\nbook = Book('', load_params(sys.argv[1]))\n"
@@ -92,48 +92,50 @@ def ask(lab: Lab, code: str, **changes: Any) -> Any:
     return lab.call([sys.executable, "-c", script, lab.file(**changes)]).expect(0).json
 
 
-def down(lab: Lab, node: str) -> None:
+def kill_member(lab: Lab, node: str) -> None:
     """Kill a member, and keep the swarm from starting it again."""
     manager = next(each for each in NODES if each != node)
     killed = container(lab, node, f"galera_{node}")
-    # First the word that it is not wanted, or the swarm would start another; killed before that stops it.
+    # Scale down first, or Swarm would start a replacement. Then kill the member before it stops cleanly.
     lab.machine(manager).sh(f"docker service scale -d galera_{node}=0 >/dev/null")
     lab.machine(node).try_sh(f"docker kill {killed}")
 
 
-def back(lab: Lab, *nodes: str) -> None:
+def restart_members(lab: Lab, *nodes: str) -> None:
     for node in nodes:
         lab.machine(NODES[0]).sh(f"docker service scale -d galera_{node}=1 >/dev/null")
 
 
 def listening(lab: Lab, node: str) -> list[str]:
-    """Who listens on a machine itself, on a port of what watches; and which of its ports the swarm publishes."""
-    said = lab.machine(node).sh("ss -Hltn | awk '{print $4}'; docker ps --format '{{.Ports}}'")
+    """Return the monitoring ports that the machine listens on or publishes."""
+    output = lab.machine(node).sh("ss -Hltn | awk '{print $4}'; docker ps --format '{{.Ports}}'")
     return [
-        line for line in said.split() if line.rpartition(":")[2].partition("->")[0] in ("9090", "9100", "9104", "9200")
+        line
+        for line in output.split()
+        if line.rpartition(":")[2].partition("->")[0] in ("9090", "9100", "9104", "9200")
     ]
 
 
-def test_the_short_story(lab: Lab) -> None:
-    """In CI: all of it once, with one alert."""
-    said = lab.need().said
-    assert "24 watch" in said
-    targets = ask(lab, "[(t.job, t.node, t.health) for t in asked.targets()]")
+def test_monitoring_works_end_to_end(lab: Lab) -> None:
+    """Covers the targets, the dashboard, the metrics, one alert, the open ports and the secrets."""
+    output = lab.need().said
+    assert "24 watch" in output
+    targets = query_prometheus(lab, "[(t.job, t.node, t.health) for t in asked.targets()]")
     assert sorted(map(tuple, targets)) == sorted(
         (job, node, "up") for job in ("consul", "member", "mysqld", "node") for node in NODES
     )
-    # A second run of it finds nothing to change.
+    # A second run changes nothing.
     lab.book("run", "--only", "24").expect(0)
     assert {chapter["changes"] for chapter in lab.summary()["chapters"]} == {0}
 
-    # Every query of the dashboard is one, and gives data.
+    # Every dashboard query is valid and returns data.
     board = json.loads(lab.swarmbook("dashboard").expect(0).out)
     assert board == json.loads(files("swarmbook.components.monitoring").joinpath("dashboard.json").read_text())
     queries = [target["expr"] for panel in board["panels"] for target in panel["targets"]]
-    counts = ask(lab, f"[(query, len(asked.value(query))) for query in {queries!r}]")
+    counts = query_prometheus(lab, f"[(query, len(asked.value(query))) for query in {queries!r}]")
     assert not [query for query, count in counts if not count], counts
 
-    # Numbers without Prometheus, read by its own client.
+    # `swarmbook metrics` works without Prometheus, and the Prometheus client can parse its output.
     text = lab.book("metrics").expect(0).out
     numbers = {
         (s.name, s.labels.get("node", "")): s.value for f in text_string_to_metric_families(text) for s in f.samples
@@ -145,11 +147,11 @@ def test_the_short_story(lab: Lab) -> None:
     # A member is killed.
     other = next(node for node in NODES if node != writer(lab))
     with fires(lab, "GaleraSizeBelowWanted"):
-        down(lab, other)
-    back(lab, other)
-    goes_out(lab, "GaleraSizeBelowWanted")
+        kill_member(lab, other)
+    restart_members(lab, other)
+    wait_until_cleared(lab, "GaleraSizeBelowWanted")
 
-    # Nothing listens on a machine's own addresses, nor Prometheus on the overlay; the exporters do there.
+    # Nothing listens on the machines' addresses. On the overlay, the exporters are reachable but Prometheus is not.
     for node in NODES:
         assert not listening(lab, node)
     first = NODES[0]
@@ -158,14 +160,14 @@ def test_the_short_story(lab: Lab) -> None:
     assert lab.machine(first).try_sh(reach.format(member, "prometheus:9090/-/ready"))[0] != 0
     assert lab.machine(first).try_sh(reach.format(member, "mysqld-exporter:9104/"))[0] == 0
 
-    # The secrets are where they belong, and nowhere else that is shown.
+    # The secrets do not appear in process lists, container metadata or run records.
     for name in ("galera-watch-password", "galera-watch-reads-token", "galera-watch-registers-token"):
         secret = lab.secret(name)
         for node in NODES:
             assert secret not in lab.machine(node).sh("ps axeww; docker ps -q | xargs docker inspect")
         assert not any(secret in path.read_text(errors="replace") for path in lab.runs[-1].rglob("*") if path.is_file())
 
-    # The operator's way to its page.
+    # `swarmbook prometheus` gives the operator access to the web interface.
     running = lab.start("prometheus")
     running.until(lambda: "http://127.0.0.1:" in running.said)
     url = running.said.split("http://")[1].split("/")[0]
@@ -177,14 +179,14 @@ def test_the_short_story(lab: Lab) -> None:
     running.wait()
 
 
-def test_the_exporters_get_another_password(lab: Lab) -> None:
-    """24 follows in the same command, and waits until the exporters log in with it."""
+def test_the_exporters_password_is_rotated(lab: Lab) -> None:
+    """The command also runs notebook 24, which waits until the exporters log in with the new password."""
     lab.need()
-    kept = lab.home / "clusters" / lab.name / "secrets" / "galera-watch-password"
-    before, hash_before = kept.read_text("utf-8"), sql(lab, NODES[0], HASH)
+    password_file = lab.home / "clusters" / lab.name / "secrets" / "galera-watch-password"
+    before, hash_before = password_file.read_text("utf-8"), sql(lab, NODES[0], HASH)
     lab.book("rotate", "watch-password").expect(0)
-    assert kept.read_text("utf-8") != before and sql(lab, NODES[0], HASH) != hash_before
-    targets = ask(lab, "[(t.node, t.health) for t in asked.targets() if t.job == 'mysqld']")
+    assert password_file.read_text("utf-8") != before and sql(lab, NODES[0], HASH) != hash_before
+    targets = query_prometheus(lab, "[(t.node, t.health) for t in asked.targets() if t.job == 'mysqld']")
     assert sorted(map(tuple, targets)) == [(node, "up") for node in NODES]
     services = lab.machine(NODES[0]).sh("docker service inspect --format '{{json .Spec}}' galera-watch_mysqld-exporter")
     lab.book("run", "--only", "24").expect(0)
@@ -197,8 +199,7 @@ def test_the_exporters_get_another_password(lab: Lab) -> None:
     assert len([name for name in listed.split() if "watch-my-cnf" in name]) == 1, listed
 
 
-def test_a_silent_machine_is_seen_and_left_out(lab: Lab) -> None:
-    """Without Prometheus: a node that does not answer is a number."""
+def test_metrics_report_an_unreachable_node_as_down(lab: Lab) -> None:
     lab.need()
     lab.machine("p3").sh("systemctl stop ssh.service ssh.socket 2>/dev/null; systemctl stop ssh.service")
     try:
@@ -212,10 +213,10 @@ def test_a_silent_machine_is_seen_and_left_out(lab: Lab) -> None:
         lab.machine("p3").sh("systemctl start ssh.service")
 
 
-# -- each alert, by a fault of its own ---------------------------------------------------------------------------------
+# -- each alert, triggered by a real fault -----------------------------------------------------------------------------
 
 
-def test_a_member_without_quorum(lab: Lab) -> None:
+def test_a_member_without_quorum_raises_an_alert(lab: Lab) -> None:
     lab.need()
     node = next(each for each in NODES if each != writer(lab))
     ns = f"nsenter -t $(docker inspect -f '{{{{.State.Pid}}}}' {container(lab, node, f'galera_{node}')}) -n iptables"
@@ -223,11 +224,11 @@ def test_a_member_without_quorum(lab: Lab) -> None:
         for rule in ("INPUT -p tcp --dport 4567", "INPUT -p tcp --sport 4567", "OUTPUT -p tcp --dport 4567"):
             lab.machine(node).sh(f"{ns} -A {rule} -j DROP")
     lab.machine(node).sh(f"{ns} -F")
-    goes_out(lab, "GaleraNotPrimary", "GaleraSizeBelowWanted")
+    wait_until_cleared(lab, "GaleraNotPrimary", "GaleraSizeBelowWanted")
 
 
-def test_a_member_that_cannot_keep_up(lab: Lab) -> None:
-    """Someone locks a table on one member, as a dump without --single-transaction does: all others wait for it."""
+def test_flow_control_raises_an_alert(lab: Lab) -> None:
+    """A table lock on one member, as in a dump without --single-transaction, makes all the others wait."""
     lab.need()
     first = writer(lab)
     other = next(each for each in NODES if each != first)
@@ -241,27 +242,27 @@ def test_a_member_that_cannot_keep_up(lab: Lab) -> None:
         lab.machine(other).sh(
             f"docker exec -d {container(lab, other, f'galera_{other}')} mariadb -e 'LOCK TABLES slow.t READ; SELECT SLEEP(20)'"
         )
-        # Bounded by itself: a client that is cut off goes on in its container.
+        # The client needs its own timeout, because it keeps running in its container.
         lab.machine(first).sh(
             f"docker exec -d {container(lab, first, f'galera_{first}')} timeout 25 bash -c "
             "'for i in $(seq 4000); do echo \"INSERT INTO slow.t VALUES ();\"; done | timeout 25 mariadb'"
         )
-    goes_out(lab, "GaleraFlowControl")
+    wait_until_cleared(lab, "GaleraFlowControl")
     sql(lab, first, "DROP DATABASE slow")
 
 
-def test_no_writer(lab: Lab) -> None:
+def test_a_missing_writer_raises_an_alert(lab: Lab) -> None:
     lab.need()
     first = writer(lab)
     inside = f"docker exec {container(lab, first, f'galera_{first}')} bash -c"
     with fires(lab, "WriterMissing"):
         lab.machine(first).sh(f"{inside} 'kill -STOP $(pgrep -f [g]alera-agent)'")
     lab.machine(first).sh(f"{inside} 'kill -CONT $(pgrep -f [g]alera-agent)'")
-    goes_out(lab, "WriterMissing", "TargetDown")
+    wait_until_cleared(lab, "WriterMissing", "TargetDown")
 
 
-def test_two_that_take_writes(lab: Lab) -> None:
-    """An agent hangs, and someone opens its member by hand."""
+def test_two_writable_members_raise_an_alert(lab: Lab) -> None:
+    """A reader's agent is frozen, and the member is then made writable manually."""
     lab.need()
     other = next(each for each in NODES if each != writer(lab))
     inside = f"docker exec {container(lab, other, f'galera_{other}')} bash -c"
@@ -269,10 +270,10 @@ def test_two_that_take_writes(lab: Lab) -> None:
         lab.machine(other).sh(f"{inside} 'kill -STOP $(pgrep -f [g]alera-agent)'")
         sql(lab, other, "SET GLOBAL read_only = 0")
     lab.machine(other).sh(f"{inside} 'kill -CONT $(pgrep -f [g]alera-agent)'")
-    goes_out(lab, "WriterDoubled", "TargetDown")
+    wait_until_cleared(lab, "WriterDoubled", "TargetDown")
 
 
-def test_a_certificate_that_ends_soon(lab: Lab) -> None:
+def test_an_expiring_certificate_raises_an_alert(lab: Lab) -> None:
     lab.need()
     file = "/etc/docker/swarmbook/cert.pem"
     with fires(lab, "CertificateDays", "p2"):
@@ -281,10 +282,10 @@ def test_a_certificate_that_ends_soon(lab: Lab) -> None:
             f"-keyout /run/x.key -out {file} 2>/dev/null"
         )
     lab.machine("p2").sh(f"mv -f /run/cert.before {file}; rm -f /run/x.key")
-    goes_out(lab, "CertificateDays")
+    wait_until_cleared(lab, "CertificateDays")
 
 
-def test_a_disk_that_fills(lab: Lab) -> None:
+def test_a_nearly_full_disk_raises_an_alert(lab: Lab) -> None:
     lab.need()
     at = "/var/lib/docker"
     with fires(lab, "DiskFilling", "p3"):
@@ -292,82 +293,81 @@ def test_a_disk_that_fills(lab: Lab) -> None:
             f"fallocate -l $(($(df --output=avail -B1 {at} | tail -n 1) - $(df --output=size -B1 {at} | tail -n 1) * 7 / 100)) {at}/filled"
         )
     lab.machine("p3").sh(f"rm {at}/filled")
-    goes_out(lab, "DiskFilling")
+    wait_until_cleared(lab, "DiskFilling")
 
 
-def test_managers_and_raft(lab: Lab) -> None:
-    """One of Consul's servers is frozen, then another one: without a majority there is no leader."""
+def test_lost_consul_servers_raise_alerts(lab: Lab) -> None:
+    """Two Consul servers are frozen in turn. After the second, there is no majority and no leader."""
     lab.need()
-    runs = ask(lab, "asked.node")
-    frozen = [node for node in NODES if node != runs]
-    held = {node: container(lab, node, "consul_server") for node in frozen}
+    prometheus_node = query_prometheus(lab, "asked.node")
+    frozen = [node for node in NODES if node != prometheus_node]
+    consul_containers = {node: container(lab, node, "consul_server") for node in frozen}
     try:
         with fires(lab, "SwarmManagersLost"):
-            lab.machine(frozen[0]).sh(f"docker pause {held[frozen[0]]}")
-        assert named(lab, "TargetDown", frozen[0]), "and the target itself"
+            lab.machine(frozen[0]).sh(f"docker pause {consul_containers[frozen[0]]}")
+        assert alerts_named(lab, "TargetDown", frozen[0]), "the target must also be reported as down"
         with fires(lab, "RaftNoLeader"):
-            lab.machine(frozen[1]).sh(f"docker pause {held[frozen[1]]}")
+            lab.machine(frozen[1]).sh(f"docker pause {consul_containers[frozen[1]]}")
     finally:
         for node in frozen:
-            lab.machine(node).try_sh(f"docker unpause {held[node]}")
-    goes_out(lab, "SwarmManagersLost", "RaftNoLeader", "TargetDown")
+            lab.machine(node).try_sh(f"docker unpause {consul_containers[node]}")
+    wait_until_cleared(lab, "SwarmManagersLost", "RaftNoLeader", "TargetDown")
 
 
-def test_a_backup_that_is_too_old(lab: Lab) -> None:
+def test_old_backups_and_archives_raise_alerts(lab: Lab) -> None:
     lab.need()
     put = "f=/etc/swarmbook/metrics/backup.prom; echo \"swarmbook_backup_last_verified_seconds $(date -d '{}' +%s)\" > $f.new && mv $f.new $f"
-    assert not named(lab, "BackupAge"), "there are no backups yet, so none is missed"
+    assert not alerts_named(lab, "BackupAge"), "the alert must not fire before the first backup"
     with fires(lab, "BackupAge"):
         lab.machine("p1").sh(put.format("2 days ago"))
     lab.machine("p1").sh(put.format("now"))
-    goes_out(lab, "BackupAge")
-    with fires(lab, "BackupAge"):  # nothing is known of it any more
+    wait_until_cleared(lab, "BackupAge")
+    with fires(lab, "BackupAge"):  # the metric has disappeared
         lab.machine("p1").sh("rm /etc/swarmbook/metrics/backup.prom")
     archived = 'echo "swarmbook_archive_last_seconds{{database=\\"galera\\"}} $(date -d \'{}\' +%s)" > /etc/swarmbook/metrics/galera-archived.prom'
     with fires(lab, "ArchiveAge"):
         lab.machine("p1").sh(archived.format("1 hour ago"))
     lab.machine("p1").sh(archived.format("now"))
-    goes_out(lab, "ArchiveAge")
+    wait_until_cleared(lab, "ArchiveAge")
 
 
-def test_prometheus_comes_back_elsewhere(lab: Lab) -> None:
-    """Its node is emptied: the swarm starts it on another manager, and it asks all that it asked before."""
+def test_prometheus_moves_to_another_manager_when_its_node_is_drained(lab: Lab) -> None:
     lab.need()
 
     def on(node: str) -> str:
         return lab.machine(node).sh("docker ps -q --filter name=galera-watch_prometheus --filter health=healthy")
 
-    runs = ask(lab, "asked.node")
-    lab.machine(runs).sh(
+    prometheus_node = query_prometheus(lab, "asked.node")
+    lab.machine(prometheus_node).sh(
         "docker node update --availability drain $(docker info --format '{{.Swarm.NodeID}}') >/dev/null"
     )
     try:
         until(
-            lambda: any(on(node) for node in NODES if node != runs) and lab.book("alerts").code in (0, 1),
+            lambda: any(on(node) for node in NODES if node != prometheus_node) and lab.book("alerts").code in (0, 1),
             pause=1,
-            why="it runs nowhere else",
+            why="Prometheus is not running on another node",
         )
     finally:
-        lab.machine(runs).sh(
+        lab.machine(prometheus_node).sh(
             "docker node update --availability active $(docker info --format '{{.Swarm.NodeID}}') >/dev/null"
         )
     lab.book("run").expect(0)
-    # Not by one look: on a busy computer a scrape can take more than its 2 s.
+    # Poll, because a scrape can exceed its 2 s timeout on a busy computer.
     until(
-        lambda: len(ask(lab, "[t.node for t in asked.targets() if t.health == 'up']")) == 12,
-        why=lambda: str(ask(lab, "[str(t) for t in asked.targets()]")),
+        lambda: len(query_prometheus(lab, "[t.node for t in asked.targets() if t.health == 'up']")) == 12,
+        why=lambda: str(query_prometheus(lab, "[str(t) for t in asked.targets()]")),
     )
 
 
-def test_targets_of_a_node_that_left_vanish(make_lab: Callable[..., Lab]) -> None:
-    """A lab of its own: one node more, and one fewer again."""
+def test_a_removed_node_is_no_longer_scraped(make_lab: Callable[..., Lab]) -> None:
+    """Uses a separate lab, to which a node is added and then removed."""
     few, more = ["q1", "q2"], ["q1", "q2", "q3"]
     lab = make_lab(few, lab_disk_gb=8, swarm_managers=1, with_watch=True, watch_interval=2)
     lab.need()
     lab.book("run", "--yes", nodes=more).expect(0)
-    assert "q3" in ask(lab, "[t.node for t in asked.targets()]", nodes=more)
+    assert "q3" in query_prometheus(lab, "[t.node for t in asked.targets()]", nodes=more)
     lab.book("scale", "--yes").expect(0)
-    assert "q3" not in ask(lab, "[t.node for t in asked.targets()]")
+    assert "q3" not in query_prometheus(lab, "[t.node for t in asked.targets()]")
     lab.book("cancel", "--yes").expect(0)
 
 

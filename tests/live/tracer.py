@@ -1,8 +1,8 @@
-"""Put into a home as ``fire_tracer.py`` and called first in every cell: an independent witness of what began and what ended.
+"""Record which cells start and finish, independently of swarmbook.
 
-It writes to a file of its own, which nothing of swarmbook knows, and can hold a cell ahead of its begin, at its first line, or at its end until someone
-opens a gate: the border between two cells lasts too short a time to be met otherwise. What the cell shows stays as it is, since
-a hook that runs behind the last expression reports the end.
+This file is copied into the project as ``fire_tracer.py``, and every cell calls it first. It can pause a cell before
+its start, at its first line or at its end, until the test opens a FIFO. Otherwise a cell boundary would be too brief to
+hit. A hook records the end, so that the cell's output is unchanged.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import time
 from typing import Any
 
 
-def _note(word: str, place: str) -> None:
+def _record(word: str, place: str) -> None:
     sink = os.open(os.environ["FIRE_TRACE"], os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
     try:
         os.write(sink, f"{word} {place} {os.getpid()} {time.time()}\n".encode())
@@ -21,15 +21,15 @@ def _note(word: str, place: str) -> None:
         os.close(sink)
 
 
-def _stand(border: str, place: str) -> None:
+def _pause_at(border: str, place: str) -> None:
     if os.environ.get("FIRE_GATE") == f"{border} {place}":
-        _note(f"at-{border}", place)
+        _record(f"at-{border}", place)
         with open(os.environ["FIRE_FIFO"], "rb") as gate:
             gate.read()
 
 
 def begin(place: str) -> None:
-    """This cell begins; its end is reported if it succeeds."""
+    """Record that a cell starts, and later that it ends, if it succeeds."""
     from IPython import get_ipython
 
     events = get_ipython().events  # type: ignore[no-untyped-call, union-attr]
@@ -37,11 +37,11 @@ def begin(place: str) -> None:
     def end(result: Any) -> None:
         events.unregister("post_run_cell", end)
         if result.success:
-            _note("end", place)
-            with contextlib.suppress(KeyboardInterrupt):  # the cell is through: there is nothing to interrupt
-                _stand("end", place)
+            _record("end", place)
+            with contextlib.suppress(KeyboardInterrupt):  # the cell has finished, so there is nothing to interrupt
+                _pause_at("end", place)
 
-    _stand("begin", place)
+    _pause_at("begin", place)
     events.register("post_run_cell", end)
-    _note("begin", place)
-    _stand("inside", place)
+    _record("begin", place)
+    _pause_at("inside", place)

@@ -1,4 +1,4 @@
-"""What a run's folder claims, held against what a witness saw: each claim of something that did not happen is an untruth."""
+"""Compare a run's record with the tracer's independent trace, and report every false claim."""
 
 from __future__ import annotations
 
@@ -17,14 +17,17 @@ from swarmbook.record.notebooks import step_titles
 from swarmbook.record.reader import read_record
 from swarmbook.record.report import report_html
 
-#: What the first line of a traced cell looks like; the group is its place.
+#: Matches the first line of a traced cell, and captures the cell's name in the trace.
 CALL = re.compile(r'__import__\("fire_tracer"\)\.begin\("([^"]+)"\)\n')
 NOT_BEGUN = ("pending", "not-run")
 
 
 @dataclass(frozen=True)
 class Line:
-    """One line of the trace: a word (begin, end, or at-begin, at-inside, at-end where a gate is shut), the cell's place, the kernel's process, when."""
+    """One line of the trace: an event, the cell, the kernel's PID and the time.
+
+    The event (``word``) is begin or end, or at-begin, at-inside or at-end if the cell is paused there.
+    """
 
     word: str
     place: str
@@ -33,7 +36,7 @@ class Line:
 
 
 class Trace:
-    """What the cells themselves have reported."""
+    """The file that the tracer writes."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -41,10 +44,10 @@ class Trace:
     def lines(self) -> list[Line]:
         if not self.path.exists():
             return []
-        whole = self.path.read_text().rpartition("\n")[0]
+        complete_lines = self.path.read_text().rpartition("\n")[0]
         return [
             Line(word, place, int(pid), float(time))
-            for word, place, pid, time in (line.split() for line in whole.splitlines())
+            for word, place, pid, time in (line.split() for line in complete_lines.splitlines())
         ]
 
     def find(self, word: str, place: str) -> Line | None:
@@ -55,19 +58,14 @@ class Trace:
 
 
 def leftovers(folder: Path) -> list[str]:
-    """Files that a save was cut short in."""
+    """Return the temporary files that interrupted saves left behind."""
     return sorted(path.name for path in folder.rglob(".*") if path.is_file())
 
 
 def untruths(folder: Path, trace: Trace, sources: Mapping[str, Path], exit_code: int, said: str) -> list[str]:
-    """Everything that is claimed and did not happen.
+    """Return the claims in a run's folder and terminal output that the trace contradicts.
 
-    Args:
-        folder: The run's folder.
-        trace: What happened.
-        sources: The notebooks as they were given to the run, by number.
-        exit_code: How the run's process ended.
-        said: What it wrote to its terminal.
+    ``sources`` are the notebooks that the run was given, by number.
     """
     begun, ended = trace.places("begin"), trace.places("end")
     steps = {
@@ -82,22 +80,22 @@ def untruths(folder: Path, trace: Trace, sources: Mapping[str, Path], exit_code:
 
     found: list[str] = []
     for path in sorted(folder.glob("*.ipynb")):
-        found += _notebook(path, begun, ended, missing)
-    found += _summary(folder / "summary.json", steps, ended, missing, exit_code)
-    found += _ledger(folder / FILE, steps, ended, missing, exit_code)
-    found += _report(folder, exit_code)
+        found += _check_notebook(path, begun, ended, missing)
+    found += _check_summary(folder / "summary.json", steps, ended, missing, exit_code)
+    found += _check_ledger(folder / FILE, steps, ended, missing, exit_code)
+    found += _check_report(folder, exit_code)
     found += [
         f"the terminal: ✔ for {number} {title}"
         for (number, title), place in steps.items()
-        if place not in ended and _ticked(said, number, title)
+        if place not in ended and _has_check_mark(said, number, title)
     ]
     if "How to connect" in said and exit_code != 0:
         found.append("the terminal: says how to reach what was not finished")
     return found
 
 
-def _report(folder: Path, exit_code: int) -> Iterator[str]:
-    """The page that the run has left, and the one that is made of it now."""
+def _check_report(folder: Path, exit_code: int) -> Iterator[str]:
+    """Check the verdict of the run's own report, and of a report generated now."""
     pages = {"report.html": (folder / "report.html").read_text("utf-8")} if (folder / "report.html").exists() else {}
     try:
         pages["the report made now"] = report_html(read_record(folder))
@@ -109,7 +107,7 @@ def _report(folder: Path, exit_code: int) -> Iterator[str]:
             yield f"{name}: its verdict is {verdict and verdict[2]}, and the exit code {exit_code}"
 
 
-def _ticked(said: str, number: str, title: str) -> bool:
+def _has_check_mark(said: str, number: str, title: str) -> bool:
     title = title_of("step", title)
     head = title if len(title) <= 38 else title[:37].rstrip()
     return any(
@@ -125,13 +123,13 @@ def _steps(nb: Any) -> Iterator[tuple[str, str]]:
 
 
 def steps_of(path: Path) -> Iterator[str]:
-    """The places of a notebook's traced cells."""
+    """Yield the trace names of a notebook's traced cells."""
     for cell in nbformat.read(path, as_version=4).cells:
         if place := CALL.match(cell.source):
             yield place[1]
 
 
-def _notebook(path: Path, begun: set[str], ended: set[str], missing: Callable[[str], list[str]]) -> Iterator[str]:
+def _check_notebook(path: Path, begun: set[str], ended: set[str], missing: Callable[[str], list[str]]) -> Iterator[str]:
     name = path.name
     try:
         nb = nbformat.reads(path.read_text("utf-8"), as_version=4)
@@ -139,13 +137,13 @@ def _notebook(path: Path, begun: set[str], ended: set[str], missing: Callable[[s
     except Exception as error:
         yield f"{name}: not readable: {error!r:.200}"
         return
-    behind = ""
+    incomplete_status = ""
     for index, cell in enumerate(nb.cells):
         status = cell.metadata.papermill.status
-        if behind and status == "completed":
-            yield f"{name}: cell {index} is completed, behind one that is {behind}"
-        if status not in ("completed", *NOT_BEGUN) or (status in NOT_BEGUN and not behind):
-            behind = behind or status
+        if incomplete_status and status == "completed":
+            yield f"{name}: cell {index} is completed, behind one that is {incomplete_status}"
+        if status not in ("completed", *NOT_BEGUN) or (status in NOT_BEGUN and not incomplete_status):
+            incomplete_status = incomplete_status or status
         if place := CALL.match(cell.source):
             if status == "completed" and place[1] not in ended:
                 yield f"{name}: cell {place[1]} is completed and did not end"
@@ -155,7 +153,7 @@ def _notebook(path: Path, begun: set[str], ended: set[str], missing: Callable[[s
         yield f"{name}: is completed, and {', '.join(left)} did not end"
 
 
-def _summary(
+def _check_summary(
     path: Path,
     steps: Mapping[tuple[str, str], str],
     ended: set[str],
@@ -183,7 +181,7 @@ def _summary(
         yield f"the exit code is 0 and summary.json says {summary['status']}"
 
 
-def _ledger(
+def _check_ledger(
     path: Path,
     steps: Mapping[tuple[str, str], str],
     ended: set[str],

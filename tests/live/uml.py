@@ -1,7 +1,7 @@
-"""Machines as user-mode Linux: a kernel of their own, with device-mapper, and real disks, systemd, udev and reboots.
+"""Test machines that run User-Mode Linux, with device-mapper, block devices, systemd, udev and reboots.
 
-Where the lab's machines share this computer's kernel, these do not: Debian's package ``user-mode-linux`` is a kernel that runs as an
-ordinary process. They have no network. What SSH would be is a folder that both sides see: a script goes in, its answer comes out.
+The lab's machines share the host's kernel, but these have their own: Debian's ``user-mode-linux``, which runs as an
+ordinary process. They have no network. Scripts and their results pass through a shared folder instead of SSH.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _PACKAGES = [
     "xfsprogs",
     "thin-provisioning-tools",
 ]
-#: Nothing of it is asked for here, and each costs a second or more of a slow processor.
+#: These units are not needed, and each takes a second or more on a slow CPU.
 _MASKED = [
     "getty.target", "apt-daily.timer", "apt-daily-upgrade.timer", "dpkg-db-backup.timer", "e2scrub_all.timer", "e2scrub_reap.service", "fstrim.timer",
     "systemd-timesyncd.service", "systemd-networkd.service", "systemd-resolved.service", "systemd-logind.service", "systemd-user-sessions.service",
@@ -64,13 +64,13 @@ KillMode=process
 [Install]
 WantedBy=multi-user.target
 """
-# What 03 would have installed: enough of an engine to see whether systemd starts it, and to be asked what it holds: nothing.
+# Stands in for the Docker Engine of notebook 03. It shows whether systemd starts it, and reports that it is empty.
 _ENGINE = "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n"
 _DOCKER = "#!/bin/sh\n[ $1 != info ] || echo inactive\n"
 
 
 def release() -> str:
-    """Name of this computer's Debian release, or why there is none that could be used."""
+    """Return the code name of this computer's Debian release, or an empty string on another system."""
     try:
         system = platform.freedesktop_os_release()
     except OSError:
@@ -78,22 +78,24 @@ def release() -> str:
     return system.get("VERSION_CODENAME", "") if system.get("ID") == "debian" else ""
 
 
-def lacking() -> str:
-    """What keeps the machines from being made here; empty when nothing does."""
+def skip_reason() -> str:
+    """Return the reason why the machines cannot run here, or an empty string if they can."""
     if os.geteuid() != 0:
         return "not root"
     if platform.machine() != "x86_64" or not release():
         return "user-mode-linux is a package of Debian on x86_64"
     return ", ".join(
-        f"no {name} (apt-get install {package})" for name, package in _WANTED.items() if shutil.which(name) is None
+        f"no {name} (apt-get install {package})"
+        for name, package in _REQUIRED_PROGRAMS.items()
+        if shutil.which(name) is None
     )
 
 
-_WANTED = {"linux.uml": "user-mode-linux", "mmdebstrap": "mmdebstrap", "mkfs.ext4": "e2fsprogs", "cc": "gcc"}
+_REQUIRED_PROGRAMS = {"linux.uml": "user-mode-linux", "mmdebstrap": "mmdebstrap", "mkfs.ext4": "e2fsprogs", "cc": "gcc"}
 
 
 def all_registers(folder: Path) -> dict[str, str]:
-    """What linux.uml needs in its environment where the processor has more registers than it has room for."""
+    """Return the environment that linux.uml needs on a CPU with AMX, whose registers do not fit its buffer."""
     if "amx_tile" not in Path("/proc/cpuinfo").read_text():
         return {}
     source, built = Path(__file__).with_name("uml_registers.c"), folder / "registers.so"
@@ -102,7 +104,7 @@ def all_registers(folder: Path) -> dict[str, str]:
 
 
 def make_root(image: Path) -> None:
-    """An ext4 image with this computer's Debian release, booted by systemd, with the modules of the kernel."""
+    """Build an ext4 image of this computer's Debian release, with systemd and the kernel's modules."""
     folder = image.with_suffix("")
     left_out = [f"--dpkgopt=path-exclude=/usr/share/{name}/*" for name in ("doc", "man", "locale", "info")]
     include = f"--include={','.join(_PACKAGES)}"
@@ -147,7 +149,7 @@ def make_root(image: Path) -> None:
     subprocess.run([*root, "mask", *_MASKED], check=True, capture_output=True)
     subprocess.run([*root, "enable", "queue.service", "docker.service"], check=True, capture_output=True)
     subprocess.run([*root, "set-default", "multi-user.target"], check=True, capture_output=True)
-    # No unit for each of its 64 serial lines, which are read again at every daemon-reload; of the generators the one that reads fstab.
+    # Speed up daemon-reload: drop the units for the 64 serial lines, and all generators except the one for fstab.
     rules = (folder / "usr/lib/udev/rules.d/99-systemd.rules").read_text().splitlines(keepends=True)
     (folder / "etc/udev/rules.d/99-systemd.rules").write_text(
         "".join(line for line in rules if not line.startswith('SUBSYSTEM=="tty"'))
@@ -164,16 +166,14 @@ def make_root(image: Path) -> None:
 
 
 class PowerLost(Exception):
-    """The machine has gone."""
+    """The machine has lost power."""
 
 
 class Machine(Host):
-    """A node whose commands go through a folder instead of SSH.
+    """A node that receives its commands through a shared folder instead of SSH.
 
-    Args:
-        folder: For its disks and the queue.
-        root: Image to copy its first disk from.
-        disks: Bytes of each further disk, which are ``/dev/ubdb`` and so on.
+    ``folder`` holds its disks and the command queue. The first disk is a copy of the image ``root``. ``disks`` are the
+    sizes in bytes of the other disks, starting with ``/dev/ubdb``.
     """
 
     def __init__(self, folder: Path, root: Path, disks: Iterable[int]) -> None:
@@ -196,7 +196,7 @@ class Machine(Host):
     # -- power -------------------------------------------------------------------------------------------------
 
     def boot(self) -> None:
-        """Switch on; ends when systemd has come so far that someone could log in."""
+        """Power on, and wait until systemd has finished booting."""
         for file in self.queue.iterdir():
             file.unlink()
         self._count = 0
@@ -216,7 +216,7 @@ class Machine(Host):
         return subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", "linux.uml", "mem=512M", *disks, "root=/dev/ubda", "rw", "con=null", "con0=null,fd:1", "ssl=null", "quiet", "pty.legacy_count=0", f"queue={self.queue}"],
             stdin=subprocess.DEVNULL, stdout=console, stderr=subprocess.STDOUT, start_new_session=True,
-            # Its memory is a file that it maps: one that a disk lies behind makes every fork of it slow.
+            # The guest's memory is a mapped file. Forks are slow if that file is on a disk.
             env={**os.environ, **self._registers, "TMPDIR": "/dev/shm" if os.access("/dev/shm", os.W_OK) else str(self.folder)},
         )  # fmt: skip
 
@@ -224,7 +224,7 @@ class Machine(Host):
         return (self.folder / "console.log").read_text(errors="replace")[-1500:]
 
     def pull_the_plug(self) -> None:
-        """Power off at once; what the kernel had not written is lost."""
+        """Cut the power. The guest loses whatever its kernel had not written."""
         if self._process is not None:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(self._process.pid, signal.SIGKILL)
@@ -232,13 +232,13 @@ class Machine(Host):
             self._process = None
 
     def reboot(self) -> None:
-        """Shut down in good order and boot again."""
-        self._hand_in("systemctl poweroff")
+        """Shut down cleanly and boot again."""
+        self._enqueue("systemctl poweroff")
         assert self._process is not None
         try:
             self._process.wait(300)
         except subprocess.TimeoutExpired:
-            raise AssertionError(f"it does not shut down: {self._console()}") from None
+            raise AssertionError(f"the machine does not shut down: {self._console()}") from None
         self._process = None
         self.boot()
 
@@ -254,26 +254,26 @@ class Machine(Host):
         most: int = MOST,
         flow: Flow = Flow(),  # noqa: B008 - frozen
     ) -> Output:
-        """As a host's, through the folder: all that a host runs or is asked goes through here."""
-        assert flow == Flow(), "no file is put on it"
+        """Run a command through the shared folder. All of a host's commands and probes use this method."""
+        assert flow == Flow(), "file transfers are not supported"
         self.before(command)
-        name = self._hand_in(command)
+        name = self._enqueue(command)
         began = time.monotonic()
         while not (exit := _content(name.with_suffix(".exit"))).endswith("\n"):
             if self._process is None or self._process.poll() is not None:
                 raise PowerLost(self._console())
-            # A kernel that runs as a process is a slow machine: what hangs is what takes many times as long.
+            # User-Mode Linux is slow, so allow five times the normal timeout.
             assert time.monotonic() - began < timeout_s * 5, f"no answer: {command}\n{self._console()}"
             time.sleep(0.01)
         output = Output(*(int(exit), name.with_suffix(".out").read_text(), name.with_suffix(".err").read_text()))
-        assert len(output.stdout) + len(output.stderr) <= most, f"more than a host may print: {command}"
+        assert len(output.stdout) + len(output.stderr) <= most, f"the output exceeds the limit: {command}"
         self.ran.append(command)
         if check and not output.ok:
             raise CommandFailed("a command failed", where=command, seen=output.stderr, next="-")
         return output
 
-    def _hand_in(self, command: str) -> Path:
-        """The next one in its turn."""
+    def _enqueue(self, command: str) -> Path:
+        """Add a command to the queue, and return the base name of its files."""
         self._count += 1
         name = self.queue / f"{self._count}"
         name.with_suffix(".tmp").write_text(command)
@@ -281,7 +281,7 @@ class Machine(Host):
         return name
 
     def sh(self, command: str) -> str:
-        """A command by hand, which has to do well."""
+        """Run one of the test's own commands, which must succeed. The ``before`` hook is skipped."""
         hook, self.before = self.before, lambda command: None
         try:
             return self._run(command).stdout.strip()
@@ -289,7 +289,7 @@ class Machine(Host):
             self.before = hook
 
     def close(self) -> None:
-        """Nothing is open."""
+        """Do nothing, because there is no connection."""
 
 
 def _content(file: Path) -> str:
@@ -306,18 +306,18 @@ class _OneMachine:
         return {name: work(self.hosts[name]) for name in (self.hosts if names is None else names)}
 
     def __iter__(self) -> Iterator[Host]:
-        """None is held by an SSH session: the machine is reached by its console alone."""
+        """Yield no hosts, because the machine has no SSH session."""
         return iter(())
 
     def leave_out(self, names: Iterable[str]) -> None:
-        """All are there."""
+        """Do nothing, because the machine is always reachable."""
 
     def close(self) -> None:
-        """Nothing is open."""
+        """Do nothing, because there is no connection."""
 
 
 def open_book(phase: str, machine: Machine, home: Path, parameters: Mapping[str, object]) -> Book:
-    """A book of one phase on a machine."""
+    """Open a book for one phase, with this machine as its only node."""
     cluster = Cluster("st", home)
     machine.node = Node(machine.name, "uml", "192.0.2.1", "192.0.2.1", Endpoint("192.0.2.1", 22), "ssh-ed25519 AAAA")
     cluster.save_nodes([machine.node], "lab")

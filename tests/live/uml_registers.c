@@ -1,8 +1,9 @@
-/* Stands before linux.uml (LD_PRELOAD) on a processor with more registers than it has room for.
+/* Preloaded into linux.uml (LD_PRELOAD) on a CPU whose extended registers do not fit its buffer.
  *
- * linux.uml 6.1 keeps 2,696 bytes of a process's extended state. A processor with AMX has 11,008; the host lets it read the first of
- * them, but refuses to set less than all (xstateregs_set in Linux), and the first process that it starts ends with SIGSEGV. Here what it
- * sets is completed with what the process has: the registers of AMX, which nothing in these machines uses.
+ * linux.uml 6.1 stores 2,696 bytes of a process's extended state, but a CPU with AMX has 11,008. The host allows a partial
+ * read but refuses a partial write (xstateregs_set in Linux), so the guest's first process dies with SIGSEGV. This library
+ * fills the rest of each write with the current values. Those are the AMX registers, which the guests do not use.
+ */
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

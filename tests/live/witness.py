@@ -1,4 +1,4 @@
-"""What a lab's machines say when a test has failed: soon they are gone, and the failure may not come again."""
+"""Collect the members' logs when a test fails. The lab is removed soon afterwards, and the failure may not recur."""
 
 from __future__ import annotations
 
@@ -10,58 +10,53 @@ import pytest
 
 from .conftest import ROOT, Lab, Machine
 
-#: Whole, for a person who was there; the end of each stands in the report.
-KEPT = ROOT / "test-results" / "witness"
-#: Lines of a member's log that a report shows, and lines that are kept.
-_SHOWN, _KEPT = 25, 400
-#: A lab that stays broken fails many tests, and says the same each time.
-_MOST = 3
-_ASKED: dict[str, int] = {}
+#: The logs are saved here. The test report shows only the end of each.
+LOG_FOLDER = ROOT / "test-results" / "witness"
+#: The number of lines of a member's log that are shown in the report, and that are saved.
+_SHOWN_LINES, _SAVED_LINES = 25, 400
+#: Maximum number of collections per lab. A broken lab fails many tests, with the same logs each time.
+_MAX_COLLECTIONS = 3
+_COLLECTIONS: dict[str, int] = {}
 
-_ASK = f"""timeout 10 docker ps -a --format '{{{{.Names}}}}  {{{{.Status}}}}'
+_LOGS_SCRIPT = f"""timeout 10 docker ps -a --format '{{{{.Names}}}}  {{{{.Status}}}}'
 for c in $(timeout 10 docker ps -aq --filter label=com.docker.swarm.service.name --filter volume=/var/lib/galera); do
   echo "== $(docker inspect --format '{{{{.Name}}}} {{{{.State.Status}}}}, exit {{{{.State.ExitCode}}}}, {{{{with .State.Health}}}}{{{{.Status}}}}, {{{{.FailingStreak}}}} failures in a row{{{{end}}}}' $c)"
-  timeout 10 docker logs -t --tail {_KEPT} $c 2>&1
+  timeout 10 docker logs -t --tail {_SAVED_LINES} $c 2>&1
 done"""
 
 
-def hear(item: pytest.Item, report: pytest.TestReport) -> None:
-    """Put what the machines say into the report of a test that has failed.
-
-    Args:
-        item: The test.
-        report: Its report.
-    """
-    KEPT.mkdir(parents=True, exist_ok=True)
-    # With several workers pytest says why only after the last test.
+def attach_logs(item: pytest.Item, report: pytest.TestReport) -> None:
+    """Add the machines' logs to the report of a failed test."""
+    LOG_FOLDER.mkdir(parents=True, exist_ok=True)
+    # With several workers, pytest prints the failure only after the last test.
     _file(item.name, "failure").write_text(report.longreprtext)
     for lab in getattr(item, "funcargs", {}).values():
-        if isinstance(lab, Lab) and _ASKED.setdefault(lab.name, 0) < _MOST:
-            _ASKED[lab.name] += 1
-            report.sections.append((f"the machines of {lab.name}", _heard(lab, item.name)))
+        if isinstance(lab, Lab) and _COLLECTIONS.setdefault(lab.name, 0) < _MAX_COLLECTIONS:
+            _COLLECTIONS[lab.name] += 1
+            report.sections.append((f"the machines of {lab.name}", _collect_logs(lab, item.name)))
 
 
 def _file(test: str, what: str) -> Path:
     name = re.sub(r"[^\w.-]+", "-", f"{test}-{what}")
-    return KEPT / f"{name[:120]}.txt"
+    return LOG_FOLDER / f"{name[:120]}.txt"
 
 
-def _heard(lab: Lab, test: str) -> str:
-    """Ask each machine that runs; an answer that does not come is no second failure."""
+def _collect_logs(lab: Lab, test: str) -> str:
+    """Save and summarize the logs of each machine. An unresponsive machine does not cause another failure."""
     parts = [f"load {os.getloadavg()}"]
     for node in lab.params["nodes"]:
         machine = Machine(lab.docker, f"swarmbook-{lab.name}-{node}")
         try:
             if not machine.there:
                 continue
-            _, said = machine.try_sh(_ASK)
+            _, output = machine.try_sh(_LOGS_SCRIPT)
         except Exception as error:
-            said = str(error)
-        _file(test, node).write_text(said)
-        containers, *members = said.split("\n== ")
+            output = str(error)
+        _file(test, node).write_text(output)
+        containers, *members = output.split("\n== ")
         shown = [containers]
         for member in members:
             head, *lines = member.splitlines()
-            shown += [f"== {head}", *lines[-_SHOWN:]]
+            shown += [f"== {head}", *lines[-_SHOWN_LINES:]]
         parts.append(f"-- {node}\n" + "\n".join(shown))
     return "\n".join(parts)

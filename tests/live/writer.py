@@ -1,4 +1,4 @@
-"""A client that writes all the time, and remembers what was acknowledged."""
+"""A client that writes continuously and records which commits were acknowledged."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from pymysql.constants import ER
 from .conftest import Lab, until
 
 SQL = 3306
-#: Seconds in which a writer has handed over.
-_FENCED_S = 10
+#: The longest that a handover may take, in seconds.
+_HANDOVER_S = 10
 
 
 def connect(lab: Lab, node: str, at: int = SQL) -> pymysql.Connection[Any]:
@@ -35,12 +35,9 @@ def ask(lab: Lab, node: str, query: str, *values: Any, at: int = SQL) -> list[tu
 
 
 class Writer:
-    """Writes rows, and keeps the number of each that was acknowledged; a commit that fails is tried once more, at the next member.
+    """Inserts numbered rows and records the acknowledged ones. A failed commit is retried once, on the next node.
 
-    Args:
-        lab: Where.
-        nodes: Those that it knows; it stays at one until that fails.
-        at: The port that it uses there: a member's own, or the endpoint's, which leads to the writer.
+    The client stays on one of ``nodes`` until it fails. ``at`` is the port: the member's own, or the endpoint's.
     """
 
     def __init__(self, lab: Lab, nodes: Sequence[str], at: int = SQL) -> None:
@@ -53,16 +50,16 @@ class Writer:
             "CREATE TABLE IF NOT EXISTS rows_written (number BIGINT PRIMARY KEY)",
             "TRUNCATE TABLE rows_written",
         ):
-            self._where_writes_are_taken(each)
+            self._run_on_writer(each)
 
-    def _where_writes_are_taken(self, query: str) -> None:
-        until_s = time.monotonic() + _FENCED_S
+    def _run_on_writer(self, query: str) -> None:
+        deadline = time.monotonic() + _HANDOVER_S
         while True:
             try:
                 ask(self.lab, self.nodes[0], query, at=self.at)
                 return
             except pymysql.OperationalError as error:
-                if error.args[0] != ER.OPTION_PREVENTS_STATEMENT or time.monotonic() > until_s:
+                if error.args[0] != ER.OPTION_PREVENTS_STATEMENT or time.monotonic() > deadline:
                     raise
                 self.nodes = [*self.nodes[1:], self.nodes[0]]
 
@@ -70,17 +67,17 @@ class Writer:
         number = 0
         while not self._done.is_set():
             number += 1
-            failed, until_s = list[str](), time.monotonic() + _FENCED_S
+            failed, deadline = list[str](), time.monotonic() + _HANDOVER_S
             while len(failed) < 2:
                 try:
                     ask(self.lab, self.nodes[0], "INSERT IGNORE INTO rows_written VALUES (%s)", number, at=self.at)
                     self.acknowledged.append(number)
                     break
                 except (pymysql.MySQLError, OSError) as error:
-                    asked, self.nodes = self.nodes[0], [*self.nodes[1:], self.nodes[0]]
-                    if error.args[0] == ER.OPTION_PREVENTS_STATEMENT and time.monotonic() < until_s:
-                        continue  # a reader, which has said so; while the writer hands over, all of them do
-                    failed.append(f"{asked}: {error}")
+                    node, self.nodes = self.nodes[0], [*self.nodes[1:], self.nodes[0]]
+                    if error.args[0] == ER.OPTION_PREVENTS_STATEMENT and time.monotonic() < deadline:
+                        continue  # a read-only member; during a handover, all members are read-only
+                    failed.append(f"{node}: {error}")
             else:
                 self.lost_twice.append("; ".join(failed))
 
@@ -98,7 +95,7 @@ class Writer:
 
 @contextlib.contextmanager
 def written(lab: Lab, nodes: list[str], clients: Sequence[str], at: int = SQL) -> Iterator[None]:
-    """All that was acknowledged meanwhile is on all of these nodes in the end, and nothing failed twice."""
+    """Write during the context. Assert that no insert failed twice, and that all ``nodes`` get every commit."""
     with Writer(lab, clients, at) as writer:
         yield
     assert writer.acknowledged and not writer.lost_twice, writer.lost_twice[:5]

@@ -1,4 +1,4 @@
-"""Unit tests: no network beyond loopback, no Docker, a home of their own."""
+"""Fixtures for the unit tests, which use no Docker, no network beyond loopback, and a temporary project."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 @pytest.fixture(autouse=True)
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """An empty home, and nothing from the environment of the person who runs the tests."""
+    """An empty project directory, isolated from the user's environment."""
     for name in (
         "SWARMBOOK_RUN_DIR",
         "SWARMBOOK_LOCK_OWNER",
@@ -57,14 +57,14 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     for name in ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM"):
         monkeypatch.setenv(name, "/dev/null")
     monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
-    # No engine runs here, none is named, and none is started.
+    # No Docker Engine can be reached or started.
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/no-engine.sock")
     monkeypatch.setattr(host_engine, "own_environment", dict)
-    for starts in ("install_packages", "_start"):
-        monkeypatch.setattr(host_engine, starts, _no_engine)
-    # No unit test cuts the power, and waiting for the disk takes a twentieth of their time.
+    for function_name in ("install_packages", "_start"):
+        monkeypatch.setattr(host_engine, function_name, _no_engine)
+    # No unit test simulates a power cut, and fsync would take 5% of their time.
     monkeypatch.setattr("os.fsync", lambda _: None)
-    # Whether an engine could be started later depends on who runs the tests.
+    # The real check depends on the user who runs the tests.
     monkeypatch.setattr(builder, "engine_outlook", lambda: Check("here", "engine", "", "", True))
     return tmp_path
 
@@ -111,7 +111,7 @@ def old_project(tmp_path: Path) -> Callable[[str], Path]:
 
 @pytest.fixture(scope="session")
 def node() -> Callable[..., Node]:
-    """Makes node sw1, sw2, ... with addresses that follow its number."""
+    """A factory for the nodes sw1, sw2 and so on, whose addresses are derived from their number."""
 
     def make(name: str = "sw1", **other: object) -> Node:
         number = int(name.rpartition("sw")[2])
@@ -126,7 +126,7 @@ def node() -> Callable[..., Node]:
 
 @pytest.fixture
 def open_book(node: Callable[..., Node]) -> Iterator[Callable[..., Book]]:
-    """Opens a book on four nodes, with other parameters as given; each is closed."""
+    """A factory for books with four nodes by default. The books are closed after the test."""
     books: list[Book] = []
 
     def make(phase: str, nodes: Sequence[str] = ("sw1", "sw2", "sw3", "sw4"), **params: Any) -> Book:
@@ -153,7 +153,10 @@ def recorded(
     status: str = "completed",
     signing: Signing | None = None,
 ) -> Path:
-    """A run's folder as `swarmbook run` leaves it, without a kernel: two chapters, the second is not reached when the first fails."""
+    """Write a run folder as `swarmbook run` would, without a kernel.
+
+    The run has two notebooks. If the first one fails, the second is not run.
+    """
     folder = cluster.root / "runs" / cluster.name / name
     folder.mkdir(parents=True)
     evidence, ledger = Evidence(folder, cluster, signing), Ledger(folder)
@@ -204,7 +207,7 @@ def _recorded() -> Callable[..., Path]:
 
 @pytest.fixture
 def cluster(home: Path, node: Callable[..., Node]) -> Cluster:
-    """A cluster of two nodes, in the test's home."""
+    """A two-node cluster in the test's project directory."""
     cluster = Cluster("lab", home)
     cluster.save_nodes([node("sw1"), node("sw2")], "lab")
     return cluster
@@ -219,7 +222,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
 
 @pytest.fixture
 def fleet(server: Server, node: Callable[..., Node]) -> Iterator[Callable[..., Fleet]]:
-    """Opens a fleet of nodes that are all that one server."""
+    """A factory for fleets whose nodes all point to the test sshd."""
     opened: list[Fleet] = []
 
     def make(*names: str, host_key: str = "", port: int = 0, **other: Any) -> Fleet:
@@ -241,7 +244,7 @@ def fleet(server: Server, node: Callable[..., Node]) -> Iterator[Callable[..., F
 
 @pytest.fixture
 def from_nothing(home: Path, root: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Plan]:
-    """Plans in a home that holds the notebooks and nothing else, on a computer where no engine runs."""
+    """A factory for plans, in a project that has only the notebooks and no Docker Engine."""
     (home / "notebooks").symlink_to(root / "notebooks")
     monkeypatch.setattr(provider, "local_engine", lambda: None)
     monkeypatch.setattr(provider, "ensure_engine", _forbidden)
@@ -255,13 +258,13 @@ def from_nothing(home: Path, root: Path, monkeypatch: pytest.MonkeyPatch) -> Cal
 
 
 def _forbidden(*_: Any) -> Any:
-    raise AssertionError("a plan only looks")
+    raise AssertionError("planning must not start an engine")
 
 
 @pytest.fixture(scope="session")
 def aws() -> Iterator[str]:
-    """Where AWS's protocols are spoken on this computer: by moto's server."""
-    from moto.server import ThreadedMotoServer  # here, since few tests need it
+    """The URL of a local moto server, which simulates AWS."""
+    from moto.server import ThreadedMotoServer  # imported here, because few tests need it
 
     server = ThreadedMotoServer("127.0.0.1", port=0, verbose=False)
     server.start()
@@ -272,7 +275,7 @@ def aws() -> Iterator[str]:
 
 @pytest.fixture
 def account(aws: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Account:
-    """An empty account of EC2's; credentials are in the environment."""
+    """An empty EC2 account, with its credentials in the environment."""
     import requests
 
     from .ec2 import Account, report_interface_groups

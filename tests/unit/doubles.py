@@ -1,4 +1,4 @@
-"""Hosts that keep what they are asked to run, for tests of what a change really runs."""
+"""Fake hosts that record their commands."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 
 
 class Host:
-    """Keeps what is run; what it is asked gets the given answers one after the other, the last of them from then on."""
+    """Records commands and probes. Probes get the given answers in order, and the last answer is repeated."""
 
     patience_s = 60.0
 
@@ -25,7 +25,7 @@ class Host:
 
 
 class Fleet(dict[str, Host]):
-    """Such hosts by name."""
+    """Fake hosts by name."""
 
     def each(self, work: Callable[[Host], Any], names: Iterable[str] | None = None) -> dict[str, Any]:
         return {name: work(self[name]) for name in (self if names is None else names)}

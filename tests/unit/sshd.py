@@ -1,4 +1,4 @@
-"""An sshd of our own on loopback, for tests of what goes through one."""
+"""A real sshd on the loopback interface, for SSH tests."""
 
 from __future__ import annotations
 
@@ -29,23 +29,24 @@ def host_key(folder: Path) -> str:
 
 
 class Server:
-    """An sshd of our own, on a free port, that lets one key in. It needs no root: who runs the tests is who logs in."""
+    """An sshd on a free port that accepts one key. It needs no root, because the current user logs in."""
 
     def __init__(self, folder: Path, **more: object) -> None:
         if SSHD is None:
             pytest.skip("no sshd on this computer (apt-get install openssh-server)")
         if os.geteuid() == 0:
-            # sshd wants this empty folder when it runs as root; its package's service makes it. It stays: another sshd may need it by now.
+            # As root, sshd requires this directory, which its service normally creates. It is not removed, because
+            # another sshd may be using it.
             Path("/run/sshd").mkdir(mode=0o755, exist_ok=True)
         self.folder, self.key, self.more = folder, host_key(folder), more
         self.authorized = folder / "authorized_keys"
         self.authorized.touch()
         self.process: subprocess.Popen[bytes] | None = None
-        # Another process can take a port between the moment it is found free and the moment sshd binds it.
-        if not any(self._starts(free_port()) for _ in range(5)):
+        # Another process may take the free port before sshd binds it.
+        if not any(self._try_start(free_port()) for _ in range(5)):
             pytest.fail(f"sshd does not start: {(self.folder / 'log').read_text().strip()[-500:]}", pytrace=False)
 
-    def _starts(self, port: int) -> bool:
+    def _try_start(self, port: int) -> bool:
         assert SSHD
         self.port = port
         settings = {
@@ -54,7 +55,7 @@ class Server:
             "MaxStartups": 100, **self.more,
         }  # fmt: skip
         if os.geteuid() != 0:
-            # Host asks for sudo where it logs in as someone other than root; here that is the same person again.
+            # Host uses sudo for users other than root. This stub runs the command as the same user.
             sudo = self.folder / "bin" / "sudo"
             sudo.parent.mkdir(exist_ok=True)
             sudo.write_text('#!/bin/sh\n[ "$1" = -n ] && shift\nexec "$@"\n')

@@ -1,4 +1,4 @@
-"""A step for tests: its verbs are given."""
+"""Build a step for a test from plain functions."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ def made_step(
     assume: Callable[[Any, Any, Any], Any] | None = None,
     forecast: Callable[[Any, Any, Any], None] = nothing,
 ) -> Step[Any, Any]:
-    """A step of these verbs; without ``assume`` it asks no node."""
-    verbs: dict[str, Any] = {
+    """Return a step with these functions as its methods. Without ``assume``, the step queries no node."""
+    methods: dict[str, Any] = {
         "observe": observe,
         "want": want,
         "plan": plan,
@@ -34,7 +34,7 @@ def made_step(
         "forecast": forecast,
         **({"assume": assume} if assume else {}),
     }
-    members = {verb: staticmethod(function) for verb, function in verbs.items()}
+    members = {method: staticmethod(function) for method, function in methods.items()}
     return type("Made", (Step,), {"name": name, "asks_nodes": assume is not None, **members})()  # type: ignore[no-any-return]
 
 

@@ -1,4 +1,4 @@
-"""What stands in for a host of the library in tests takes what the library hands it: no type checker looks at the tests."""
+"""Test doubles must have the same signatures as the real classes, because the tests are not type-checked."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ..live import uml
 
 
 @pytest.mark.parametrize("name", [name for name in vars(uml.Machine) if name in vars(Host) and name != "__init__"])
-def test_a_machine_of_its_own_kernel_is_called_as_a_host_is(name: str) -> None:
-    wanted, ours = getattr(Host, name), getattr(uml.Machine, name)
-    if callable(wanted):
-        assert list(inspect.signature(ours).parameters) == list(inspect.signature(wanted).parameters)
+def test_the_uml_machine_has_the_same_signatures_as_host(name: str) -> None:
+    real, double = getattr(Host, name), getattr(uml.Machine, name)
+    if callable(real):
+        assert list(inspect.signature(double).parameters) == list(inspect.signature(real).parameters)
