@@ -375,8 +375,8 @@ def _trials() -> Iterator[tuple[str, Trial]]:
         yield f"Engine.{method}", of(engine, method)
     for method in _methods(Containers):
         yield f"Containers.{method}", of(lambda *given: Containers(engine(*given)), method)
-    for name in images.__all__:
-        if isinstance(getattr(images, name), types.FunctionType):
+    for name, value in vars(images).items():
+        if isinstance(value, types.FunctionType) and value.__module__ == images.__name__ and not name.startswith("_"):
             yield (
                 name,
                 lambda error, patch, book, name=name: getattr(images, name)(
